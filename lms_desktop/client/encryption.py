@@ -43,11 +43,11 @@ from lms_desktop.trust.item_encryption import (
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import EncryptionKey
 from lms_desktop.trust.receipts import MAX_FILE_LIST_BYTES, FileEntries, SubmissionFiles
-from lms_desktop.trust.wire import Count, Hash, Int64, Number, Record, WireError, decode, encode
+from lms_desktop.trust.wire import Count, Hash, Number, Record, WireError, decode, encode
 
 SUBMISSION, GRADE, OVERRIDE = "submission", "grade", "override"
 EXCHANGE, QUESTION, POST = "exchange", "question", "post"
-COMMENT, GRADE_FILE = "comment", "gradefile"
+GRADE_FILE = "gradefile"
 """Item types for the encryption context. These values are part of the stored format."""
 QUESTION_PADDING_STEP, ANSWER_PADDING_STEP = 2_500, 8_250
 """Tutor questions and answers are padded to a multiple of these sizes in bytes.
@@ -113,6 +113,11 @@ class GradeContent(ItemPlaintext):
     rubric: RubricAssessment | None = None
 
     @property
+    def is_blank(self) -> bool:
+        """Whether there are no points, feedback or files to release."""
+        return self.points is None and not self.feedback.strip() and self.returned is None
+
+    @property
     def scores(self) -> Scores:
         """The scores per rubric criterion."""
         return () if self.rubric is None else self.rubric.scores
@@ -134,6 +139,7 @@ class OverrideContent(ItemPlaintext):
         secret: The secret of the override's permit.
         until: The extended due date, or None for no extension.
         group: The group whose teaching assistants can decrypt it.
+        resubmit: A submission that the student is asked to revise. The request ends with the next one.
     """
 
     TYPE = OVERRIDE
@@ -147,15 +153,7 @@ class OverrideContent(ItemPlaintext):
     exempt: bool = False
     exemption_reason: str = ""
     group: Number | None = None
-
-
-class BankComment(ItemPlaintext):
-    """A reusable feedback comment, with optional `points` in hundredths."""
-
-    TYPE = COMMENT
-
-    text: str
-    points: Int64 | None
+    resubmit: Number | None = None
 
 
 class ExchangeContent(ItemPlaintext):

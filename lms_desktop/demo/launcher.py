@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.people.people import ROLE_LABELS
+from lms_desktop.demo.lab_group import ASSISTANT
 from lms_desktop.i18n import N_, _
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
 from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label, pill, relabel, restyle, vbox
@@ -172,7 +173,15 @@ class DemoLauncherWindow(QWidget):
             _("Demo accounts"),
             [
                 Column(_("Name"), lambda person: person.name, 200, strong=True),
-                Column(_("Role"), lambda person: _(ROLE_LABELS[person.role]), 140),
+                Column(
+                    _("Role"),
+                    lambda person: (
+                        _("Teaching assistant")
+                        if person.username == ASSISTANT.username
+                        else _(ROLE_LABELS[person.role])
+                    ),
+                    160,
+                ),
                 Column(_("Username"), lambda person: person.username, 130),
                 Column(_("Passphrase"), lambda person: person.passphrase),
             ],

@@ -23,6 +23,7 @@ from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.demo.gradebook import seed_gradebook
 from lms_desktop.demo.item_bank import seed_item_bank
+from lms_desktop.demo.lab_group import ASSISTANT, seed_lab_group
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode, close_nodes, create_demo_nodes
 from lms_desktop.demo.quizzes import seed_quizzes
 from lms_desktop.demo.rubric import grade_sample
@@ -165,7 +166,7 @@ class DemoSchool:
             seeded: dict[int, tuple[int, int]] = {}
 
             async def fill(course: tuple[int, dict[str, Any]]) -> None:
-                seeded[course[0]] = await self._seed_course(instructor, students, *course)
+                seeded[course[0]] = await self._seed_course(administrator, instructor, students, *course)
 
             await run_concurrently(enumerate(sample_courses(), start=1), fill, limit=SEED_CONCURRENCY)
             members = [student.person.number for student in students]
@@ -231,6 +232,7 @@ class DemoSchool:
 
     async def _seed_course(
         self,
+        administrator: Session,
         instructor: Session,
         students: list[Session],
         number: int,
@@ -250,6 +252,11 @@ class DemoSchool:
                 content=Material(material["title"]),
                 paths=[resource("courses", material["file"])],
             )
+        if number == 2:
+            invitation = await people.add_person(administrator, person=ASSISTANT)
+            assistant = await self.first_sign_in(self.nodes[0], invitation)
+            await seed_lab_group(instructor, course_id, assistant.person.number, student_ids[:2])
+            assistant.sign_out()
         assignments = []
         for index, assignment in enumerate(spec["assignments"]):
             sent = await course.add_assignment(

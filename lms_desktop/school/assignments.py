@@ -10,6 +10,7 @@ from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses import (
+    is_enrolled,
     require_active_course,
     require_ever_enrolled,
     require_staff,
@@ -94,7 +95,7 @@ class Assignment(Record):
         required_files: Checked by the app. The rules cannot check them, because file names are encrypted.
         required_files_only: The app accepts no other files.
         max_bytes: Maximum size of one submission.
-        section: The section that lists it. An unknown or removed section counts as none.
+        section: The stable ID of the section that lists it. An unknown or removed section counts as none.
     """
 
     title: Title
@@ -177,6 +178,14 @@ class AssignmentClose(Command):
     closed: bool
 
 
+class AssignmentSeen(Command):
+    """Record that a student has opened an assignment, which clears its notification on every computer."""
+
+    TRAITS = Trait.BOOKKEEPING | Trait.RESENT
+
+    assignment: Number
+
+
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_assignments (
     assignment INTEGER PRIMARY KEY,
@@ -192,6 +201,11 @@ CREATE TABLE IF NOT EXISTS school_assignments (
     stable_id INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_assignments_course ON school_assignments (course);
+CREATE TABLE IF NOT EXISTS school_assignments_seen (
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    PRIMARY KEY (assignment, student)
+) WITHOUT ROWID;
 """)
 
 
@@ -374,6 +388,26 @@ def _apply_assignment_close(db: Database, command: AssignmentClose, ctx: Command
     )
 
 
+@rule(
+    AssignmentSeen,
+    380,
+    N_("{who} tried to mark an assignment as seen."),
+    N_("{who} viewed an assignment in “{course}”."),
+)
+def _apply_assignment_seen(db: Database, command: AssignmentSeen, ctx: CommandContext) -> RuleResult:
+    assignment = require_assignment(db, command.assignment)
+    require(is_enrolled(db, assignment.course, ctx.author), Outcome.NOT_ENROLLED)
+    db.execute("INSERT OR IGNORE INTO school_assignments_seen VALUES (?, ?)", (assignment.number, ctx.author))
+    return RuleResult(
+        (assignment.number,),
+        Changes.PROGRESS,
+        course=assignment.course,
+        assignment=assignment.number,
+        student=ctx.author,
+        audited=False,
+    )
+
+
 class AssignmentRow(Row):
     """An assignment with its current content.
 
@@ -413,3 +447,23 @@ def list_assignments(db: Database, course: int) -> list[AssignmentRow]:
 def get_assignment(db: Database, number: int) -> list[AssignmentRow]:
     """Return an assignment by ID, or no rows."""
     return fetch_rows(AssignmentRow, db.execute(_ASSIGNMENTS + "WHERE a.assignment = ?", (number,)))
+
+
+class UnseenAssignmentRow(Row):
+    """An assignment that a student has not opened. ``published`` is Unix time in ms."""
+
+    assignment: int
+    published: int
+
+
+@query
+def list_unseen_assignments(db: Database, student: int) -> list[UnseenAssignmentRow]:
+    """Return the assignments of a student's courses that they have not opened."""
+    sql = """
+        SELECT a.assignment, a.timestamp AS published
+        FROM school_enrolments e JOIN school_assignments a ON a.course = e.course
+        WHERE e.student = ? AND e.active AND NOT EXISTS (
+            SELECT 1 FROM school_assignments_seen s
+            WHERE s.assignment = a.assignment AND s.student = e.student)
+        ORDER BY a.position"""
+    return fetch_rows(UnseenAssignmentRow, db.execute(sql, (student,)))

@@ -593,7 +593,7 @@ class MemberRow(Row):
     Attributes:
         key: The generation of the person's keys, or 0 if they have never signed in.
         encryption: Their X25519 public key.
-        group: A student's group, or 0.
+        group: A student's group, or 0. For a teaching assistant, one of their groups.
     """
 
     person: int
@@ -698,6 +698,16 @@ def list_members(db: Database, course: int) -> list[MemberRow]:
             {"course": course},
         ),
     )
+
+
+@query
+def list_assistants(db: Database, course: int) -> list[MemberRow]:
+    """Return a course's teaching assistants by name, except any who are also its instructors."""
+    sql = """
+        SELECT p.person, p.name, p.username, 1 AS staff, p.key, p.encryption, min(s."group") AS "group"
+        FROM school_staff s JOIN school_people p ON p.person = s.person WHERE s.course = ?
+        GROUP BY s.person HAVING min(s."group") ORDER BY p.name, p.person"""
+    return fetch_rows(MemberRow, db.execute(sql, (course,)))
 
 
 @query

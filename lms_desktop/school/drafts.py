@@ -281,6 +281,7 @@ def _unpublish(db: Database, item_type: str, item: int | None) -> None:
     """Delete a published item with its revisions and read marks."""
     db.execute(f"DELETE FROM school_{item_type}s WHERE {item_type} = ?", (item,))
     db.execute("DELETE FROM school_revisions WHERE item = ?", (item,))
+    db.execute("DELETE FROM school_assignments_seen WHERE assignment = ?", (item,))
     db.execute("DELETE FROM school_announcements_seen WHERE announcement = ?", (item,))
 
 

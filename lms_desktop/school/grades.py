@@ -1,4 +1,4 @@
-"""Grades, feedback files and the comment bank."""
+"""Grades and feedback files."""
 
 from typing import Annotated
 
@@ -7,13 +7,12 @@ from msgspec.structs import replace
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.assignments import AssignmentInfo, require_active_assignment, require_assignment_staff
-from lms_desktop.school.courses import require_instructor, require_staff_for_student
+from lms_desktop.school.courses import require_staff_for_student
 from lms_desktop.school.encrypted_items import (
     ITEM_COLUMNS,
     EncryptedItem,
     EncryptedRow,
     WrappedKey,
-    discard_item,
     erase_items,
     join_item,
     require_new_item,
@@ -124,27 +123,6 @@ class GradeSeen(Command):
     grade: Number
 
 
-class CommentSave(Command):
-    """Save text and points to the course's comment bank, encrypted for staff only (course staff).
-
-    The comment ``replaces`` is deleted if it still exists.
-    """
-
-    TRAITS = Trait.RESTORABLE
-
-    course: Number
-    replaces: Number | None
-    content: EncryptedItem
-
-
-class CommentDelete(Command):
-    """Delete a comment from the comment bank (course staff)."""
-
-    TRAITS = Trait.RESTORABLE
-
-    comment: Number
-
-
 register_tables(f"""
 CREATE TABLE IF NOT EXISTS school_grades (
     grade INTEGER PRIMARY KEY,
@@ -169,12 +147,6 @@ CREATE TABLE IF NOT EXISTS school_grade_files (
 );
 CREATE INDEX IF NOT EXISTS school_grade_files_student ON school_grade_files (student, size);
 CREATE INDEX IF NOT EXISTS school_grade_files_position ON school_grade_files (position);
-CREATE TABLE IF NOT EXISTS school_comments (
-    comment INTEGER PRIMARY KEY,
-    course INTEGER NOT NULL,
-    {ORIGIN_COLUMNS}
-);
-CREATE INDEX IF NOT EXISTS school_comments_course ON school_comments (course, position);
 """)
 
 
@@ -381,63 +353,6 @@ def _apply_grade_file(db: Database, command: GradeFile, ctx: CommandContext) -> 
     )
 
 
-@rule(
-    CommentSave,
-    123,
-    N_("{who} tried to save a comment to a comment bank."),
-    N_("{who} saved a comment to the comment bank in “{course}”."),
-    erase=erase_items,
-)
-def _apply_comment_save(db: Database, command: CommentSave, ctx: CommandContext) -> RuleResult:
-    require_instructor(db, command.course, ctx)
-    require(command.content.student is None, Outcome.FOR_STAFF_ONLY)
-    require(len(command.content.ciphertext) <= limits.MAX_COMMENT_BYTES, Outcome.INVALID)
-    validate_encrypted_item(db, command.course, ctx.author, command.content)
-    replaced = db.execute(
-        "SELECT comment FROM school_comments WHERE comment = ? AND course = ?",
-        (command.replaces, command.course),
-    ).fetchone()
-    require(
-        replaced is not None
-        or select_int(db, "SELECT count(*) FROM school_comments WHERE course = ?", (command.course,))
-        < limits.MAX_COMMENTS,
-        Outcome.TOO_MANY_COMMENTS,
-    )
-    comment = require_new_item(db, ctx)
-    if replaced is not None:
-        db.execute("DELETE FROM school_comments WHERE comment = ?", replaced)
-        discard_item(db, replaced[0])
-    store_item(db, command, ctx, "comment", command.content, course=command.course)
-    insert(
-        db,
-        "school_comments",
-        comment=comment,
-        course=command.course,
-        **ctx.origin,
-    )
-    effects = (comment, command.course, None if replaced is None else int(replaced[0]))
-    return RuleResult(effects, Changes.GRADES, course=command.course)
-
-
-@rule(
-    CommentDelete,
-    124,
-    N_("{who} tried to delete a comment from a comment bank."),
-    N_("{who} deleted a comment from the comment bank in “{course}”."),
-)
-def _apply_comment_delete(db: Database, command: CommentDelete, ctx: CommandContext) -> RuleResult:
-    row = require_row(
-        db,
-        Outcome.UNKNOWN_COMMENT,
-        "SELECT course FROM school_comments WHERE comment = ?",
-        (command.comment,),
-    )
-    require_instructor(db, row[0], ctx)
-    db.execute("DELETE FROM school_comments WHERE comment = ?", (command.comment,))
-    discard_item(db, command.comment)
-    return RuleResult((command.comment,), Changes.GRADES, course=row[0])
-
-
 class GradeRow(EncryptedRow):
     """An encrypted grade. It has no wrapped key for the student until the time in ``released``."""
 
@@ -463,13 +378,6 @@ class GradeFileRow(Row):
     author: int
     client_session: bytes
     seq: int
-
-
-class CommentRow(EncryptedRow):
-    """An encrypted entry in a course's comment bank. ``assignment`` is always 0."""
-
-    comment: int
-    author_name: str
 
 
 _GRADES = f"""
@@ -544,19 +452,5 @@ def get_grade_file(db: Database, number: int) -> list[GradeFileRow]:
             "SELECT f.*, a.course FROM school_grade_files f "
             "JOIN school_assignments a ON a.assignment = f.assignment WHERE f.file = ?",
             (number,),
-        ),
-    )
-
-
-@query
-def list_comment_bank(db: Database, course: int) -> list[CommentRow]:
-    """Return a course's comment bank, oldest first."""
-    return fetch_rows(
-        CommentRow,
-        db.execute(
-            f"SELECT b.*, {ITEM_COLUMNS}, 0 AS assignment, p.name AS author_name "
-            f"FROM school_comments b {join_item('b.comment')} "
-            "JOIN school_people p ON p.person = b.author WHERE b.course = ? ORDER BY b.position",
-            (course,),
         ),
     )

@@ -92,8 +92,6 @@ class Outcome(IntEnum):
     PAST_DUE = 102
     ALREADY_GRADED = 103
     FOR_STAFF_ONLY = 104
-    UNKNOWN_COMMENT = 105
-    TOO_MANY_COMMENTS = 106
     UNKNOWN_ITEM = 107
     TOO_MANY_OVERRIDES = 108
     HAS_STUDENT_ACTIVITY = 109
@@ -187,7 +185,6 @@ def outcome_text(code: int) -> Text:
 
 
 _LIMITS = {
-    Outcome.TOO_MANY_COMMENTS: limits.MAX_COMMENTS,
     Outcome.TOO_MANY_DRAFTS: limits.MAX_DRAFTS,
     Outcome.TOO_MANY_EXCHANGES: limits.MAX_EXCHANGES,
     Outcome.TOO_MANY_GROUPS: limits.MAX_GROUPS,
@@ -284,10 +281,6 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.PAST_DUE: N_("You cannot unsubmit after the due date."),
     Outcome.ALREADY_GRADED: N_("You cannot unsubmit work that has been graded."),
     Outcome.FOR_STAFF_ONLY: N_("This item is for instructors only and cannot be shared with a student."),
-    Outcome.UNKNOWN_COMMENT: N_("This comment is no longer in the comment bank."),
-    Outcome.TOO_MANY_COMMENTS: N_(
-        "The comment bank has reached its limit of {limit} comments. Delete one first."
-    ),
     Outcome.UNKNOWN_ITEM: N_("This person's work was not found in this course."),
     Outcome.HAS_STUDENT_ACTIVITY: N_(
         "This item has student activity and cannot be unpublished. Archive it instead to keep their work."

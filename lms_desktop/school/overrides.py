@@ -1,4 +1,4 @@
-"""Per-student assignment overrides: extensions and exemptions.
+"""Per-student assignment overrides: extensions, exemptions and requests to resubmit.
 
 Both the student and the terms are encrypted, so nodes know only that an override exists. The staff's and the
 student's apps decrypt overrides and work out which is in force. Queries that depend on them take an
@@ -204,14 +204,17 @@ class Accommodation(Record):
     student: Number
     until: Timestamp | None
     exempt: bool
+    resubmit: Number | None = None
+    """The submission that was returned for resubmission."""
 
 
 Accommodations = Annotated[tuple[Accommodation, ...], length_range(0, MAX_ARRAY_ITEMS)]
 
 ACCOMMODATIONS_CTE = """
-WITH accommodations (assignment, student, until, exempt) AS MATERIALIZED (
+WITH accommodations (assignment, student, until, exempt, resubmit) AS MATERIALIZED (
     SELECT CAST(json_extract(value, '$[0]') AS INTEGER), CAST(json_extract(value, '$[1]') AS INTEGER),
-        json_extract(value, '$[2]'), json_extract(value, '$[3]') FROM json_each(?))
+        json_extract(value, '$[2]'), json_extract(value, '$[3]'), json_extract(value, '$[4]')
+    FROM json_each(?))
 """
 """A WITH clause whose single parameter comes from `encode_accommodations`.
 

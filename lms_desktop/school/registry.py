@@ -6,6 +6,7 @@ from lms_desktop.school import (  # noqa: F401
     assignments,
     audit,
     cohorts,
+    comment_bank,
     courses,
     discussions,
     drafts,

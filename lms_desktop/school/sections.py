@@ -20,9 +20,10 @@ from lms_desktop.trust.wire import Record
 
 
 class Section(Record):
-    """The content of a section heading."""
+    """The content of a section heading. In a copied course, ``origin`` is the original's stable ID."""
 
     title: Title
+    origin: Number | None = None
 
 
 class SectionPublish(Command):
@@ -201,6 +202,11 @@ class SectionRow(Row):
     revision: int
     content: Section
     sort_order: int
+
+    @property
+    def stable_id(self) -> int:
+        """The ID by which assignments refer to it. It is the same in every copy of the course."""
+        return self.content.origin or self.section
 
 
 @query

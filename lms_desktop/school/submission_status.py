@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from lms_desktop.school import deadlines
-from lms_desktop.school.assignments import GradingType
-from lms_desktop.school.courses import can_view_student_sql, teaches_student_sql
+from lms_desktop.school.assignments import AssignmentRow, GradingType
+from lms_desktop.school.courses import CourseRow, can_view_student_sql, teaches_student_sql
 from lms_desktop.school.overrides import ACCOMMODATIONS_CTE, Accommodations, encode_accommodations
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.rules import register_tables
@@ -74,6 +74,7 @@ class SubmissionStatusRow(Row):
         grade: The ID of the latest saved grade, which is for `graded_submission`.
         released: The ID of the grade that the student can see.
         exempt: The student is never missing or late, and is left out of totals.
+        needs_resubmission: The current submission was returned for the student to revise.
     """
 
     course: int
@@ -100,6 +101,7 @@ class SubmissionStatusRow(Row):
     closed: bool
     exempt: bool
     grading: GradingType
+    needs_resubmission: bool
 
     @property
     def deadline(self) -> deadlines.Deadline:
@@ -138,6 +140,37 @@ class SubmissionStatusRow(Row):
         return self.released is not None and self.seen_at is None
 
 
+def initial_status(row: AssignmentRow, course: CourseRow) -> SubmissionStatusRow:
+    """Return the status of an imaginary student who has just enrolled."""
+    return SubmissionStatusRow(
+        course=row.course,
+        course_title=course.content.title,
+        assignment=row.assignment,
+        title=row.content.title,
+        points=row.content.points,
+        is_inactive=row.archived or course.archived,
+        student=0,
+        name="",
+        username="",
+        due=row.content.due,
+        reason=deadlines.DeadlineSource.ASSIGNMENT,
+        extended=None,
+        submission=None,
+        submitted=None,
+        queued_at=None,
+        timing=None,
+        grade=None,
+        graded_submission=None,
+        released=None,
+        released_at=None,
+        seen_at=None,
+        closed=row.closed,
+        exempt=False,
+        grading=row.content.grading,
+        needs_resubmission=False,
+    )
+
+
 FIRST_ACCEPTED_SQL = (
     "coalesce((SELECT min(q.accepted) FROM school_claims q WHERE q.assignment = s.assignment "
     "AND q.student = s.student AND q.file_commitment = s.file_commitment), s.timestamp)"
@@ -148,7 +181,8 @@ SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.gra
     a.archived OR k.archived OR NOT e.active AS is_inactive, p.person AS student, p.name, p.username,
     r.due, u.until AS extended, t.submission,
     {FIRST_ACCEPTED_SQL} AS submitted, s.queued_at, {{grade}} AS graded_submission, t.released,
-    h.released AS released_at, h.seen AS seen_at, a.closed, coalesce(u.exempt, 0) AS exempt
+    h.released AS released_at, h.seen AS seen_at, a.closed, coalesce(u.exempt, 0) AS exempt,
+    coalesce(u.resubmit = t.submission AND NOT u.exempt, 0) AS needs_resubmission
 FROM school_assignments a
 JOIN school_revisions r ON r.revision = a.revision
 JOIN school_courses k ON k.course = a.course
@@ -242,11 +276,11 @@ _TAUGHT = f"""
 def list_outstanding_assignments(
     db: Database, student: int, now: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
-    """Return the assignments that a student has yet to submit and still can, sorted by due date."""
+    """Return the assignments that a student has yet to submit or resubmit and still can, by due date."""
     statuses = [
         status
         for status in list_student_statuses(db, student, accommodations)
-        if status.is_outstanding and status.accepts_submissions(now)
+        if (status.is_outstanding or status.needs_resubmission) and status.accepts_submissions(now)
     ]
     return sorted(statuses, key=lambda status: status.due)
 

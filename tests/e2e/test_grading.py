@@ -397,10 +397,14 @@ def test_comment_bank_is_shared_only_among_staff(graders: GradingFixture) -> Non
         )
         comments = await comment_bank.list_comments(staff, course=course_id)
         assert [item.text for item in comments] == ["No units", "Well argued"]
-        await comment_bank.delete_comment(staff, comment=comments[0].comment)
+        await comment_bank.delete_comment(staff, course=course_id, comment=comments[0].comment)
         assert [item.text for item in await comment_bank.list_comments(staff, course=course_id)] == [
             "Well argued"
         ]
+        for text in ("Mine", "Theirs"):  # two edits of the same version are both kept
+            await comment_bank.save_comment(staff, course=course_id, text=text, replaces=comments[1].comment)
+        comments = await comment_bank.list_comments(staff, course=course_id)
+        assert [item.text for item in comments] == ["Mine", "Theirs"]
         with pytest.raises(InvalidInputError):
             await comment_bank.save_comment(staff, course=course_id, text=" ")
         with pytest.raises(CommandRejectedError):

@@ -9,8 +9,8 @@ import pytest
 
 from lms_desktop.client.courses import announcements, course, drafts
 from lms_desktop.client.courses.overrides import load_overrides
-from lms_desktop.client.encryption import BankComment, GradeContent, PostContent, QuestionContent
-from lms_desktop.client.grading import grades, returned_files
+from lms_desktop.client.encryption import GradeContent, PostContent, QuestionContent
+from lms_desktop.client.grading import comment_bank, grades, returned_files
 from lms_desktop.client.machines import disaster_recovery
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import changes, restorer
@@ -26,7 +26,7 @@ from lms_desktop.school.audit import (
 from lms_desktop.school.courses import CourseEnrol, CourseUnenrol, list_members
 from lms_desktop.school.discussions import list_posts, list_student_threads
 from lms_desktop.school.drafts import DraftSave
-from lms_desktop.school.grades import GradeDraft, list_comment_bank
+from lms_desktop.school.grades import GradeDraft
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.materials import list_materials
 from lms_desktop.school.rules import COMMAND_SPECS
@@ -96,8 +96,8 @@ async def assert_restored(school: DemoSchool, staff: Session, lost: OrphanedIds)
     (reply,) = await student.query(list_posts, question.question)
     assert student.decryptor.decrypt_as_student(reply, PostContent).text == "Come at noon."
 
-    (comment,) = await staff.query(list_comment_bank, lost.new_course)
-    assert (await staff.decryptor.decrypt_as_staff(comment, BankComment)).text == "Bene"
+    (comment,) = await comment_bank.list_comments(staff, course=lost.new_course)
+    assert comment.text == "Bene"
     (exam,) = await drafts.list_drafts(staff, course=lost.new_course)
     assert exam.row.scheduled_at is not None
     saves = await staff.query(

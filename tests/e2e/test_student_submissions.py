@@ -244,13 +244,13 @@ def make_deadline(
 def test_due_date_messages_include_the_time_zone() -> None:
     early, after = make_deadline(), make_deadline(now=1_775_000_060_000)
     for sentence in (
-        early.late_policy_text(),
-        after.late_policy_text(),
+        early.due_text,
         early.resubmit_text(2),
         after.resubmit_text(2),
         early.unsubmit_text(2),
     ):
         assert "Wed 1 Apr 2026, 01:33 (Europe/Oslo, UTC+02:00)" in sentence
+    assert "Apr" not in early.late_policy_text() + after.late_policy_text(), "the page header has the date"
     assert "marked late" in after.resubmit_text(2)
     assert "replaces version 2" in early.resubmit_text(2)
     assert early.can_unsubmit

@@ -9,7 +9,7 @@ from lms_desktop.school.announcements import (
 from lms_desktop.school.assignments import AssignmentClose
 from lms_desktop.school.drafts import DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
-from lms_desktop.school.grades import CommentSave, GradeFile
+from lms_desktop.school.grades import GradeFile
 from lms_desktop.school.lifecycle import SchoolEdit
 from lms_desktop.school.machines import GuestTokenAdd
 from lms_desktop.school.people import PersonInvite, PersonRename, PersonSetRole, Role
@@ -22,6 +22,7 @@ from tests.school.world import (
     DAY,
     START,
     World,
+    bank_comment,
     fake_encrypted_item,
     make_override,
     seed,
@@ -64,7 +65,7 @@ class FirstWeek(PopulatedSchool):
             self.ann, world.make_submission(self.assignment, self.ann_submission)
         )
         world.accept(self.ann, SubmissionWithdraw(self.withdrawn_submission))
-        self.comment = world.accept(instructor, CommentSave(self.course, None, fake_encrypted_item()))
+        self.comment = world.accept(instructor, bank_comment(self.course, None, fake_encrypted_item()))
         self.file = world.accept(instructor, GradeFile(self.assignment, self.ann, seed("returned"), 1_000))
         blob = AttachedBlob(seed("a draft's files"), 2_000)
         self.draft = world.accept(instructor, DraftSave(self.course, None, fake_encrypted_item(), None, blob))

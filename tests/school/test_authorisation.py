@@ -19,6 +19,7 @@ from lms_desktop.school.assignments import (
     AssignmentClose,
     AssignmentEdit,
     AssignmentPublish,
+    AssignmentSeen,
 )
 from lms_desktop.school.audit import Checkpoint, Purge
 from lms_desktop.school.cohorts import CohortDelete, CohortLink, CohortSave
@@ -44,8 +45,6 @@ from lms_desktop.school.discussions import (
 from lms_desktop.school.drafts import DraftDelete, DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grades import (
-    CommentDelete,
-    CommentSave,
     GradeCorrect,
     GradeDraft,
     GradeFile,
@@ -145,6 +144,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     MaterialEdit: STAFF,
     MaterialArchive: STAFF,
     MaterialRead: STUDENT,
+    AssignmentSeen: STUDENT,
     SectionPublish: STAFF,
     SectionEdit: STAFF,
     SectionRemove: STAFF,
@@ -187,8 +187,6 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     OwnRecordSave: STUDENT,
     RecordShare: STAFF_OF_THE_STUDENT,
     RecordDelete: STAFF_OF_THE_STUDENT,
-    CommentSave: STAFF,
-    CommentDelete: STAFF,
     GradeFile: STAFF_OF_THE_STUDENT,
     SchoolRecovery: ("administrator",),
     SchoolEdit: ("administrator",),
@@ -253,7 +251,6 @@ def _build_scenario() -> Scenario:
     question = world.add_thread(classroom.ann, course)
     reply = world.accept(instructor, ThreadPost(question, fake_encrypted_item(student=1)))
     submission = world.accept(classroom.ann, world.make_submission(assignment))
-    comment = world.accept(instructor, CommentSave(course, None, fake_encrypted_item()))
     save_mark = RecordSave(Mark.TYPE, course, assignment, classroom.ann, 0, None, fake_encrypted_item())
     mark = world.accept(instructor, save_mark)
     untouched = world.accept(
@@ -298,6 +295,7 @@ def _build_scenario() -> Scenario:
         MaterialEdit(material, material, Material("Notes 2", make_file_set())),
         MaterialArchive(material, True),
         MaterialRead(material, material),
+        AssignmentSeen(assignment),
         SectionPublish(course, Section("Week 2")),
         SectionEdit(section, section, Section("Week 1 and 2")),
         SectionRemove(section),
@@ -335,8 +333,6 @@ def _build_scenario() -> Scenario:
         DraftDelete(saved_draft),
         ClassAnswerWithdraw(class_answer),
         SubmissionWithdraw(submission),
-        CommentSave(course, comment, fake_encrypted_item()),
-        CommentDelete(comment),
         save_mark,
         RegradeWindowSet(assignment, START + DAY),
         OwnRecordSave(Diary.TYPE, course, None, classroom.ann, 0, None, fake_encrypted_item(student=1)),

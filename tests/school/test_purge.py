@@ -12,9 +12,9 @@ from lms_desktop.school.announcements import AnnouncementWithdraw
 from lms_desktop.school.assignments import AssignmentClose
 from lms_desktop.school.audit import Purge
 from lms_desktop.school.discussions import ClassAnswer
-from lms_desktop.school.grades import CommentDelete, CommentSave
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people import PersonRename
+from lms_desktop.school.records import RecordDelete
 from lms_desktop.school.rewrap import StudentRewrap
 from lms_desktop.school.rules import is_erasable
 from lms_desktop.school.schema import ERASED_TEXT, Command, _fields, without_content
@@ -28,6 +28,7 @@ from tests.school.world import (
     Classroom,
     World,
     apply,
+    bank_comment,
     fake_encrypted_item,
     unwrap_annotated,
     write_audit_row,
@@ -104,7 +105,7 @@ def test_purging_everything_leaves_no_text_and_replays_identically() -> None:
     world = school.world
     world.reject(school.outsider, world.make_submission(school.assignment))
     world.accept(ADMIN, PersonRename(school.ann, "A. Lee", "a.lee"))
-    world.accept(school.instructor, CommentDelete(school.comment))
+    world.accept(school.instructor, RecordDelete(school.course, (school.comment,)))
     world.accept(school.instructor, AnnouncementWithdraw(school.announcement, True))
     texts = {
         (applied.command.KIND, text): text
@@ -182,7 +183,7 @@ def test_invalid_purge_is_rejected(classroom: Classroom, entries: tuple[int, ...
 
 def test_repeated_purge_has_no_effect(classroom: Classroom) -> None:
     world = classroom.world
-    world.accept(classroom.instructor, CommentSave(classroom.course, None, fake_encrypted_item()))
+    world.accept(classroom.instructor, bank_comment(classroom.course, None, fake_encrypted_item()))
     index = world.index
     world.accept(ADMIN, Purge((index,), "Once"))
     world.accept(ADMIN, Purge((index,), "Twice"))

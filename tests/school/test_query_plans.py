@@ -7,6 +7,7 @@ import pytest
 
 from lms_desktop.school import (
     announcements,
+    assignments,
     audit,
     courses,
     discussions,
@@ -63,7 +64,8 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (submission_status.list_gradebook_statuses, ((1, 2), (1, 2), (), False)),
     (grades.list_grades_by_id, ((1, 2),)),
     (grades.get_grade_file, (1,)),
-    (grades.list_comment_bank, (1,)),
+    (assignments.list_unseen_assignments, (1,)),
+    (courses.list_assistants, (1,)),
     (materials.list_material_readers, (1,)),
     (rewrap.list_stale_items, (1, 1)),
     (rewrap.list_items_outside_group, (1, 1, 1)),

@@ -75,7 +75,6 @@ class CommandFuzzer:
             "machine": [MACHINE_A],
             "grade": [school.graded, school.drafted],
             "submission": [school.ann_submission, school.bo_submission],
-            "comment": [school.comment],
             "announcement": [school.announcement, school.school_announcement],
             "token": [school.room],
             "question": [school.answered_thread, school.open_thread],

@@ -31,6 +31,7 @@ from lms_desktop.school import (  # noqa: F401
 )
 from lms_desktop.school.assignments import Assignment, AssignmentPublish, QuizDefinition
 from lms_desktop.school.audit import AuditRow
+from lms_desktop.school.comment_bank import BankComment
 from lms_desktop.school.courses import (
     Course,
     CourseCreate,
@@ -49,6 +50,7 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.overrides import Override
 from lms_desktop.school.people import InvitationAccept, PersonAdd, PersonRename, Role
 from lms_desktop.school.receipts import ReceiptClaim
+from lms_desktop.school.records import RecordSave
 from lms_desktop.school.schema import Command, R, without_content
 from lms_desktop.school.submissions import Submission
 from lms_desktop.school.tutor import TutorExchange
@@ -509,3 +511,8 @@ class Classroom:
         other = copy.copy(self)
         other.world = self.world.copy()
         return other
+
+
+def bank_comment(course: int, replaces: int | None, content: EncryptedItem, slot: int = 0) -> RecordSave:
+    """Return the command that saves an entry of a comment bank."""
+    return RecordSave(BankComment.TYPE, course, None, None, slot, replaces, content)

@@ -39,7 +39,8 @@ from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.resources import resource
 from lms_desktop.school.discussions import ThreadState
 from lms_desktop.school.tutor import TutorMode, TutorPolicyRow
-from lms_desktop.views.courses.dialogs import AssignmentDialog, CourseDialog
+from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
+from lms_desktop.views.courses.dialogs import CourseDialog
 from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
 from lms_desktop.views.people.invitations import InvitationsDialog
 from lms_desktop.views.people.people import AddPersonDialog

@@ -12,12 +12,12 @@ from lms_desktop.client.courses import announcements, drafts, extensions, versio
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.resources import resource
 from lms_desktop.school.announcements import Announcement
-from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.assignments import Assignment, SubmissionType, list_assignments
 from lms_desktop.school.courses import Course
 from lms_desktop.school.materials import Material
 from lms_desktop.views.courses.announcements import AnnouncementDialog
+from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog, ReuseAssignmentDialog
 from lms_desktop.views.courses.dialogs import (
-    AssignmentDialog,
     CopyCourseDialog,
     EnrolDialog,
     GroupDialog,
@@ -96,6 +96,13 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
         tabs.setCurrentIndex(number)
         await wait_for_render(window)
         camera.capture(f"course-staff-{name}", window)
+    await camera.capture_page("student-view", window, Route("student_view", course, "Student view"))
+    for row in await courses_api.list_courses(session):
+        for item in await session.query(list_assignments, row.course):
+            if item.content.submission_type is SubmissionType.TEXT:
+                await camera.capture_page(
+                    "typed-answer", window, Route("assignment_preview", item.assignment)
+                )
     await camera.capture_page("roster", window, Route("roster", card.assignment, card.content.title))
     list_page = current_page(window)
     assert isinstance(list_page, StudentListPage)
@@ -129,6 +136,7 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
             window, context, card.assignment, lambda: None, students=[students[0].person]
         ),
         "exemption-dialog": ExemptionDialog(window, context, card.assignment, lambda: None, exempt=True),
+        "reuse-dialog": ReuseAssignmentDialog(window, context, changed, lambda: None),
         "due-dialog": due,
         "draft-new": AssignmentDialog(window, context, course, None, lambda: None),
         "schedule-dialog": ScheduleDialog(form, scheduled.row.scheduled_at),

@@ -20,6 +20,7 @@ from lms_desktop.views.grading.comment_bank import CommentBankDialog, EditCommen
 from lms_desktop.views.grading.duplicate_files import DuplicateFilesDialog
 from lms_desktop.views.grading.grade_import import GradeImportDialog
 from lms_desktop.views.grading.release_dialogs import RegradeDialog
+from lms_desktop.views.grading.resubmission import ResubmissionDialog
 from lms_desktop.views.grading.return_dialog import ReturnFilesDialog
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.formatting import now_ms
@@ -55,6 +56,10 @@ async def grading_screens(camera: Camera, window: AppWindow) -> None:
     dialog = CommentBankDialog(window, context, overview.row.course, "")
     dialog.filter.setText("the")
     await camera.capture_dialog("comment-bank", window, dialog)
+    resubmission = ResubmissionDialog(
+        current_page(window), overview.rows[0], GradeContent(None, COMMENTS[0][0])
+    )
+    await camera.capture_dialog("resubmission", window, resubmission)
     await camera.capture_dialog(
         "save-comment", window, EditCommentDialog(window, context, overview.row.course, COMMENTS[0][0])
     )

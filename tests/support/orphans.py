@@ -7,8 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from lms_desktop.client.courses import announcements, course, drafts, extensions
-from lms_desktop.client.encryption import COMMENT, BankComment, encrypt_item
-from lms_desktop.client.grading import grades, returned_files
+from lms_desktop.client.grading import comment_bank, grades, returned_files
 from lms_desktop.client.machines.disaster_recovery import build_recovery_command
 from lms_desktop.client.people import people
 from lms_desktop.client.questions import discussions
@@ -23,7 +22,6 @@ from lms_desktop.protocol.local import GetIdentity
 from lms_desktop.school.announcements import Announcement
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.courses import Course, CourseUnenrol
-from lms_desktop.school.grades import CommentSave
 from lms_desktop.school.materials import Material
 from tests.e2e.lab import DAY_MS, Classroom, create_classroom, submit_file
 from tests.support.templates import Template
@@ -93,15 +91,7 @@ async def write_sample_changes(classroom: Classroom) -> OrphanedIds:
     await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=essay))
 
     new_course = (await course.create_course(staff, Course("Latin", "L-1", ""))).record_id
-    recipient, comment = await staff.decryptor.staff_recipient(new_course), BankComment("Bene", None)
-    await staff.send(
-        lambda command_id: CommentSave(
-            new_course,
-            None,
-            encrypt_item(comment, command_id.context(COMMENT, new_course, 0), staff=recipient, student=None),
-        ),
-        label="",
-    )
+    await comment_bank.save_comment(staff, course=new_course, text="Bene")
     await drafts.save_draft(
         staff, course=new_course, content=Material("Exam", text="Translate."), publish_at=due
     )

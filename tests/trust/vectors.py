@@ -8,7 +8,6 @@ import json
 from pathlib import Path
 
 from lms_desktop.client.encryption import (
-    BankComment,
     ExchangeContent,
     FeedbackFiles,
     GradeContent,
@@ -17,6 +16,7 @@ from lms_desktop.client.encryption import (
     QuestionContent,
     SubmissionContent,
 )
+from lms_desktop.school.comment_bank import BankComment
 from lms_desktop.school.discussions import Citation
 from lms_desktop.trust import genesis, item_encryption, keyring, manifest, receipts, tutor_messages
 from lms_desktop.trust.envelope import (

@@ -20,8 +20,8 @@ from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.materials import Material
 from lms_desktop.school.tutor import TutorMode, TutorSettingRow
 from lms_desktop.views.courses.announcements import AnnouncementDialog
+from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
 from lms_desktop.views.courses.dialogs import (
-    AssignmentDialog,
     CopyCourseDialog,
     CourseDialog,
     EnrolDialog,

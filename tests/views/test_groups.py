@@ -83,7 +83,11 @@ def test_assistant_views_grades_and_answers_only_own_group(
     tilda: Actor = open_app("A").sign_in(assistant)
     tilda.window.shell.navigate(Route("course", course))
     tilda.wait_for_text("You are a teaching assistant for Monday")
-    assert [row.name for row in tilda.page.people.table.rows.rows] == ["Omar Haddad", "Mia Larsen"]
+    assert [row.name for row in tilda.page.people.table.rows.rows] == [
+        "Omar Haddad",
+        "Tilda Moe",
+        "Mia Larsen",
+    ]
     for name in ("course.edit", "course.more", "course.add_assignment", "course.enrol", "course.groups"):
         assert not [item for item in tilda.window.findChildren(QWidget, name) if item.isVisible()], name
     tilda.press(f"course.assignment.{assignment}")

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.submissions import working_copies
-from lms_desktop.views.courses.dialogs import AssignmentDialog
+from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
 from lms_desktop.views.courses.material_dialogs import PageDialog, SolutionsField
 from lms_desktop.views.screen.page import Route
 from tests.client.folders import write_tree

@@ -23,7 +23,8 @@ from lms_desktop.client.node_client import ConnectionChanged
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.demo.school import due_in_days
 from lms_desktop.school.assignments import Assignment
-from lms_desktop.views.courses.dialogs import AssignmentDialog, StaffDialog
+from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
+from lms_desktop.views.courses.dialogs import StaffDialog
 from lms_desktop.views.courses.material_dialogs import MaterialFilesDialog, PageDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell import desktop_activity

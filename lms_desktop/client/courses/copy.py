@@ -5,15 +5,15 @@ again, and items published during the term are scheduled for the same point in t
 whole days in their own time zone, across daylight saving changes.
 """
 
+import dataclasses
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import timedelta
-from functools import partial
 
 from msgspec.structs import replace
 
 from lms_desktop.client.batch import BatchResult, wait_for_all
-from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.drafts import (
     Content,
     Draft,
@@ -21,7 +21,7 @@ from lms_desktop.client.courses.drafts import (
     get_solved_assignment,
     list_drafts,
 )
-from lms_desktop.client.encryption import COMMENT, BankComment, Recipient, create_key_generation, encrypt_item
+from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import (
     CannotDecryptError,
     CommandRejectedError,
@@ -33,12 +33,12 @@ from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines, limits
 from lms_desktop.school.assignments import Assignment, AssignmentPublish, AssignmentRow, list_assignments
+from lms_desktop.school.comment_bank import BankComment
 from lms_desktop.school.courses import Course, CourseCreate
-from lms_desktop.school.grades import CommentSave, list_comment_bank
 from lms_desktop.school.item_bank import QuizDraft
 from lms_desktop.school.lifecycle import get_school
 from lms_desktop.school.materials import Material, MaterialPublish, MaterialRow, Solutions, list_materials
-from lms_desktop.school.records import RecordContent
+from lms_desktop.school.records import RecordContent, list_records
 from lms_desktop.school.schema import Command, remap_ids
 from lms_desktop.school.sections import Section, SectionPublish, list_sections
 from lms_desktop.school.tutor import TutorConfigure, TutorSettingRow, list_stored_tutor_settings
@@ -94,9 +94,13 @@ class CopyPreview:
     contents: tuple[tuple[Content | Section, Visibility], ...]
     assignments: tuple[CopiedAssignment, ...]
     tutor: dict[int, TutorSettingRow]
-    comments: tuple[BankComment, ...]
     unreadable_comments: int
     records: tuple[LoadedRecord[RecordContent], ...] = ()
+
+    @property
+    def comments(self) -> tuple[BankComment, ...]:
+        """The entries of the comment bank."""
+        return tuple(record.content for record in self.records if isinstance(record.content, BankComment))
 
     @property
     def materials(self) -> tuple[Material, ...]:
@@ -140,9 +144,8 @@ async def preview_copy(
     original = await get_course(session, course)
     materials = await session.query(list_materials, course, session.person.number)
     assignments = await session.query(list_assignments, course)
-    comment_rows = await session.query(list_comment_bank, course)
-    decrypted = await session.decryptor.decrypt_all_as_staff(comment_rows, BankComment)
-    comments = tuple(comment for comment in decrypted if not isinstance(comment, CannotDecryptError))
+    comment_rows = await session.query(list_records, BankComment.TYPE, session.person.number, course)
+    records = tuple(await load_copyable_records(session, course=course))
     now = await session.now_ms()
     start = min([now, *(row.published for row in materials), *(row.published for row in assignments)])
 
@@ -177,7 +180,10 @@ async def preview_copy(
     ]
     positioned: list[tuple[int, Content | Section, Visibility]] = [
         *((row.sort_order, row.content, get_visibility(row)) for row in materials if not row.archived),
-        *((row.sort_order, row.content, Visibility()) for row in await session.query(list_sections, course)),
+        *(
+            (row.sort_order, replace(row.content, origin=row.stable_id), Visibility())
+            for row in await session.query(list_sections, course)
+        ),
     ]
     for draft in await list_drafts(session, course=course):
         publish_at = None if get_solved_assignment(draft.content) else shift_optional(draft.row.scheduled_at)
@@ -196,9 +202,8 @@ async def preview_copy(
         contents,
         tuple(copied),
         tutor,
-        comments,
-        len(decrypted) - len(comments),
-        tuple(map(shift_record, await load_copyable_records(session, course=course))),
+        len({row.item for row in comment_rows} - {record.row.item for record in records}),
+        records,
     )
 
 
@@ -219,6 +224,9 @@ async def copy_course(
         InvalidInputError: A field is invalid, there are too many drafts, or there are drafts and no quorum.
         NodeUnreachableError: The local node does not answer. What was written until then remains.
     """
+    if not comments:
+        records = tuple(record for record in plan.records if not isinstance(record.content, BankComment))
+        plan = dataclasses.replace(plan, records=records)
     if plan.draft_count > limits.MAX_DRAFTS:
         raise InvalidInputError(
             _("A course can have at most {count} drafts and scheduled items.").format(
@@ -226,13 +234,10 @@ async def copy_course(
             ),
             hint=_("Copy it without the publication schedule, or archive some items first."),
         )
-    if (plan.draft_count or plan.records) and not (await session.status()).quorum:
-        raise InvalidInputError(
-            _("Drafts cannot be copied while the school network is unavailable."),
-            hint=_("Wait a moment and try again."),
-        )
+    if plan.draft_count or plan.records:
+        await _require_quorum(session)
     copier = _Copier(session, plan)
-    staff = await copier.create(content)
+    await copier.create(content)
     total = len(plan.assignments) + len(plan.contents)
     stable_ids: dict[int, int] = {}
     for done, assignment in enumerate(plan.assignments):
@@ -248,47 +253,65 @@ async def copy_course(
             solved = item.solutions.assignment  # they remain solutions even if it is not copied
             item = replace(item, solutions=Solutions(stable_ids.get(solved, solved)))
         await copier.add(item, visibility)
-    for comment in plan.comments[: limits.MAX_COMMENTS] if comments else ():
-        await copier.send(partial(_build_comment_command, copier.course, comment, staff), _("a comment"))
     await copier.copy_records(stable_ids)
     return copier.course, await copier.finish()
 
 
-def _build_comment_command(
-    course: int, comment: BankComment, staff: Recipient, command_id: CommandRef
-) -> Command:
-    context = command_id.context(COMMENT, course, 0)
-    return CommentSave(course, None, encrypt_item(comment, context, staff=staff, student=None))
+async def reuse_assignment(session: Session, *, assignment: int, course: int, due_ms: int) -> BatchResult:
+    """Copy an assignment into `course` as a draft, with its attachments, rubric and tutor setting.
+
+    Raises:
+        InvalidInputError: There is no quorum.
+    """
+    await _require_quorum(session)
+    row = await get_assignment(session, assignment)
+    tutor = {
+        setting.assignment: setting for setting in await session.query(list_stored_tutor_settings, row.course)
+    }
+    records = tuple(await load_copyable_records(session, course=row.course, assignment=assignment))
+    source = await get_course(session, row.course)
+    copier = _Copier(session, CopyPreview(source.content, (), (), tutor, 0, records), course)
+    if number := await copier.add(
+        replace(row.content, due=due_ms, zone=session.zone), Visibility(is_draft=True)
+    ):
+        await copier.copy_tutor_setting(assignment, number, is_draft=True)
+        await copier.copy_records({assignment: number, row.stable_id: number})
+    return await copier.finish()
+
+
+async def _require_quorum(session: Session) -> None:
+    if not (await session.status()).quorum:
+        raise InvalidInputError(
+            _("Drafts cannot be copied while the school network is unavailable."),
+            hint=_("Wait a moment and try again."),
+        )
 
 
 class _Copier:
     """Writes the items of a copy in order and collects their results."""
 
-    def __init__(self, session: Session, plan: CopyPreview) -> None:
-        self.course = 0
+    def __init__(self, session: Session, plan: CopyPreview, course: int = 0) -> None:
+        self.course = course
         self._session = session
         self._plan = plan
         self._label = _("Copy of “{title}”").format(title=plan.content.title)
         self._sent: list[tuple[str, WriteResult]] = []
         self._failed: list[tuple[str, str]] = []
 
-    async def create(self, content: Course) -> Recipient:
-        """Create the empty course, and return its staff key."""
+    async def create(self, content: Course) -> None:
+        """Create the empty course."""
         session = self._session
         recovery = Recipient(1, (await session.query(get_school))[0].recovery)
         recipients = {session.person.number: session.decryptor.own_recipient()}
-        staff: list[Recipient] = []
 
         def build_command(command_id: CommandRef) -> Command:
             generation = create_key_generation(
                 session.cluster_id, command_id.reference, 1, recipients, recovery
             )
-            staff.append(Recipient(1, generation.public))
             return CourseCreate(content, generation)
 
         self.course = await self.send(build_command, content.title)
         await self.copy_tutor_setting(0, None)
-        return staff[0]
 
     async def send(self, command: Command | Callable[[CommandRef], Command], name: str) -> int:
         sent = await self._session.send(command, label=self._label, wait_s=0)

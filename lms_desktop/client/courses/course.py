@@ -51,6 +51,7 @@ from lms_desktop.school.courses import (
     CourseUnenrol,
     GroupRow,
     MemberRow,
+    list_assistants,
     list_groups,
     list_members,
 )
@@ -69,6 +70,7 @@ from lms_desktop.school.sections import SectionRow, list_sections
 from lms_desktop.school.submission_status import (
     ProgressRow,
     SubmissionStatusRow,
+    initial_status,
     list_course_progress,
     list_student_statuses,
 )
@@ -83,7 +85,7 @@ class CourseDetails:
     Attributes:
         statuses: The student's own submission statuses by assignment id. Empty for other users.
         groups: Empty for students.
-        members: Empty for students.
+        members: Instructors, teaching assistants, then students. Empty for students.
         progress: Progress by student id. Empty for students.
         instructors: Names of the course staff.
         drafts: Empty unless the user is course staff.
@@ -145,6 +147,13 @@ async def load_course_details(session: Session, *, course: int) -> CourseDetails
     announcement_rows = await list_announcements(session, course)
     if not (row.teaches or row.is_student):  # Nothing is unread for a visiting administrator.
         announcement_rows = [replace(item, new=False) for item in announcement_rows]
+    members: tuple[MemberRow, ...] = ()
+    if can_view_roster:
+        members = (
+            *(item for item in people if item.staff),
+            *await session.query(list_assistants, course),
+            *(item for item in people if not item.staff and item.person in progress),
+        )
     return CourseDetails(
         row,
         tuple(item for item in materials if row.is_staff or not item.archived),
@@ -152,12 +161,29 @@ async def load_course_details(session: Session, *, course: int) -> CourseDetails
         tuple(item for item in assignments if row.is_staff or not item.archived),
         {status.assignment: status for status in statuses},
         tuple(await session.query(list_groups, course)) if can_view_roster else (),
-        tuple(item for item in people if item.staff or item.person in progress) if can_view_roster else (),
+        members,
         progress,
         tuple(item.name for item in people if item.staff),
         tuple(announcement_rows),
         await list_drafts(session, course=course) if row.is_staff else (),
         get_last_deadlines(assignments, accommodations),
+    )
+
+
+def as_student(details: CourseDetails) -> CourseDetails:
+    """Reduce a staff member's `details` to what a student who has submitted nothing would see."""
+    assignments = tuple(row for row in details.assignments if not row.archived)
+    return dataclasses.replace(
+        details,
+        row=replace(details.row, is_staff=False, is_assistant=False, is_student=True),
+        materials=tuple(replace(row, read=row.revision) for row in details.materials if not row.archived),
+        assignments=assignments,
+        statuses={row.assignment: initial_status(row, details.row) for row in assignments},
+        announcements=tuple(replace(row, new=False) for row in details.announcements if not row.withdrawn),
+        groups=(),
+        members=(),
+        progress={},
+        drafts=(),
     )
 
 
@@ -365,8 +391,12 @@ def format_assignment_status(
     """
     if status is None:
         return deadlines.format_relative_due(row.content.due, now, zone)
-    if status.released is not None:
+    if status.needs_resubmission:
+        return _("returned")
+    if status.released is not None and not status.needs_grading:
         return _("graded")
     if status.submission is not None:
         return _("submitted")
+    if status.due == deadlines.NO_DUE_DATE:
+        return _("not submitted")
     return deadlines.format_time_left(status.due, now, zone)

@@ -13,6 +13,7 @@ from lms_desktop.client.errors import EditConflictError, InvalidInputError
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.assignments import AssignmentClose, AssignmentRow
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.overrides import Override
 from lms_desktop.school.people import get_person_keys
 from lms_desktop.school.revisions import EditConflictRow
@@ -32,6 +33,10 @@ async def grant_extension(
         InvalidInputError: `due_ms` is not after the assignment's due date, or the reason is invalid.
     """
     row = await get_assignment(session, assignment)
+    if row.content.due == NO_DUE_DATE:
+        raise InvalidInputError(
+            _("This assignment has no due date to extend."), hint=_("Set a due date first.")
+        )
     if due_ms <= row.content.due:
         raise InvalidInputError(
             _("An extension must end after the assignment's due date."), location=row.content.title
@@ -57,6 +62,26 @@ async def set_exemption(
     label = _("Exemption from “{title}”") if exempt else _("Remove exemption from “{title}”")
     label = label.format(title=row.content.title)
     return await _update_overrides(session, row, students, label, exempt=exempt, exemption_reason=reason)
+
+
+async def set_resubmission(
+    session: Session, *, assignment: int, student: int, submission: int | None, until_ms: int | None = None
+) -> None:
+    """Ask a student to revise `submission`, or withdraw the request if it is None.
+
+    Args:
+        until_ms: Also grant an extension until then. By default, the student's due date stays.
+
+    Raises:
+        InvalidInputError: The request was rejected, or lost to a colleague's concurrent change.
+    """
+    row = await get_assignment(session, assignment)
+    label = _("Resubmission of “{title}”").format(title=row.content.title)
+    extension = {} if until_ms is None else {"until": until_ms}
+    batch = await _update_overrides(session, row, [student], label, resubmit=submission, **extension)
+    if batch.rejected:
+        name, reason = batch.rejected[0]
+        raise InvalidInputError(reason, location=name)
 
 
 async def close_assignment(session: Session, *, assignment: int, closed: bool = True) -> WriteResult:
@@ -209,4 +234,4 @@ async def list_override_conflicts(session: Session, since: int = 0) -> list[Edit
 
 def _comparable_fields(override: DecryptedOverride) -> tuple[object, ...]:
     content = override.content
-    return content.until, content.extension_reason, content.exempt, content.exemption_reason
+    return content.until, content.extension_reason, content.exempt, content.exemption_reason, content.resubmit

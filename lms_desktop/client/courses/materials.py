@@ -208,7 +208,9 @@ async def add_section(session: Session, *, course: int, title: str) -> WriteResu
 async def rename_section(session: Session, *, section: SectionRow, title: str) -> WriteResult:
     """Rename a section. Raises `EditConflictError` if someone else renamed it first."""
     edit = partial(SectionEdit, section.section)
-    return await send_edit(session, edit, section.section, section.revision, Section(title))
+    return await send_edit(
+        session, edit, section.section, section.revision, replace(section.content, title=title)
+    )
 
 
 async def remove_section(session: Session, *, section: int) -> WriteResult:

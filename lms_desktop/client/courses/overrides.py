@@ -47,9 +47,9 @@ class Overrides:
     def accommodations(self) -> Accommodations:
         """The effective extensions and exemptions, in the form that queries accept."""
         return tuple(
-            Accommodation(*target, override.content.until, override.content.exempt)
+            Accommodation(*target, override.content.until, override.content.exempt, override.content.resubmit)
             for target, override in self.effective.items()
-            if override.content.until is not None or override.content.exempt
+            if override.content.until is not None or override.content.exempt or override.content.resubmit
         )
 
 

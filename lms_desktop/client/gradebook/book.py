@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from lms_desktop.assessment.grading_scheme import HUNDRED_PERCENT, GradeItemRule, GradingScheme
 from lms_desktop.assessment.totals import CourseTotal
-from lms_desktop.school.assignments import AssignmentRow, RequiredFile
+from lms_desktop.school.assignments import AssignmentRow, GradingType, RequiredFile
 from lms_desktop.school.courses import CourseRow
 from lms_desktop.school.gradebook import FINAL_OVERRIDE
 
@@ -25,6 +25,10 @@ class GradeItem:
     def id(self) -> int:
         """An assignment's stable ID, or the slot of the column's manual grades."""
         return self.rule.item
+
+    @property
+    def grading(self) -> GradingType:
+        return GradingType.POINTS if self.assignment is None else self.assignment.content.grading
 
     @property
     def is_override(self) -> bool:

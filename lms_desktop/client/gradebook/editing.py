@@ -19,6 +19,7 @@ from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.records import load_records, release_records, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
+from lms_desktop.school.assignments import GradingType
 from lms_desktop.school.courses import list_members
 from lms_desktop.school.gradebook import list_manual_grades, manual_grade_type
 
@@ -47,7 +48,7 @@ def mark_text(mark: GradeMark) -> str:
 
 
 def parse_edit(book: Gradebook, line: GradebookLine, column: int, text: str) -> CellEdit:
-    """Read points, EX or a blank. The final override takes a percentage or a grade on the scale."""
+    """Read points, Complete, Incomplete, EX or a blank. The override takes a percentage or scale grade."""
     item, text = book.columns[column], text.strip()
     edit = CellEdit(line.student, line.name, item, text, line.cells[column])
     if not book.can_edit(item):
@@ -59,6 +60,10 @@ def parse_edit(book: Gradebook, line: GradebookLine, column: int, text: str) -> 
         text = text.removesuffix("%")
     elif text.upper() == EXEMPT_MARKER:
         return edit._replace(mark=GradeMark(exempt=True))
+    elif text and item.grading is GradingType.COMPLETION:
+        for word, points in ((_("Complete"), item.points), (_("Incomplete"), 0)):
+            if word.casefold().startswith(text.casefold()):
+                return edit._replace(mark=GradeMark(points))
     try:
         return edit._replace(mark=GradeMark(parse_points(text, maximum=item.points)))
     except InvalidInputError as error:

@@ -28,7 +28,7 @@ from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
-from lms_desktop.school.assignments import AssignmentRow, RequiredFile, list_assignments
+from lms_desktop.school.assignments import AssignmentRow, GradingType, RequiredFile, list_assignments
 from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.gradebook import (
     FINAL_OVERRIDE,
@@ -101,7 +101,7 @@ class GradebookLoader:
         columns = [
             GradeItem(row.content.title, row.content.points, scheme.rule_for(row.stable_id), row)
             for row in await session.query(list_assignments, course)
-            if not row.archived
+            if not row.archived and row.content.grading is not GradingType.UNGRADED
         ]
         manual = await load_records(session, ManualColumn, course=course)
         columns += [

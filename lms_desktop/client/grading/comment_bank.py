@@ -1,16 +1,18 @@
-"""A course's comment bank: reusable feedback, encrypted to its staff.
+"""A course's comment bank: reusable feedback, encrypted to its instructors and teaching assistants.
 
 A comment can carry a points adjustment; see `apply_points_adjustment`.
 """
 
+import secrets
 from dataclasses import dataclass
 
-from lms_desktop.client.encryption import COMMENT, BankComment, encrypt_item
-from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.grades import CommentDelete, CommentSave, list_comment_bank
+from lms_desktop.school.comment_bank import BankComment
+from lms_desktop.school.records import RecordDelete, list_records
 
 MAX_COMMENT_CHARS = 2_000
 
@@ -27,12 +29,9 @@ class Comment:
 
 async def list_comments(session: Session, *, course: int) -> tuple[Comment, ...]:
     """Return the course's comments in alphabetical order, skipping any that cannot be decrypted."""
-    rows = await session.query(list_comment_bank, course)
-    decrypted = await session.decryptor.decrypt_all_as_staff(rows, BankComment)
     comments = [
-        Comment(row.comment, content.text, content.points, row.author_name)
-        for row, content in zip(rows, decrypted, strict=True)
-        if not isinstance(content, CannotDecryptError)
+        Comment(record.row.item, record.content.text, record.content.points, record.row.author_name)
+        for record in await load_records(session, BankComment, course=course)
     ]
     return tuple(sorted(comments, key=lambda comment: comment.text.casefold()))
 
@@ -44,7 +43,7 @@ async def save_comment(
 
     Args:
         points: An adjustment in hundredths of a point; negative for a deduction.
-        replaces: The ID of a comment to replace.
+        replaces: The ID of a comment to replace. If a colleague has changed it since, both are kept.
 
     Raises:
         InvalidInputError: The text is empty or too long, or `points` is out of range.
@@ -59,24 +58,20 @@ async def save_comment(
         )
     if points is not None and not -limits.MAX_POINTS <= points <= limits.MAX_POINTS:
         raise InvalidInputError(_("The number of points is too large."), location=_("points"))
-    comment, staff = BankComment(stripped, points), await session.decryptor.staff_recipient(course)
-    return await session.send(
-        lambda command_id: CommentSave(
-            course,
-            replaces,
-            encrypt_item(comment, command_id.context(COMMENT, course, 0), staff=staff, student=None),
-        ),
-        label=_("Comment bank entry"),
+    rows = await session.query(list_records, BankComment.TYPE, session.person.number, course)
+    slot = next((row.slot for row in rows if row.item == replaces), secrets.randbits(62))
+    return await save_record(
+        session, BankComment(stripped, points), course=course, slot=slot, replaces=replaces
     )
 
 
-async def delete_comment(session: Session, *, comment: int) -> WriteResult:
+async def delete_comment(session: Session, *, course: int, comment: int) -> WriteResult:
     """Delete a comment from the comment bank.
 
     Raises:
         CommandRejectedError: The cluster rejected the command.
     """
-    return await session.send(CommentDelete(comment), label=_("Removal from comment bank"))
+    return await session.send(RecordDelete(course, (comment,)), label=_("Removal from comment bank"))
 
 
 def search_comments(comments: tuple[Comment, ...], query: str) -> tuple[Comment, ...]:

@@ -53,7 +53,7 @@ from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.decryption import DecryptedSubmission, decrypt_own_grade, load_file_list
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import AssignmentRow, RequiredFile
+from lms_desktop.school.assignments import Assignment, AssignmentRow, GradingType, RequiredFile
 from lms_desktop.school.courses import CourseRow, MemberRow, list_members
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grades import (
@@ -299,6 +299,32 @@ async def _load_grade_rows(
     return {grade: row for grade, row in rows.items() if grade in students}
 
 
+async def check_grading_change(session: Session, row: AssignmentRow, content: Assignment) -> None:
+    """Raise InvalidInputError if editing an assignment would change what its grades or rubric mean."""
+    old = row.content
+    if content.grading is GradingType.POINTS or (content.grading, content.points) == (
+        old.grading,
+        old.points,
+    ):
+        return
+    roster = await load_grading_roster(session, assignment=row.assignment)
+    if roster.rubric is not None:
+        raise InvalidInputError(
+            _("An assignment with a rubric is graded with points."), hint=_("Remove the rubric first.")
+        )
+    scores = {
+        grade.points
+        for student in roster.rows
+        for grade in (student.latest_grade, student.released_grade)
+        if grade
+    }
+    if scores - {None, 0, content.points}:
+        raise InvalidInputError(
+            _("Some students already have points that do not fit this grading."),
+            hint=_("Clear their points first, or grade with points."),
+        )
+
+
 async def load_file_lists(
     session: Session, submissions: Sequence[SubmissionRow], *, timeout_s: float | None = 10.0
 ) -> dict[int, tuple[FileEntry, ...]]:
@@ -514,7 +540,7 @@ async def regrade(
     *,
     assignment: int,
     row: GradingRow,
-    points: int,
+    points: int | None,
     feedback: str,
     returned: FeedbackFiles | None = None,
     rubric: RubricAssessment | None = None,
@@ -522,7 +548,7 @@ async def regrade(
     """Replace a released grade. The student sees it immediately, and the old grade stays in the history.
 
     Args:
-        points: The score in hundredths of a point.
+        points: The score in hundredths of a point, or None for feedback alone.
         returned: Files to return with the grade.
         rubric: The rubric scores; by default those in `row`. Other points become an adjustment to them.
 
@@ -590,6 +616,16 @@ async def _validate_grade(
     """Validate a grade, and return the course ID and the staff key to encrypt it to."""
     record = await get_assignment(session, assignment)
     check_points(content.points, record.content.points)
+    if record.content.grading is GradingType.COMPLETION and content.points not in (
+        None,
+        0,
+        record.content.points,
+    ):
+        raise InvalidInputError(
+            _("This assignment is graded as complete or incomplete."),
+            location=row.name,
+            hint=_("Enter full points or 0."),
+        )
     if len(content.feedback) > limits.MAX_TEXT_LENGTH:
         raise InvalidInputError(
             _("The feedback is longer than {limit} characters.").format(limit=limits.MAX_TEXT_LENGTH),
@@ -647,8 +683,8 @@ def _withhold_reason(row: GradingRow) -> str:
         return reason
     if row.is_rescored:
         return _("rescoring has not synced yet")
-    if row.saved_grade.points is None:
-        return _("no points yet")
+    if row.saved_grade.is_blank:
+        return _("no grade yet")
     if row.over_maximum:
         return _("points above the maximum")
     if row.exempt:

@@ -21,6 +21,7 @@ from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.announcements import AnnouncementRow
+from lms_desktop.school.assignments import list_unseen_assignments
 from lms_desktop.school.outcomes import Changes, outcome_message
 from lms_desktop.school.overrides import Accommodations
 from lms_desktop.school.receipts import list_pending_claims
@@ -60,6 +61,7 @@ class InboxKind(StrEnum):
     CLASS_ANSWER = "class_answer"
     ANNOUNCEMENT = "announcement"
     MATERIAL = "material"
+    ASSIGNMENT = "assignment"
     REJECTED = "rejected"
     UNSYNCED = "unsynced"
     PENDING_REWRAP = "pending_rewrap"
@@ -100,7 +102,11 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
     if role == Role.STUDENT:
         overview = await load_student_overview(session)
         items, announcements = (
-            [*_student_items(overview), *await _submission_conflict_items(session)],
+            [
+                *_student_items(overview),
+                *await _assignment_items(session, overview.due),
+                *await _submission_conflict_items(session),
+            ],
             overview.announcements,
         )
     else:
@@ -198,6 +204,26 @@ def _student_items(overview: StudentOverview) -> list[InboxItem]:
         )
         for row in overview.pending_rewraps
     ]
+    return items
+
+
+async def _assignment_items(session: Session, outstanding: Sequence[SubmissionStatusRow]) -> list[InboxItem]:
+    """Return an item per assignment that the student has not opened yet, or must resubmit."""
+    unseen = {
+        row.assignment: row.published
+        for row in await session.query(list_unseen_assignments, session.person.number)
+    }
+    items = []
+    for row in outstanding:
+        if row.needs_resubmission:
+            title, timestamp = _("Resubmission requested: “{title}”"), row.released_at or 0
+        elif row.assignment in unseen:
+            title, timestamp = _("New assignment: “{title}”"), unseen[row.assignment]
+        else:
+            continue
+        kind, title = InboxKind.ASSIGNMENT, title.format(title=row.title)
+        key = (kind, row.assignment, row.submission)
+        items.append(InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course))
     return items
 
 

@@ -25,6 +25,7 @@ from lms_desktop.i18n import _, format_long_date
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.school.assignments import AssignmentRow, list_assignments
 from lms_desktop.school.deadlines import (
+    NO_DUE_DATE,
     DeadlineSource,
     format_interval,
     has_passed,
@@ -223,6 +224,8 @@ async def _submitted_assignments(session: Session, course: int, now: int) -> lis
 
 
 def _describe_due_date(state: _AssignmentState) -> list[str]:
+    if state.due == NO_DUE_DATE:
+        return [_("It has no due date.")]
     at, details = state.format_time(state.due), state.details
     if has_passed(state.due, state.now):
         ago = format_interval(state.due, state.now, state.zone)
@@ -256,6 +259,8 @@ def _describe_late_policy(state: _AssignmentState) -> list[str]:
     if state.row.closed:
         until = _("You can submit until {date} at {time}. Late work is not accepted.")
         return [until.format(**at), *lines]
+    if state.due == NO_DUE_DATE:
+        return _describe_due_date(state)
     if has_passed(state.due, state.now):
         policy = _("It can still be submitted, but will be marked late.")
     else:
@@ -359,7 +364,7 @@ def _describe_grade(state: _AssignmentState, details: AssignmentDetails) -> list
         explanation = _describe_no_submission(state, details) if details.current_version is None else []
         return [_("It has not been graded yet."), *explanation]
     if grade.content.points is None:
-        return [grade.content.feedback]  # holds the decryption error
+        return [grade.content.feedback]  # feedback without points, or the decryption error
     template = _("You got {points} of {possible} points.")
     lines = [
         template.format(points=format_points(grade.content.points), possible=format_points(grade.max_points))

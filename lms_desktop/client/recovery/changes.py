@@ -10,7 +10,6 @@ from msgspec.structs import asdict, astuple
 
 from lms_desktop.client.courses.drafts import decode_content
 from lms_desktop.client.encryption import (
-    BankComment,
     GradeContent,
     OverrideContent,
     PostContent,
@@ -27,7 +26,7 @@ from lms_desktop.school.courses import CourseCreate, CourseSetGroup, CourseSetSt
 from lms_desktop.school.discussions import ThreadCreate, ThreadPost
 from lms_desktop.school.drafts import DraftContent, DraftSave
 from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
-from lms_desktop.school.grades import CommentSave, GradeCorrect, GradeDraft
+from lms_desktop.school.grades import GradeCorrect, GradeDraft
 from lms_desktop.school.overrides import Override
 from lms_desktop.school.people import get_person_keys
 from lms_desktop.school.records import RECORD_TYPES, RecordSave, record_label
@@ -45,7 +44,6 @@ from lms_desktop.trust.wire import Record, decode
 PLAINTEXT_TYPES: Final[Mapping[type[Command], type[ItemPlaintext]]] = {
     GradeDraft: GradeContent,
     GradeCorrect: GradeContent,
-    CommentSave: BankComment,
     Override: OverrideContent,
     ThreadCreate: QuestionContent,
     ThreadPost: PostContent,

@@ -40,7 +40,6 @@ from lms_desktop.school.drafts import (
 )
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grades import (
-    CommentSave,
     GradeCorrect,
     GradeDraft,
     GradeFile,
@@ -240,8 +239,6 @@ class _Restorer:
             case GradeDraft() | GradeCorrect():
                 course = (await get_assignment(self._session, command.assignment)).course
                 assignment, student = command.assignment, command.student
-            case CommentSave():
-                course, assignment, student = command.course, 0, 0
             case ThreadCreate():
                 course, assignment, student = command.course, command.assignment or 0, command_id.author
             case ThreadPost():

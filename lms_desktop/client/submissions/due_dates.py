@@ -28,6 +28,10 @@ class StudentDeadline:
         return self.status.accepts_submissions(self.now)
 
     @property
+    def has_due_date(self) -> bool:
+        return self.status.due != deadlines.NO_DUE_DATE
+
+    @property
     def is_overdue(self) -> bool:
         """Whether a submission made now would be late."""
         return deadlines.has_passed(self.status.due, self.now)
@@ -54,10 +58,14 @@ class StudentDeadline:
         """A short status, such as "submitted" or the time remaining."""
         if self.status.exempt:
             return _("exempt")
+        if self.status.needs_resubmission:
+            return _("returned")
         if self.status.submission is not None:
             return _("submitted")
         if not self.accepts_submissions:
             return _("closed")
+        if not self.has_due_date:
+            return _("not submitted")
         return deadlines.format_time_left(self.status.due, self.now, self.zone)
 
     def late_policy_text(self) -> str:
@@ -68,12 +76,14 @@ class StudentDeadline:
             return _("You are exempt from this assignment. It will not be marked missing or late.")
         if not self.accepts_submissions:
             return _("This assignment is closed. Ask your instructor for an extension.")
+        if self.status.closed:
+            return _("Late work is not accepted.")
+        if not self.has_due_date:
+            return ""
         if not self.is_overdue:
-            return _("Due {due}. Work received after that is accepted and marked late.").format(
-                due=self.due_text
-            )
-        return _("This assignment was due {due} ({span} ago). New submissions will be marked late.").format(
-            due=self.due_text, span=format_interval(self.status.due, self.now, self.zone)
+            return _("Work received after the due date is accepted and marked late.")
+        return _("This assignment was due {span} ago. New submissions will be marked late.").format(
+            span=format_interval(self.status.due, self.now, self.zone)
         )
 
     def extension_text(self) -> str:
@@ -89,6 +99,8 @@ class StudentDeadline:
         replacement = _("This replaces version {number}, which stays in your submission history.").format(
             number=number
         )
+        if not self.has_due_date:
+            return replacement
         if not self.is_overdue:
             timing = _("The new version is on time if it is received by {due}.").format(due=self.due_text)
         else:
@@ -109,7 +121,9 @@ class StudentDeadline:
 
     def unsubmit_text(self, number: int) -> str:
         """Explain the consequences of withdrawing version `number`."""
-        return _(
+        text = _(
             "The assignment will be marked as not submitted. Version {number} and its receipt stay in the "
-            "submission history, visible to you and your instructor. Resubmit by {due} to be on time."
-        ).format(number=number, due=self.due_text)
+            "submission history, visible to you and your instructor."
+        ).format(number=number)
+        timing = _("Resubmit by {due} to be on time.").format(due=self.due_text)
+        return f"{text} {timing}" if self.has_due_date else text

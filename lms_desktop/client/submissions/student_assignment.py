@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from lms_desktop.assessment.annotations import Annotation
-from lms_desktop.client.courses.course import get_assignment, open_assignment
+from lms_desktop.client.courses.course import get_assignment, get_course, open_assignment
 from lms_desktop.client.courses.overrides import get_own_permit, load_overrides
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, FileWriteError, InvalidInputError
@@ -21,10 +21,10 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import deadlines
 from lms_desktop.school.annotations import AnnotationBatch
-from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.assignments import AssignmentRow, AssignmentSeen, GradingType, list_unseen_assignments
 from lms_desktop.school.grades import GradeRow, GradeSeen, list_released_grade_history
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.submission_status import SubmissionStatusRow, get_student_status
+from lms_desktop.school.submission_status import SubmissionStatusRow, get_student_status, initial_status
 from lms_desktop.school.submissions import (
     Submission,
     SubmissionRow,
@@ -52,6 +52,7 @@ class ReleasedGrade:
     max_points: int
     is_regraded: bool
     annotated_versions: tuple[SubmissionRow, ...]
+    grading: GradingType = GradingType.POINTS
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,6 +109,24 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
     )
 
 
+async def load_assignment_preview(session: Session, *, assignment: int) -> AssignmentDetails:
+    """Load an assignment for staff as a student who has submitted nothing would see it."""
+    row = await get_assignment(session, assignment)
+    status = initial_status(row, await get_course(session, row.course))
+    deadline = StudentDeadline(status, row.content.due, await session.now_ms(), session.zone)
+    return AssignmentDetails(row, deadline, "", "", (), None, (), None)
+
+
+async def mark_assignment_seen(session: Session, status: SubmissionStatusRow) -> None:
+    """Clear the student's notification of a new assignment. Offline it stays, to keep the outbox for work."""
+    if status.is_inactive or not status.is_outstanding:
+        return
+    unseen = await session.query(list_unseen_assignments, status.student)
+    if any(row.assignment == status.assignment for row in unseen) and (await session.status()).quorum:
+        label = _("Viewed “{title}”").format(title=status.title)
+        await session.send(AssignmentSeen(status.assignment), label=label, wait_s=0)
+
+
 async def mark_grade_seen(session: Session, *, assignment: int) -> None:
     """Mark the student's released grade as read, which clears the unread badge."""
     statuses = await session.query(get_student_status, assignment, session.person.number, ())
@@ -151,6 +170,7 @@ async def load_released_grade(session: Session, status: SubmissionStatusRow) -> 
                 status.points,
                 row.correction or has_earlier_grade,
                 await _annotated_versions(session, status),
+                status.grading,
             )
     return None
 

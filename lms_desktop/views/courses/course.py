@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any
 
 from PySide6.QtGui import QDragEnterEvent, QDropEvent
 from PySide6.QtWidgets import QTabWidget, QWidget
@@ -13,17 +12,18 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts as drafts_api
 from lms_desktop.client.courses import extensions as extensions_api
 from lms_desktop.client.courses.drafts import Draft
-from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.school.assignments import Assignment, AssignmentRow
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses import CourseRow, GroupRow, MemberRow
-from lms_desktop.school.deadlines import DeadlineSource, has_passed
+from lms_desktop.school.deadlines import NO_DUE_DATE, DeadlineSource, has_passed
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submission_status import SubmissionStatusRow
 from lms_desktop.views.courses.announcements import AnnouncementsTab
+from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog, ReuseAssignmentDialog
 from lms_desktop.views.courses.base import (
     CourseTab,
     MenuActions,
@@ -33,7 +33,6 @@ from lms_desktop.views.courses.base import (
     with_menu,
 )
 from lms_desktop.views.courses.dialogs import (
-    AssignmentDialog,
     CopyCourseDialog,
     CourseDialog,
     EnrolDialog,
@@ -49,6 +48,7 @@ from lms_desktop.views.people.invitations import ReinviteDialog, show_invitation
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.widgets.common import (
+    Banner,
     Card,
     EmptyState,
     ScrollPage,
@@ -68,7 +68,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
 from lms_desktop.views.widgets.fields import dropped_paths
-from lms_desktop.views.widgets.formatting import format_datetime, format_time_ago, now_ms
+from lms_desktop.views.widgets.formatting import format_due, format_time_ago, now_ms
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import ProseLayout
 from lms_desktop.views.widgets.lists import ListCard
@@ -177,22 +177,27 @@ class AssignmentsTab(CourseTab):
         self.add_button.setVisible(details.can_edit)
         for widget in self._quiz_buttons:
             widget.setVisible(details.row.is_staff)
-        rows = [self._build_row(details, item) for item in details.assignments]
+        rows = [self.build_row(details, item) for item in details.assignments]
         empty = EmptyState(
             "assignment", _("No assignments yet"), _("Published assignments will appear here.")
         )
         self._rows.show_rows(rows, empty)
 
-    def _build_row(self, details: courses_api.CourseDetails, item: AssignmentRow) -> Any:
+    def build_row(
+        self, details: courses_api.CourseDetails, item: AssignmentRow, *, in_section: bool = False
+    ) -> QWidget:
+        """Build an assignment's row for this tab, or for its section on the Materials tab."""
         content, status = item.content, details.statuses.get(item.assignment)
         zone, now = self.context.zone, now_ms()
-        due = _("due {time}").format(time=format_datetime(status.due if status else content.due, zone, now))
+        due = format_due(status.due if status else content.due, zone, now)
         due += " " + _("(extended)") if status and status.reason is DeadlineSource.EXTENSION else ""
-        summary = [due, _("{points} points").format(points=format_points(content.points))]
+        summary = [due, format_grading(content)]
+        if not in_section:
+            summary += [row.content.title for row in details.sections if row.stable_id == content.section]
         if item.timestamp != item.published:
             summary.append(_("edited {time}").format(time=format_time_ago(item.timestamp, zone, now)))
         state = courses_api.format_assignment_status(item, status, now, zone)
-        name = f"course.assignment.{item.assignment}"
+        name = f"course.{'section_assignment' if in_section else 'assignment'}.{item.assignment}"
         main = list_row(
             name,
             content.title,
@@ -205,7 +210,13 @@ class AssignmentsTab(CourseTab):
         description = _("More actions for {title}").format(title=content.title)
         if details.row.is_staff:
             return with_menu(main, more_menu(f"{name}.more", description, *self._build_actions(item)))
+        if details.row.is_assistant:
+            actions: MenuActions = {_("V&iew assignment"): lambda: self._preview(item)}
+            return with_menu(main, more_menu(f"{name}.more", description, actions))
         return main
+
+    def _preview(self, item: AssignmentRow) -> None:
+        self.context.navigate(Route("assignment_preview", item.assignment, item.content.title))
 
     def _save_attachments(self, item: AssignmentRow) -> None:
         self._files.save_files(
@@ -217,6 +228,7 @@ class AssignmentsTab(CourseTab):
         number, title = item.assignment, item.content.title
         general: MenuActions = {
             _("Vie&w submissions"): lambda: self.context.navigate(Route("roster", number, title)),
+            _("V&iew as student"): lambda: self._preview(item),
             _("&Edit ..."): lambda: self.edit(item),
             _("Change &due date ..."): lambda: DueDateDialog(
                 self, self.context, item, self.page.refresh
@@ -225,6 +237,10 @@ class AssignmentsTab(CourseTab):
                 self, self.context, Assignment, number
             ).open(),
         }
+        if item.quiz is None:
+            general[_("C&opy to a course ...")] = lambda: ReuseAssignmentDialog(
+                self, self.context, item, self.page.refresh
+            ).open()
         per_student: MenuActions = {
             _("Grant e&xtension ..."): lambda: self.grant_extension(item),
             _("Exem&pt students ..."): lambda: self._set_exemption(item, exempt=True),
@@ -276,6 +292,9 @@ class AssignmentsTab(CourseTab):
     def _open(self, item: AssignmentRow) -> None:
         if self.details is None or not (self.details.row.teaches or self.details.row.is_student):
             return
+        if self.details.row.is_student and self.session.person.role != Role.STUDENT:
+            self._preview(item)
+            return
         screen = ("quiz" if item.quiz else "grading") if self.details.row.teaches else "assignment"
         self.context.navigate(Route(screen, item.assignment, self.details.row.content.title))
 
@@ -305,10 +324,10 @@ def _build_status_badges(
     closed = (pill(_("Closed"), "warning"),) if item.closed else ()
     state = state[:1].upper() + state[1:]
     if status is None:
-        return (pill(state), *closed)
+        return closed if item.content.due == NO_DUE_DATE else (pill(state), *closed)
     done = status.released is not None or status.submission is not None
     tone = "success" if done else "danger" if has_passed(status.due, now_ms()) else "accent"
-    return (pill(state, tone), *closed)
+    return (pill(state, "warning" if status.needs_resubmission else tone), *closed)
 
 
 class PeopleTab(CourseTab):
@@ -317,15 +336,14 @@ class PeopleTab(CourseTab):
     def __init__(self, page: Page, course: int) -> None:
         super().__init__(page, course)
         self._invited_ids: frozenset[int] = frozenset()
-        self._groups: dict[int, str] = {}
         self.table: Table[MemberRow] = Table(
             "course.people",
             _("People in this course"),
             [
                 Column(_("Name"), lambda member: member.name, strong=True),
                 Column(_("Username"), lambda member: member.username, 170, muted=True),
-                Column("", _format_member_status, 130, tone=lambda member: "accent" if member.staff else ""),
-                Column(_("Group"), lambda member: self._groups.get(member.group, ""), 120, muted=True),
+                Column("", _format_member_status, 160, tone=lambda member: "accent" if member.staff else ""),
+                Column(_("Group"), self._format_groups, 120, muted=True),
                 self._build_count_column(_("Submitted"), "submitted", 100),
                 self._build_count_column(_("Graded"), "graded", 90),
                 self._build_count_column(_("Read"), "read", 80),
@@ -376,7 +394,6 @@ class PeopleTab(CourseTab):
             widget.setVisible(can_manage)
         self.groups.setVisible(details.can_edit and bool(details.progress))
         self._update_groups_menu(details.groups)
-        self._groups = {entry.group: entry.title for entry in details.groups}
         self._invited_ids = frozenset(
             entry.person for entry in details.members if not (entry.staff or entry.key)
         )
@@ -384,6 +401,12 @@ class PeopleTab(CourseTab):
         self.invitations_button.setVisible(bool(self._invited_ids) and can_manage)
         self.table.set_rows(details.members)
         self.table.fit_to_rows(14)
+
+    def _format_groups(self, member: MemberRow) -> str:
+        groups = self.details.groups if self.details else ()
+        return ", ".join(
+            row.title for row in groups if row.group == member.group or member.person in row.assistants
+        )
 
     def _build_count_column(self, title: str, name: str, width: int) -> Column[MemberRow]:
         def count(member: MemberRow) -> int:
@@ -489,7 +512,7 @@ class PeopleTab(CourseTab):
 
 def _format_member_status(member: MemberRow) -> str:
     if member.staff:
-        return _("Staff")
+        return _("Teaching assistant") if member.group else _("Instructor")
     return "" if member.key else _("Invited")
 
 
@@ -515,6 +538,7 @@ class CoursePage(Page):
         self._title = label("", "display", wrap=True)
         self._code = label("", "muted", wrap=True)
         self._description = label("", "muted", wrap=True)
+        self._notice = Banner()
         self._archived = pill(_("Archived"), "warning")
         self._gradebook = button(
             _("&Gradebook"),
@@ -533,12 +557,17 @@ class CoursePage(Page):
             "course.more",
             _("More course actions"),
             {
+                _("&Student view"): lambda: self.context.navigate(
+                    Route("student_view", self._course, _("Student view"))
+                ),
                 _("&Copy to a new term ..."): self._copy_course,
                 _("&Archive or unarchive ..."): self._archive_course,
             },
         )
         self.assignments = AssignmentsTab(self, self._course)
-        self.materials = MaterialsTab(self, self._course)
+        self.materials = MaterialsTab(
+            self, self._course, partial(self.assignments.build_row, in_section=True)
+        )
         self.announcements = AnnouncementsTab(self, self._course)
         self.people = PeopleTab(self, self._course)
         self._setup = SetupCard(
@@ -568,7 +597,9 @@ class CoursePage(Page):
             stretch=0,
         )
         self.set_content(
-            ScrollPage(header, ProseLayout(self._description), self._setup, self.tabs, None, gap=12)
+            ScrollPage(
+                self._notice, header, ProseLayout(self._description), self._setup, self.tabs, None, gap=12
+            )
         )
 
     async def load(self) -> None:
@@ -683,6 +714,23 @@ class CoursePage(Page):
             self.messages,
             toggle_archived,
         )
+
+
+class StudentViewPage(CoursePage):
+    """Shows an instructor their course as students see it."""
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context, route)
+        leave = button(
+            _("&Leave student view"),
+            "course.leave_student_view",
+            on_click=lambda: self._navigate_to("course"),
+        )
+        self._notice.layout().addWidget(leave)
+        self._notice.set_message(_("Student view. Drafts and archived items are hidden."), "accent")
+
+    def show_course(self, details: courses_api.CourseDetails) -> None:
+        super().show_course(courses_api.as_student(details))
 
 
 class CoursesPage(Page):

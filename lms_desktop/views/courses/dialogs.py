@@ -1,4 +1,4 @@
-"""Dialogs for creating and copying courses and for editing assignments, enrolment, staff and groups."""
+"""Dialogs for creating and copying courses and for editing enrolment, staff and groups."""
 
 from __future__ import annotations
 
@@ -9,7 +9,6 @@ from pathlib import Path
 from msgspec.structs import replace
 from PySide6.QtWidgets import (
     QCheckBox,
-    QLineEdit,
     QSpinBox,
     QWidget,
 )
@@ -18,25 +17,17 @@ from lms_desktop.client.courses import copy as copy_api
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import staff as staff_api
 from lms_desktop.client.courses.course import CourseDetails, get_course
-from lms_desktop.client.courses.drafts import Draft, validate_files
-from lms_desktop.client.courses.roster import load_roster
-from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.people.roster.importer import preview_students
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses import Course, CourseRow, GroupRow
-from lms_desktop.views.courses.base import FilesField, FormDialog, format_save_label
-from lms_desktop.views.courses.file_requirements import FileRequirementFields
-from lms_desktop.views.courses.publishing import PublishDialog
+from lms_desktop.views.courses.base import FormDialog, format_save_label
 from lms_desktop.views.people.roster_import import choose_roster_file
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox
 from lms_desktop.views.widgets.dialogs import form_field, line_edit, text_edit
-from lms_desktop.views.widgets.due_date_edit import DueDateEdit, DueDateNotice, zone_hint
 from lms_desktop.views.widgets.fields import RecoveryKeyEdit
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
@@ -76,81 +67,6 @@ class CourseDialog(FormDialog):
         else:
             await courses_api.edit_course(
                 self.session, course=self.course, replaces=self._old.revision, content=content
-            )
-
-
-class AssignmentDialog(PublishDialog):
-    """Creates an assignment, or edits a published or draft one."""
-
-    def __init__(
-        self,
-        parent: QWidget,
-        context: PageContext,
-        course: int,
-        item: AssignmentRow | Draft[Assignment] | None,
-        on_done: Callable[[], None],
-    ) -> None:
-        title = _("Edit assignment") if item else _("New assignment")
-        super().__init__(parent, context, "assignment_dialog", title, (course, item), on_done)
-        self._item = item
-        name, zone = "assignment_dialog", context.zone
-        old = item.content if item else Assignment("", "", None, 0, zone, 1000)
-        self.title = line_edit(f"{name}.title", _("Title"), old.title, limits.MAX_TITLE_LENGTH)
-        self.text = text_edit(f"{name}.text", _("Instructions"), old.text, 120)
-        self.text.setPlaceholderText(_("You can use Markdown, and formulas such as $x^2$."))
-        self.due = DueDateEdit(
-            f"{name}.due", _("Due date ({zone} time)").format(zone=zone), zone, old.due or None
-        )
-        self.points = named(QLineEdit(format_points(old.points)), f"{name}.points", _("Points possible"))
-        self.points.setFixedWidth(100)
-        past_due_warning = _("This due date is in the past. New submissions will be marked late.")
-        note = DueDateNotice(self.due, past_due_warning, self.fit_if_visible)
-        self.files = FilesField(self, f"{name}.file", _("Attachments"), old.files)
-        self.requirements = FileRequirementFields(context, self.tasks, course, old, self.fit_if_visible)
-        self.add(
-            form_field(_("&Title"), self.title),
-            form_field(_("Inst&ructions"), self.text),
-            hbox(
-                form_field(_("&Due date"), self.due, zone_hint(zone)),
-                form_field(_("Po&ints"), self.points, _("possible")),
-                None,
-                gap=24,
-            ),
-            note,
-            form_field(_("Attachments"), self.files),
-            self.requirements,
-        )
-        FormAutosave(self, context, self.autosave_key)
-        if isinstance(item, AssignmentRow):
-            self.tasks.start(self._load(item.assignment, note))
-
-    async def _load(self, assignment: int, note: DueDateNotice) -> None:
-        note.set_roster(await load_roster(self.session, assignment=assignment))
-
-    async def submit_form(self) -> None:
-        title = self.require_text(self.title, _("a title"))
-        points = parse_points(self.points.text(), maximum=limits.MAX_POINTS)
-        if not points:
-            self.points.setFocus()
-            raise InvalidInputError(_("Enter the points possible."))
-        session, old, paths = self.session, self._item, self.files.paths
-        requirements, is_restricted, max_bytes = self.requirements.value()
-        content = Assignment(
-            title=title,
-            text=self.text.toPlainText().strip(),
-            files=self.files.existing,
-            due=self.due.validated_timestamp(),
-            zone=session.zone,
-            points=points,
-            required_files=requirements,
-            required_files_only=is_restricted,
-            max_bytes=max_bytes,
-        )
-        if not isinstance(old, AssignmentRow):
-            await self.publish_or_save(content, await validate_files(paths))
-        else:
-            await courses_api.edit_assignment(
-                session, assignment=old.assignment, replaces=old.revision, content=content, paths=paths
             )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -26,6 +26,7 @@ from lms_desktop.client.courses import materials as api
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.assignments import AssignmentRow
 from lms_desktop.school.courses import CourseRow
 from lms_desktop.school.materials import Material, MaterialRow
 from lms_desktop.school.sections import SectionRow
@@ -78,10 +79,16 @@ def _format_read_count(course: CourseRow, item: MaterialRow) -> str:
 
 
 class MaterialsTab(CourseTab):
-    """Lists materials by section. Staff can drop files to add them and drag items to reorder them."""
+    """Lists each section's materials, then its assignments. Staff can drop files and drag materials."""
 
-    def __init__(self, page: Page, course: int) -> None:
+    def __init__(
+        self,
+        page: Page,
+        course: int,
+        build_assignment_row: Callable[[courses_api.CourseDetails, AssignmentRow], QWidget],
+    ) -> None:
         super().__init__(page, course)
+        self._build_assignment_row = build_assignment_row
         self.setAcceptDrops(True)
         self._files = FileActions(self, page.context, page.tasks)
         self._outline: list[api.OutlineItem] = []  # in display order
@@ -143,6 +150,7 @@ class MaterialsTab(CourseTab):
         self._index_status.clear()
         clear_layout(self._cards)
         rows: DividedRows | None = None
+        sections: dict[int | None, DividedRows] = {}
         for item in self._outline:
             if isinstance(item, SectionRow) or rows is None:
                 rows = DividedRows(columns=False)
@@ -150,6 +158,11 @@ class MaterialsTab(CourseTab):
                 self._cards.addWidget(Card(*heading, rows, gap=0, padding=6))
             if isinstance(item, MaterialRow):
                 rows.box.addWidget(self._build_row(details, item))
+            else:
+                sections[item.stable_id] = rows
+        for assignment in details.assignments:
+            if (rows := sections.get(assignment.content.section)) is not None:
+                rows.box.addWidget(self._build_assignment_row(details, assignment))
         if not self._outline:
             message = _("Files, pages and links for this course will appear here.")
             if details.can_edit:

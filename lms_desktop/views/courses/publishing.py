@@ -333,6 +333,8 @@ def format_release_warning(deadline: int | None, zone: str) -> str:
 def _deadline_text(deadline: int | None, zone: str) -> str:
     if deadline is None:
         return _("The assignment is not published.")
+    if deadline == deadlines.NO_DUE_DATE:
+        return _("The assignment has no due date.")
     if deadlines.has_passed(deadline, now_ms()):
         return _("The due date and all extensions have passed.")
     return _("Students have until {time}, including extensions.").format(

@@ -20,7 +20,7 @@ from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.assignments import AssignmentRow
-from lms_desktop.school.deadlines import format_lateness, format_time_with_zone
+from lms_desktop.school.deadlines import NO_DUE_DATE, format_lateness, format_time_with_zone
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.revisions import ReaderRow
 from lms_desktop.school.submission_status import SubmissionStatusRow
@@ -29,7 +29,7 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import button, hbox, label, relabel, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import choose_save_path, form_field, line_edit
-from lms_desktop.views.widgets.due_date_edit import DueDateEdit, DueDateNotice, zone_hint
+from lms_desktop.views.widgets.due_date_edit import DueDateEdit, DueDateNotice, OptionalDueDateEdit, zone_hint
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
@@ -45,7 +45,7 @@ class DueDateDialog(FormDialog):
         title = _("Change due date for “{title}”").format(title=row.content.title)
         super().__init__(parent, context, "due_dialog", title, _("&Change due date"), on_done)
         self._row = row
-        self.due = DueDateEdit("due_dialog.due", _("Due date"), context.zone, row.content.due)
+        self.due = OptionalDueDateEdit("due_dialog.due", _("Due date"), context.zone, row.content.due)
         past_due_warning = _("This due date is in the past. New submissions will be marked late.")
         self._note = DueDateNotice(self.due, past_due_warning, self.fit_if_visible)
         self.current_due = label("", "muted", wrap=True)
@@ -53,6 +53,7 @@ class DueDateDialog(FormDialog):
         self.add(
             self.current_due,
             form_field(_("&Due date"), self.due, zone_hint(context.zone)),
+            self.due.no_date,
             self._note,
         )
         FormAutosave(self, context, str(row.assignment))
@@ -222,6 +223,9 @@ class ExtensionDialog(_OverrideDialog):
     def on_roster_loaded(self, roster: AssignmentRoster) -> None:
         """Show the regular due date and suggest a one-day extension."""
         content = roster.row.content
+        if content.due == NO_DUE_DATE:
+            self._summary.setText(_("This assignment has no due date to extend."))
+            return
         due = format_time_with_zone(content.due, self.context.zone)
         text = _("“{title}” is due {due}.").format(title=content.title, due=due)
         if roster.row.closed:
@@ -478,7 +482,12 @@ class RosterPage(StudentListPage):
         course = await courses_api.get_course(self.session, self.roster.row.course)
         for action in self._staff_actions:
             action.setVisible(course.is_staff)
-        summary = _("Due {due} ({zone}). {missing} of {students} not submitted.").format(
+        template = (
+            _("No due date. {missing} of {students} not submitted.")
+            if content.due == NO_DUE_DATE
+            else _("Due {due} ({zone}). {missing} of {students} not submitted.")
+        )
+        summary = template.format(
             due=format_datetime(content.due, content.zone, now_ms()),
             zone=content.zone,
             missing=sum(status.is_outstanding for status in statuses),
@@ -495,7 +504,8 @@ class RosterPage(StudentListPage):
         assert self.roster is not None
         late = "" if status.submitted is None else format_lateness(status.due, status.submitted)
         reasons = (self.roster.extensions.get(status.student), self.roster.exemptions.get(status.student))
-        return "  ·  ".join(filter(None, (late, *reasons)))
+        returned = _("Returned for resubmission") if status.needs_resubmission else ""
+        return "  ·  ".join(filter(None, (returned, late, *reasons)))
 
     async def write_csv(self, path: Path) -> Path:
         assert self.roster is not None

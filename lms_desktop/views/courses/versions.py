@@ -9,7 +9,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import versions as api
 from lms_desktop.client.files.blobs import StoredFiles
-from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.points import format_grading
 from lms_desktop.i18n import _
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.materials import Material
@@ -122,7 +122,7 @@ def _format_details(version: Version) -> str:
     """Return the revision's author, points, attachments and the start of its text."""
     parts, content = [_("By {name}").format(name=version.name)], version.content
     if isinstance(content, Assignment):
-        parts.append(_("{points} points").format(points=format_points(content.points)))
+        parts.append(format_grading(content))
     if content.files:
         parts.append(format_file_set(content.files))
     text = content.text or (content.link if isinstance(content, Material) else "")

@@ -22,7 +22,7 @@ from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, mark_text, parse_edit
 from lms_desktop.client.gradebook.explanation import format_percent, format_total
-from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import named, plain_tooltip
 from lms_desktop.views.widgets.tables import PADDING, ROW_HEIGHT, Column, Index, PillDelegate, RowsModel
@@ -46,7 +46,7 @@ def cell_appearance(item: GradeItem, cell: GradebookCell) -> tuple[str, str | No
         return _("unreadable"), "danger"
     tone = "accent" if cell.needs_grading else tone
     if mark.points is not None:
-        text = format_percent(mark.points) if item.is_override else format_points(mark.points)
+        text = format_percent(mark.points) if item.is_override else format_grade(mark.points, item.grading)
         return _("{points} (late)").format(
             points=text
         ) if mark.days_late else text, "danger" if mark.points > item.points else tone

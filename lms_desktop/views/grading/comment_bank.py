@@ -115,7 +115,7 @@ class CommentBankDialog(Dialog):
             self.tasks.start(self._delete(comment), busy=self._delete_button, on_error=self.show_error)
 
     async def _delete(self, comment: Comment) -> None:
-        await api.delete_comment(self._context.session, comment=comment.comment)
+        await api.delete_comment(self._context.session, course=self._course, comment=comment.comment)
         await self._fetch_comments()
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:

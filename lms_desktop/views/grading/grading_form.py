@@ -20,6 +20,7 @@ from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.regrade_requests import Regrades, RegradeThread
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.i18n import _
+from lms_desktop.school.assignments import GradingType
 from lms_desktop.school.deadlines import DeadlineSource
 from lms_desktop.views.grading.rubric_panel import RubricPanel
 from lms_desktop.views.submissions.rubric_card import describe_adjustment
@@ -120,9 +121,7 @@ class GradingForm(QWidget):
             on_click=self.history_requested.emit,
         )
         self._create_rubric_widgets(grader)
-        points_line = wrap_layout(hbox(self.points, self._maximum_label, None))
-        points_field = form_field(_("Points (&G)"), points_line)
-        points_field.findChild(type(self._maximum_label)).setBuddy(self.points)
+        self._create_outcome_widgets()
         feedback_field = form_field(_("Feedback (&C)"), self.feedback)
         self.setLayout(
             vbox(
@@ -138,13 +137,15 @@ class GradingForm(QWidget):
                 self._conflict_buttons,
                 self._request_card,
                 self.rubric,
-                points_field,
+                self._points_field,
+                self._completion_field,
                 self._adjustment,
                 self.error_banner,
                 feedback_field,
                 hbox(self.return_edited, None),
                 hbox(self.attach_button, None, self.rubric_button),
                 hbox(self._open_returned, self._remove_returned, None),
+                hbox(self.resubmit_button, None),
                 self._save_status,
                 self.regrade_button,
                 gap=10,
@@ -159,6 +160,28 @@ class GradingForm(QWidget):
         self._filling = False
         for edit in (self.points, self.feedback):
             edit.installEventFilter(self)
+
+    def _create_outcome_widgets(self) -> None:
+        points_line = wrap_layout(hbox(self.points, self._maximum_label, None))
+        self._points_field = form_field(_("Points (&G)"), points_line)
+        self._points_field.findChild(type(self._maximum_label)).setBuddy(self.points)
+        self._grading = GradingType.POINTS
+        self._completion = DropDown("grading.completion", _("Grade"))
+        self._completion.addItems([_("Not graded"), _("Complete"), _("Incomplete")])
+        self._completion.activated.connect(self._on_completion_chosen)
+        self._completion_field = form_field(_("Grade"), self._completion)
+        self._completion_field.hide()
+        self._can_return = False
+        self.resubmit_button = button(_("Return for resubmission ..."), "grading.resubmit", kind="link")
+
+    def _on_completion_chosen(self, index: int) -> None:
+        self.points.setText(("", format_points(self._maximum), "0")[index])
+        self._on_edit()
+
+    def focus_grade(self) -> None:
+        """Move the focus to the points, or to the field that this grading type has instead."""
+        fields = {GradingType.COMPLETION: self._completion, GradingType.UNGRADED: self.feedback}
+        fields.get(self._grading, self.points).setFocus()
 
     def _create_rubric_widgets(self, grader: int) -> None:
         self._assessment: RubricAssessment | None = None
@@ -185,9 +208,13 @@ class GradingForm(QWidget):
         return next(iter(self._regrades.open_threads(self._row.student)), None) if self._row else None
 
     def set_roster(self, roster: GradingRoster) -> None:
-        """Set the assignment's rubric and regrade requests."""
+        """Set the assignment's grading type, rubric and regrade requests."""
         self._regrades = roster.regrades
-        self.rubric_button.setVisible(roster.row.quiz is None and roster.course.is_staff)
+        self._grading = roster.row.content.grading
+        self._can_return = roster.course.is_staff and roster.row.quiz is None
+        self._points_field.setVisible(self._grading is GradingType.POINTS)
+        self._completion_field.setVisible(self._grading is GradingType.COMPLETION)
+        self.rubric_button.setVisible(self._can_return and self._grading is GradingType.POINTS)
         if roster.rubric != self.rubric.rubric:
             self.rubric.set_rubric(roster.rubric)
             relabel(self.rubric_button, _("Edit rubric") if roster.rubric else _("Add rubric"))
@@ -195,7 +222,7 @@ class GradingForm(QWidget):
     def focus_score(self) -> None:
         """Move the focus to the rubric, or to the points if there is none."""
         if self.rubric.rubric is None:
-            self.points.setFocus()
+            self.focus_grade()
         else:
             self.rubric.focus_criterion()
 
@@ -268,6 +295,15 @@ class GradingForm(QWidget):
         self._show_outdated(student)
         self._other_grader_banner.set_message(_other_grader_notice(student, self._zone), "accent")
         self._history.setVisible(student.saved_grade is not None)
+        self.resubmit_button.setVisible(
+            self._can_return and student.submission is not None and not student.exempt
+        )
+        relabel(
+            self.resubmit_button,
+            _("Cancel resubmission request")
+            if student.needs_resubmission
+            else _("Return for resubmission ..."),
+        )
         self._update_save_status()
 
     def _submission_text(self, student: GradingRow) -> str:
@@ -352,6 +388,7 @@ class GradingForm(QWidget):
     def _set_fields(self, value: GradeContent) -> None:
         self._filling = True
         self.points.setText("" if value.points is None else format_points(value.points))
+        self._completion.setCurrentIndex(0 if value.points is None else 1 if value.points else 2)
         self.feedback.setPlainText(value.feedback)
         self.returned, self._assessment = value.returned, value.rubric
         self._filling = False
@@ -362,7 +399,8 @@ class GradingForm(QWidget):
         cursor = self.feedback.textCursor()
         self._filling = True
         cursor.insertText(text if cursor.atBlockStart() else f"\n{text}")
-        self.points.setText("" if points is None else format_points(points))
+        if self._grading is GradingType.POINTS:
+            self.points.setText("" if points is None else format_points(points))
         self._filling = False
         self._on_edit()
 

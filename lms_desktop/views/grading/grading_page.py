@@ -12,7 +12,6 @@ from contextlib import suppress
 from pathlib import Path, PurePosixPath
 
 from msgspec.structs import replace
-from PySide6.QtGui import QAction
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.rubrics import Criterion
@@ -25,11 +24,12 @@ from lms_desktop.client.grading import grades as api
 from lms_desktop.client.grading.bulk_download import student_folder_name
 from lms_desktop.client.grading.comment_bank import Comment, apply_points_adjustment
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow
-from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.points import format_grade
 from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.i18n import N_, _
+from lms_desktop.school.assignments import GradingType
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions import SubmissionRow
@@ -43,6 +43,7 @@ from lms_desktop.views.grading.grade_import import GradeImportDialog
 from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.grading.quiz_answers import QuizAnswersPane
 from lms_desktop.views.grading.release_dialogs import GradeHistoryDialog, RegradeDialog, ReleaseDialog
+from lms_desktop.views.grading.resubmission import toggle_resubmission
 from lms_desktop.views.grading.return_dialog import ReturnFilesDialog
 from lms_desktop.views.grading.rubric_actions import RubricActions
 from lms_desktop.views.grading.student_list import create_student_list
@@ -73,29 +74,31 @@ def grading_badge(student: GradingRow) -> tuple[str, str]:
         return _("Regrade request"), "accent"
     if student.is_outdated:
         return _("Resubmitted"), "accent"
-    points = format_points(student.latest_grade.points) if student.latest_grade else ""
+    if student.needs_resubmission:
+        return _("Returned"), "warning"
+    points = format_grade(student.latest_grade.points, student.grading) if student.latest_grade else ""
     if student.released is not None:
         return (
             (_("{points}, changed").format(points=points), "warning")
             if student.has_unreleased_changes or student.has_local_draft
             else (points, "success")
         )
-    if student.latest_grade is not None and (
-        student.latest_grade.points is not None or student.latest_grade.feedback
-    ):
-        return _("{points} draft").format(points=points), "warning"
+    if student.latest_grade is not None and not student.latest_grade.is_blank:
+        return _("Draft: {points}").format(points=points), "warning"
     if student.exempt:
         return _("Exempt"), ""
     if student.current_version is None:
         return (_("Unsubmitted"), "warning") if student.versions else (_("Not submitted"), "")
     if student.is_late:
         return _("Late"), "accent"
-    return (_("Incomplete") if student.missing_files else _("To grade")), "accent"
+    return (_("Files missing") if student.missing_files else _("To grade")), "accent"
 
 
 def needs_grading(student: GradingRow, criterion: Criterion | None = None) -> bool:
     """Return whether a non-exempt student's submission has no score yet, overall or for a criterion."""
-    ungraded = student.latest_grade is None or student.latest_grade.points is None or student.is_outdated
+    grade = grade_content(student)
+    feedback_suffices = student.released is not None or student.grading is GradingType.UNGRADED
+    ungraded = student.is_outdated or (grade.is_blank if feedback_suffices else grade.points is None)
     if criterion is not None and student.latest_grade and student.latest_grade.rubric:
         ungraded = student.latest_grade.rubric.score(criterion) is None or student.is_outdated
     return student.current_version is not None and ungraded and not student.exempt
@@ -182,7 +185,7 @@ class GradingPage(Page):
             "J": lambda: self.move_selection(1),
             "K": lambda: self.move_selection(-1),
             "Z": self.next_ungraded,
-            "G": self.form.points.setFocus,
+            "G": self.form.focus_grade,
             "C": self.form.feedback.setFocus,
             "R": self.release,
             "Ctrl+Return": self.save_and_next,
@@ -235,6 +238,7 @@ class GradingPage(Page):
     def _connect_form(self) -> None:
         self._rubric_actions = RubricActions(self, self.form, self.menu.button.menu())
         self.form.rubric.scope_changed.connect(self.refresh)
+        self.form.resubmit_button.clicked.connect(lambda: toggle_resubmission(self, self.form))
         self.form.edited.connect(self._on_edit)
         self.form.next_requested.connect(self.save_and_next)
         self.form.escape_pressed.connect(self.list.setFocus)
@@ -253,7 +257,7 @@ class GradingPage(Page):
         roster = await api.load_grading_roster(
             self.session, assignment=self._assignment, previous=self._roster
         )
-        self.menu.set_roster(roster)
+        self.menu.roster = roster
         if roster.row.quiz is not None:
             self._score_quiz()
         roster = await self._rubric_actions.prepare(roster)
@@ -500,7 +504,7 @@ class GradingPage(Page):
 
     def open_comment_bank(self) -> None:
         """Open the comment bank to insert a comment into the feedback."""
-        if self._roster is not None and self._roster.course.is_staff and self._row is not None:
+        if self._roster is not None and self._row is not None:
             selected = self.form.feedback.textCursor().selection().toPlainText()
             dialog = CommentBankDialog(self, self.context, self._roster.row.course, selected)
             dialog.chosen.connect(self._insert)
@@ -511,7 +515,7 @@ class GradingPage(Page):
         selected = self.form.feedback.textCursor().selection().toPlainText().strip()
         if not selected:
             self.messages.info(_("Select some feedback text first"))
-        elif self._roster is not None and self._roster.course.is_staff:
+        elif self._roster is not None:
             EditCommentDialog(self, self.context, self._roster.row.course, selected).open()
 
     def _insert(self, comment: Comment) -> None:
@@ -659,7 +663,7 @@ class GradingPage(Page):
 
     def _regrade(self) -> None:
         student, content = self._row, self.form.value()
-        if student is None or content.points is None:
+        if student is None or content.is_blank:
             self.form.error_banner.set_message(_("Enter a grade first."), "danger")
             return
         dialog = RegradeDialog(self, self.context, self._assignment, student, content)
@@ -704,6 +708,7 @@ class GradingMenu:
             "grading.more",
             _("&More"),
             (
+                ("assignment", "assignment", _("&View assignment"), self.view_assignment),
                 ("download", "download", _("&Download all submissions ..."), self.download),
                 ("return", "upload", _("&Return annotated files ..."), self.return_files),
                 ("save_csv", "table", _("&Export grades ..."), self.export_csv),
@@ -712,11 +717,11 @@ class GradingMenu:
             ),
         )
 
-    def set_roster(self, roster: GradingRoster) -> None:
-        """Set the assignment, and hide the actions that the grader is not allowed to use."""
-        self.roster = roster
-        bank = self.button.findChild(QAction, "grading.more.bank")
-        bank.setVisible(roster.course.is_staff)
+    def view_assignment(self) -> None:
+        """Show the instructions, attachments and rubric as students see them."""
+        if self.roster is not None:
+            row = self.roster.row
+            self._page.context.navigate(Route("assignment_preview", row.assignment, row.content.title))
 
     def download(self) -> None:
         """Ask for a folder and download all submissions into it."""

@@ -83,7 +83,7 @@ class RegradeReplyDialog(Dialog):
     async def _send(self) -> None:
         text, row = clean_message(self._text.toPlainText()), self._row
         if (grade := self._new_grade) is not None:
-            if grade.points is None:
+            if grade.is_blank:
                 raise InvalidInputError(_("Enter a grade first."))
             await grades.regrade(
                 self._session,

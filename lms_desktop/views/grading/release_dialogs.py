@@ -10,8 +10,9 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.grading import grades as api
 from lms_desktop.client.grading.grades import GradingRow, ReleaseLine, find_grade_conflict, load_grade_history
-from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.assignments import GradingType
 from lms_desktop.views.grading.autosave import notify_conflict
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.submissions.grades import history_card
@@ -48,7 +49,7 @@ class ReleaseDialog(Dialog):
             _("Grades to release"),
             [
                 Column(_("Student"), lambda line: line.row.name, 180, strong=True),
-                Column(_("Points"), lambda line: format_points(_content(line).points), 80, right=True),
+                Column(_("Grade"), lambda line: _format_content(_content(line), line.row), 110, right=True),
                 Column(
                     "",
                     lambda line: (
@@ -93,7 +94,7 @@ class ReleaseDialog(Dialog):
         notice = label(
             _("You can update a released grade, but you cannot hide it again."), "muted", wrap=True
         )
-        self.add(Banner(text, "accent"), outdated_banner, table, notice)
+        self.add(Banner(text, "accent"), outdated_banner, _unscored_banner(preview), table, notice)
         self.submit_button.setEnabled(preview.release_count > 0)
         self.on_submit = self._release
         self.accepted.connect(on_released)
@@ -134,14 +135,14 @@ class RegradeDialog(Dialog):
         released = student.released_grade
         before = Card(
             label(_("CURRENT GRADE"), "eyebrow"),
-            label(format_points(released.points if released else None), "title"),
+            label(_format_content(released or GradeContent(), student), "title"),
             RichTextLabel("regrade.old_feedback", _("Feedback"), released.feedback if released else ""),
             None,
             role="inset",
         )
         after = Card(
             label(_("NEW GRADE"), "eyebrow"),
-            label(format_points(content.points), "title"),
+            label(_format_content(content, student), "title"),
             RichTextLabel("regrade.new_feedback", _("Feedback"), content.feedback),
             label(summarize_names(content.returned.names) if content.returned else "", "muted", wrap=True),
             None,
@@ -160,7 +161,7 @@ class RegradeDialog(Dialog):
             session,
             assignment=assignment,
             row=student,
-            points=content.points or 0,
+            points=content.points,
             feedback=content.feedback,
             returned=content.returned,
             rubric=content.rubric,
@@ -199,3 +200,18 @@ class GradeHistoryDialog(Dialog):
         assignment, student = self._grade_key
         entries = await load_grade_history(self._context.session, assignment=assignment, student=student)
         self._box.addWidget(history_card(entries, self._context.zone))
+
+
+def _format_content(content: GradeContent, row: GradingRow) -> str:
+    return format_points(None) if content.is_blank else format_grade(content.points, row.grading)
+
+
+def _unscored_banner(preview: api.ReleasePreview) -> Banner:
+    count = sum(
+        line.will_release and _content(line).points is None and line.row.grading is not GradingType.UNGRADED
+        for line in preview.lines
+    )
+    text = ngettext(
+        "{n} student gets feedback without points.", "{n} students get feedback without points.", count
+    )
+    return Banner(text.format(n=count) if count else "", "warning")

@@ -10,6 +10,7 @@ from lms_desktop.client.drafts import TextDraft, run_draft_io
 from lms_desktop.client.grading.grades import GradingRoster
 from lms_desktop.client.grading.rubrics import hide_names
 from lms_desktop.i18n import _
+from lms_desktop.school.assignments import GradingType
 from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.grading.regrade_requests import RegradeReplyDialog, RegradeSettingsDialog
 from lms_desktop.views.grading.rubric_editor import RubricDialog
@@ -50,7 +51,11 @@ class RubricActions:
         if self._roster is None:
             stored = await run_draft_io(self._page.session.drafts.load, self._setting, TextDraft)
             self._hide.setChecked(stored is not None)
-        self._edit.setVisible(roster.course.is_staff and roster.row.quiz is None)
+        self._edit.setVisible(
+            roster.course.is_staff
+            and roster.row.quiz is None
+            and roster.row.content.grading is GradingType.POINTS
+        )
         self._regrades.setVisible(roster.course.is_staff)
         self._roster = hide_names(roster) if self._hide.isChecked() else roster
         return self._roster

@@ -43,6 +43,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.formatting import (
     MINUTE_MS,
     format_datetime,
+    format_due,
     format_full_date,
     format_time_ago,
     now_ms,
@@ -242,10 +243,10 @@ class TeachingDashboard(DashboardPage):
         return list_row(
             f"dashboard.grade.{item.assignment}",
             item.title,
-            _("{course_title}  ·  {counts}  ·  due {when}").format(
+            _("{course_title}  ·  {counts}  ·  {when}").format(
                 course_title=item.course_title,
                 counts=", ".join(counts),
-                when=format_datetime(item.due, self.zone, now_ms()),
+                when=format_due(item.due, self.zone, now_ms()),
             ),
             leading=IconLabel("grading", "accent", 22),
             trailing=tuple(pills),
@@ -373,17 +374,21 @@ class StudentDashboard(DashboardPage):
         self.fill_columns(main, side)
 
     def _build_due_row(self, item: SubmissionStatusRow, tone: str) -> RowButton:
-        due = format_datetime(item.due, self.zone, now_ms())
+        due = format_due(item.due, self.zone, now_ms())
         if item.reason is DeadlineSource.EXTENSION:
             due = _("{due} (extended for you)").format(due=due)
         time_left = deadlines.format_time_left(item.due, now_ms(), self.zone)
+        if item.needs_resubmission:
+            time_left, tone = _("Resubmit"), "warning"
+        elif item.due == deadlines.NO_DUE_DATE:
+            time_left = _("Not submitted")
         return list_row(
             f"dashboard.due.{item.assignment}",
             item.title,
-            _("due {due}  ·  {course_title}").format(due=due, course_title=item.course_title),
+            _("{due}  ·  {course_title}").format(due=due, course_title=item.course_title),
             leading=IconLabel("assignment", "accent", 22),
             trailing=(pill(time_left, tone),),
-            accessible_name=_("{time_left}: {title}, {course_title}, due {due}").format(
+            accessible_name=_("{time_left}: {title}, {course_title}, {due}").format(
                 time_left=time_left, title=item.title, course_title=item.course_title, due=due
             ),
             on_click=lambda: self.navigate_to("assignment", item.assignment, item.course_title),

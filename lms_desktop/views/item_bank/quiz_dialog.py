@@ -21,7 +21,7 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, hbox, named, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit
-from lms_desktop.views.widgets.due_date_edit import DueDateEdit, DueDateNotice
+from lms_desktop.views.widgets.due_date_edit import DueDateNotice, OptionalDueDateEdit
 from lms_desktop.views.widgets.fields import DropDown
 
 SETTING_TITLES = {
@@ -51,7 +51,7 @@ class QuizDialog(Dialog):
         )
         self._context, self._bank, self._original, self._slot = context, bank, draft, slot or random_id()
         self.title = line_edit("quiz_dialog.title", _("Title"), draft.title, limits.MAX_TITLE_LENGTH)
-        self.due = DueDateEdit("quiz_dialog.due", _("Due date"), context.zone, draft.due or None)
+        self.due = OptionalDueDateEdit("quiz_dialog.due", _("Due date"), context.zone, draft.due or None)
         self.questions = QuizEntriesField(context, bank, draft.plan.entries)
         self.tabs = named(QTabWidget(), "quiz_dialog.tabs", _("Quiz"))
         named(self.tabs.tabBar(), "quiz_dialog.tab_bar", _("Quiz"))
@@ -62,7 +62,13 @@ class QuizDialog(Dialog):
             self.add(Banner(_("Changes here do not affect the published quiz, which is under Assignments.")))
         due_title = _("Due date ({zone} time)").format(zone=context.zone)
         self.add(
-            hbox(form_field(_("&Title"), self.title), form_field(due_title, self.due), gap=12, stretch=0),
+            hbox(
+                form_field(_("&Title"), self.title),
+                form_field(due_title, self.due),
+                vbox(None, self.due.no_date, 6),
+                gap=12,
+                stretch=0,
+            ),
             DueDateNotice(self.due, _("This due date is in the past."), self.updateGeometry),
             self.tabs,
         )

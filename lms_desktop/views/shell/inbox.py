@@ -31,6 +31,7 @@ KIND_LABELS = {
     InboxKind.REPLY: (N_("New reply"), "accent"),
     InboxKind.CLASS_ANSWER: (N_("Answer"), "accent"),
     InboxKind.ANNOUNCEMENT: (N_("Announcement"), "accent"),
+    InboxKind.ASSIGNMENT: (N_("Assignment"), "accent"),
     InboxKind.MATERIAL: (N_("Material"), ""),
     InboxKind.REJECTED: (N_("Rejected"), "danger"),
     InboxKind.UNSYNCED: (N_("Pending"), "warning"),
@@ -50,7 +51,7 @@ SEVERITY_LABELS = {"success": N_("Done"), "warning": N_("Notice"), "danger": N_(
 def route_for_item(item: InboxItem, role: Role) -> Route | None:
     """Return the page that an inbox item opens, or None if it opens the sync status dialog."""
     match item.kind:
-        case InboxKind.FEEDBACK:
+        case InboxKind.ASSIGNMENT | InboxKind.FEEDBACK:
             return Route("assignment", item.number, item.subtitle)
         case InboxKind.CONFLICT if role is Role.STUDENT:
             return Route("assignment", item.number, item.subtitle)

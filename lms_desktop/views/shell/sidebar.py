@@ -35,6 +35,8 @@ PAGES = {
     "administrator": ("home.dashboard", "AdministratorDashboard"),
     "courses": ("courses.course", "CoursesPage"),
     "course": ("courses.course", "CoursePage"),
+    "student_view": ("courses.course", "StudentViewPage"),
+    "assignment_preview": ("submissions.assignment_page", "AssignmentPreviewPage"),
     "roster": ("courses.roster", "RosterPage"),
     "item_bank": ("item_bank.bank_page", "ItemBankPage"),
     "read_status": ("courses.roster", "ReadStatusPage"),

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.points import format_grade, format_grading, format_points
 from lms_desktop.client.grading.returned_files import open_returned_files
 from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions.student_assignment import (
@@ -19,10 +19,13 @@ from lms_desktop.client.submissions.student_assignment import (
     download_starter_files,
     find_work_folder,
     load_assignment_details,
+    load_assignment_preview,
+    mark_assignment_seen,
     mark_grade_seen,
 )
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.i18n import _
+from lms_desktop.school.assignments import GradingType
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions import SubmissionRow
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -85,6 +88,7 @@ class AssignmentPage(Page):
             on_click=self._choose_receipt,
         )
         self._claim_button.hide()
+        self._notice = Banner()
         self._exemption_banner = Banner("", "success")
         self._extension_banner = Banner("", "accent")
         self._late_policy_banner = Banner("", "accent")
@@ -120,6 +124,7 @@ class AssignmentPage(Page):
         panel.setMaximumWidth(MAX_PANEL_WIDTH)
         panel.setLayout(vbox(self.quiz_panel, self.submit_panel, self.submit_panel.receipt, None, gap=16))
         banners = (
+            self._notice,
             self._conflict_banner,
             self._rewrap_banner,
             self._claims_banner,
@@ -147,6 +152,20 @@ class AssignmentPage(Page):
         if self._details is None:
             self.tasks.start(self._restore_work_folder())
         details = await load_assignment_details(self.session, assignment=self._assignment)
+        is_first_load = self._details is None
+        await self._show(details)
+        if is_first_load:
+            self.context.run_in_background(mark_assignment_seen(self.session, details.deadline.status))
+        self._claim_button.setVisible(await claims_api.had_disaster_recovery(self.session))
+        claims = await claims_api.list_own_claims(self.session, assignment=self._assignment)
+        zone = self.context.zone
+        self._claims_banner.set_message(
+            " ".join(claims_api.format_claim_for_student(claim, zone) for claim in claims), "accent"
+        )
+        if details.deadline.status.has_unread_grade:
+            await mark_grade_seen(self.session, assignment=self._assignment)
+
+    async def _show(self, details: AssignmentDetails) -> None:
         if details.row.content.files is not None:
             self._text.set_attachments(get_stored_files(self.session, details.row.content))
         cards = await load_rubric_cards(self, details)
@@ -158,14 +177,6 @@ class AssignmentPage(Page):
         if details.row.quiz is not None:
             await self.quiz_panel.load(details)
         self.refresh_after([details.deadline.status.due])
-        self._claim_button.setVisible(await claims_api.had_disaster_recovery(self.session))
-        claims = await claims_api.list_own_claims(self.session, assignment=self._assignment)
-        zone = self.context.zone
-        self._claims_banner.set_message(
-            " ".join(claims_api.format_claim_for_student(claim, zone) for claim in claims), "accent"
-        )
-        if details.deadline.status.has_unread_grade:
-            await mark_grade_seen(self.session, assignment=self._assignment)
 
     async def _restore_work_folder(self) -> None:
         """Make file dialogs open in the student's work folder."""
@@ -178,18 +189,17 @@ class AssignmentPage(Page):
         self._details = details
         content, deadline = details.row.content, details.deadline
         self._title.setText(content.title)
-        self._subtitle.setText(
-            _("{course_title}  ·  due {due_text}  ·  {points} points").format(
-                course_title=deadline.status.course_title,
-                due_text=deadline.due_text,
-                points=format_points(content.points),
-            )
-        )
+        due = _("due {time}").format(time=deadline.due_text) if deadline.has_due_date else _("no due date")
+        self._subtitle.setText("  ·  ".join((deadline.status.course_title, due, format_grading(content))))
+        is_returned = deadline.status.needs_resubmission
+        request = _("Your instructor has asked you to revise your work. Read the feedback, then resubmit.")
+        self._notice.set_message(request if is_returned and deadline.accepts_submissions else "", "warning")
         self._status_pill.setText(deadline.summary.capitalize())
         is_exempt = deadline.status.exempt
         done = details.current_version is not None or details.grade is not None or is_exempt
         overdue = deadline.accepts_submissions and deadline.is_overdue
-        restyle(self._status_pill, tone="success" if done else "danger" if overdue else "accent")
+        tone = "success" if done else "danger" if overdue else "accent"
+        restyle(self._status_pill, tone="warning" if is_returned else tone)
         self._exemption_banner.set_message(
             with_reason(deadline.late_policy_text(), details.exemption_reason) if is_exempt else "", "success"
         )
@@ -330,6 +340,16 @@ class AssignmentPage(Page):
         super().close_page()
 
 
+class AssignmentPreviewPage(AssignmentPage):
+    """Shows instructors and teaching assistants an assignment as students see it."""
+
+    async def load(self) -> None:
+        await self._show(await load_assignment_preview(self.session, assignment=self._assignment))
+        self._notice.set_message(_("Student view. Submitting is turned off."), "accent")
+        for widget in (self.submit_panel, self.quiz_panel, self._ask_button):
+            widget.setEnabled(False)
+
+
 def with_reason(sentence: str, reason: str) -> str:
     """Append the reason for an extension or exemption to its message, unless either is empty."""
     if not sentence or not reason:
@@ -360,9 +380,15 @@ def grade_card(grade: ReleasedGrade, context: PageContext, files: FileActions) -
     score = _("{points} of {maximum}").format(
         points=format_points(content.points), maximum=format_points(grade.max_points)
     )
+    if content.points is None or grade.grading is not GradingType.POINTS:
+        score = format_grade(content.points, grade.grading)
     byline = f"{grade.row.author_name}, {format_datetime(grade.row.released or 0, context.zone, now_ms())}"
     header = hbox(
-        vbox(label(_("GRADE"), "eyebrow"), label(score, "display"), gap=0),
+        vbox(
+            label(_("NOT SCORED") if content.points is None else _("GRADE"), "eyebrow"),
+            label(score, "display"),
+            gap=0,
+        ),
         None,
         *([pill(_("Regraded"), "accent")] if grade.is_regraded else []),
     )

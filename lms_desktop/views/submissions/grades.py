@@ -12,7 +12,7 @@ from lms_desktop.client.gradebook.explanation import format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grades import HistoryEntry, load_grade_history
-from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.home import dashboard as dashboard_api
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
@@ -20,6 +20,7 @@ from lms_desktop.client.submissions.student_assignment import (
     mark_grade_seen,
 )
 from lms_desktop.i18n import _
+from lms_desktop.school.assignments import GradingType
 from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submission_status import ProgressRow
@@ -53,13 +54,23 @@ def status_badge(entry: api.StudentGradeEntry) -> tuple[str, str]:
     """Return the label and colour tone for an assignment's status."""
     if entry.has_unread_grade:
         return _("New"), "accent"
+    if entry.needs_resubmission:
+        return _("Returned"), "warning"
     if entry.released is not None:
-        return _("Graded"), "success"
+        return _("Feedback") if entry.content.points is None else _("Graded"), "success"
     if entry.exempt:
         return _("Exempt"), ""
     if entry.submission is not None:
         return (_("Late"), "warning") if entry.is_late else (_("Submitted"), "")
     return (_("Missing"), "danger") if has_passed(entry.due, now_ms()) else (_("Not submitted"), "")
+
+
+def _format_score(entry: api.StudentGradeEntry) -> str:
+    if entry.grading is GradingType.UNGRADED:
+        return _("Ungraded")
+    if entry.grading is GradingType.COMPLETION and entry.content.points is not None:
+        return format_grade(entry.content.points, entry.grading)
+    return f"{format_points(entry.content.points)} / {format_points(entry.points)}"
 
 
 class GradesPage(Page):
@@ -79,7 +90,7 @@ class GradesPage(Page):
                 Column(_("Course"), lambda item: item.course_title, 170, muted=True),
                 Column(
                     _("Points"),
-                    lambda item: f"{format_points(item.content.points)} / {format_points(item.points)}",
+                    _format_score,
                     110,
                     right=True,
                     key=lambda item: -1 if item.content.points is None else item.content.points,
@@ -205,6 +216,8 @@ class GradesPage(Page):
                 _("Submitted, not graded yet.")
                 if details.versions
                 else _("Due {due_text}.").format(due_text=details.deadline.due_text)
+                if details.deadline.has_due_date
+                else _("No due date")
             )
             self._detail.addWidget(Card(label(_("Not released"), "strong"), label(text, "muted"), gap=4))
         if len(history) > 1:
@@ -225,7 +238,12 @@ def history_card(history: tuple[HistoryEntry, ...], zone: str) -> Card:
         card.body.addLayout(
             vbox(
                 hbox(
-                    label(_("{points} points").format(points=format_points(entry.value.points)), "strong"),
+                    label(
+                        _("Feedback")
+                        if entry.value.points is None
+                        else _("{points} points").format(points=format_points(entry.value.points)),
+                        "strong",
+                    ),
                     None,
                     label(f"{format_datetime(grade.timestamp, zone, now_ms())}", "small"),
                 ),

@@ -29,12 +29,14 @@ from lms_desktop.client.files.preflight import CheckedFile, describe_renames
 from lms_desktop.client.submissions import submit as api
 from lms_desktop.client.submissions import temp_files, unsubmitted, working_copies
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, unsubmit
+from lms_desktop.client.submissions.typed_answers import prepare_typed_answer
 from lms_desktop.i18n import N_, _, format_integer, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
-from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.assignments import Assignment, SubmissionType
 from lms_desktop.system import filesystem
 from lms_desktop.views.screen.autosave import TextAutosave
 from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.submissions.answer_editor import TypedAnswerEditor
 from lms_desktop.views.submissions.pdf_dialogs import CombineFilesDialog, TextEntryDialog
 from lms_desktop.views.submissions.receipt import ReceiptBox
 from lms_desktop.views.submissions.selection_dialogs import ExcludedDialog, PlacementDialog
@@ -107,7 +109,7 @@ class SubmitPanel(Card):
         self._closed = False
         self._unchecked: Sequence[Path] = ()
         self._temp_folders: list[Path] = []  # Files generated only for this submission.
-        self._typed_pdf: Path | None = None  # The PDF generated from a text entry.
+        self._typed_file: Path | None = None  # The file generated from typed text.
         self._check_task: asyncio.Task[None] | None = None
         self.error_banner = self._build_error_banner()
         self.resubmit_button = button(
@@ -118,6 +120,7 @@ class SubmitPanel(Card):
         )
         self._submitted_box = wrap_layout(hbox(self.resubmit_button, self.unsubmit_button, None))
         self._picker = self._build_picker()
+        self._editor = TypedAnswerEditor(context, self._on_submit_answer)
         self._checks = vbox(gap=6)
         self._keep_button = button(
             "",
@@ -167,6 +170,7 @@ class SubmitPanel(Card):
         self._sections = (
             self._submitted_box,
             self._picker,
+            self._editor,
             self._review,
             self.progress,
             self._status_label,
@@ -302,7 +306,8 @@ class SubmitPanel(Card):
         if self._saving or self._pending_item is not None:
             return
         self.receipt.show_version(details.current_version)
-        if self._prepared is None and not (self._picker.isVisible() and details.current_version is not None):
+        is_resubmitting = self._picker.isVisible() and details.current_version is not None
+        if self._prepared is None and not is_resubmitting and self._editor.isHidden():
             self._show_idle(details)
 
     def _show_required_files(self, content: Assignment) -> None:
@@ -330,10 +335,35 @@ class SubmitPanel(Card):
         if current is not None and (details.deadline.accepts_submissions or details.deadline.can_unsubmit):
             self._show_only(self._submitted_box)
         elif details.deadline.accepts_submissions:
-            self._show_only(self._picker)
+            self._show_input(details)
         else:
             self._status_label.setText(details.deadline.late_policy_text())
             self._show_only(self._status_label)
+
+    def _show_input(self, details: AssignmentDetails) -> QWidget:
+        """Show the file picker or the answer editor, and return the widget to start in."""
+        if details.row.content.submission_type is SubmissionType.FILES:
+            self._show_only(self._picker)
+            return self.drop_zone.choose
+        self._show_only(self._editor)
+        self._editor.autosave.open(self._text_draft_key)
+        if details.versions:
+            self.tasks.start(self._editor.revise(details.versions[0]), key="revise")
+        return self._editor.text
+
+    def _on_submit_answer(self) -> None:
+        self._editor.autosave.flush()
+        self.tasks.start(self._submit_answer(), busy=self._editor.submit_button, on_error=self._on_bad_file)
+
+    async def _submit_answer(self) -> None:
+        folder = await temp_files.create_temp_folder(self.session, temp_files.GENERATED_PREFIX)
+        self._temp_folders.append(folder)
+        prepared = await prepare_typed_answer(
+            self.session, assignment=self._assignment, text=self._editor.text.toPlainText(), folder=folder
+        )
+        self._typed_file = prepared.files[0].path
+        self.show_selection(prepared, restored=True)  # visible only if saving fails
+        self._submit()
 
     # Selecting files
 
@@ -362,7 +392,7 @@ class SubmitPanel(Card):
         except ClientError as error:  # keep the selection: a USB stick may only be unplugged
             self._on_bad_file(error)
         if self._prepared is None and self._pending_item is None and not self._saving:
-            self._typed_pdf = Path(os.fsdecode(selection.typed)) if selection.typed else None
+            self._typed_file = Path(os.fsdecode(selection.typed)) if selection.typed else None
             self.show_selection(prepared, restored=True)
 
     async def _save_selection(
@@ -375,7 +405,7 @@ class SubmitPanel(Card):
             selection = unsubmitted.SelectionDraft(
                 chosen,
                 self._latest_version,
-                os.fsencode(self._typed_pdf or ""),
+                os.fsencode(self._typed_file or ""),
                 tuple(map(os.fsencode, unchecked)),
                 unsubmitted.pack_excluded(prepared.excluded if prepared else ()),
                 prepared.folders if prepared else (),
@@ -402,8 +432,8 @@ class SubmitPanel(Card):
 
     def _start_resubmission(self) -> None:
         self._title.setText(_("Resubmit assignment"))
-        self._show_only(self._picker)
-        self.drop_zone.choose.setFocus()
+        if self._details is not None:
+            self._show_input(self._details).setFocus()
 
     def add_files(
         self,
@@ -577,7 +607,7 @@ class SubmitPanel(Card):
         self.add_files((pdf.path,))
 
     def _add_typed_pdf(self, pdf: pdf_conversion.ConvertedPdf) -> None:
-        self._typed_pdf = pdf.path
+        self._typed_file = pdf.path
         self._add_generated_pdf(pdf)
 
     def _remove_temp_folders(self) -> None:
@@ -723,7 +753,7 @@ class SubmitPanel(Card):
         await asyncio.to_thread(self.session.drafts.delete, self._note_draft_key)
         if not self._closed:
             self._note_autosave.clear()
-            self._track_submission(item, typed=self._typed_pdf in [entry.path for entry in prepared.files])
+            self._track_submission(item, typed=self._typed_file in [entry.path for entry in prepared.files])
         return True
 
     async def _recheck_files(self, prepared: api.PreparedSubmission, error: InvalidFileError) -> None:

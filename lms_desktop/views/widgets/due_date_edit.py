@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 
 from PySide6.QtCore import QDate, QDateTime, QLocale, Qt, QTime, QTimeZone
 from PySide6.QtGui import QTextCharFormat
-from PySide6.QtWidgets import QCalendarWidget, QDateTimeEdit, QToolButton
+from PySide6.QtWidgets import QCalendarWidget, QCheckBox, QDateTimeEdit, QToolButton
 
 from lms_desktop.client.courses.roster import AssignmentRoster, describe_due_date_change
 from lms_desktop.client.errors import InvalidInputError
@@ -76,6 +76,26 @@ class DueDateEdit(QDateTimeEdit):
         except InvalidInputError:
             self.setFocus()
             raise
+
+
+class OptionalDueDateEdit(DueDateEdit):
+    """A due date field that gives `NO_DUE_DATE` while `no_date` is checked. The owner lays out both."""
+
+    def __init__(self, object_name: str, accessible_name: str, zone: str, ms: int | None = None) -> None:
+        super().__init__(object_name, accessible_name, zone, None if ms == deadlines.NO_DUE_DATE else ms)
+        self.no_date = named(QCheckBox(_("No due date")), f"{object_name}.none", _("No due date"))
+        self.no_date.toggled.connect(self._on_toggled)
+        self.no_date.setChecked(ms == deadlines.NO_DUE_DATE)
+
+    def _on_toggled(self, checked: bool) -> None:
+        self.setDisabled(checked)
+        self.dateTimeChanged.emit(self.dateTime())
+
+    def is_past(self) -> bool:
+        return not self.no_date.isChecked() and super().is_past()
+
+    def timestamp(self) -> int:
+        return deadlines.NO_DUE_DATE if self.no_date.isChecked() else super().timestamp()
 
 
 def first_day_of_week(zone: str) -> Qt.DayOfWeek:

@@ -14,10 +14,10 @@ from lms_desktop.node.replication.missing_content import GRACE_TICKS
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, Server
 from lms_desktop.school.audit import Purge
-from lms_desktop.school.grades import CommentSave
 from lms_desktop.school.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people import PersonAdd, Role
+from lms_desktop.school.records import RecordSave
 from lms_desktop.trust.envelope import ErasedPayload, Tombstone, encode_payload, erase_payload
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.trust.wire import encode
@@ -84,7 +84,7 @@ def test_purge_signed_by_a_machine_is_ignored() -> None:
 
 def test_uncommitted_purge_is_ignored(scenario: Scenario, monkeypatch: pytest.MonkeyPatch) -> None:
     builder = SignedLog(scenario.classroom.world)
-    builder.submit(scenario.classroom.instructor, scenario.commands[CommentSave])
+    builder.submit(scenario.classroom.instructor, scenario.commands[RecordSave])
     index = builder.replica.ledger.applied
     builder.submit(ADMIN, Purge((index,), "It was asked for"))
     monkeypatch.setattr(LedgerReplica, "commit_index", index)

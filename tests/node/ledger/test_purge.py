@@ -20,9 +20,9 @@ from lms_desktop.protocol.consensus import Entry, EntryType, HardState
 from lms_desktop.protocol.peers import MachineStatus
 from lms_desktop.school import rules
 from lms_desktop.school.audit import Purge
-from lms_desktop.school.grades import CommentSave
 from lms_desktop.school.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.records import RecordSave
 from lms_desktop.school.rules import COMMAND_SPECS, is_erasable
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import (
@@ -39,7 +39,7 @@ from tests.node.log_builder import LedgerReplica, dump_tables
 from tests.node.storage.helpers import SIZE, crash_and_reopen, run_steps
 from tests.school.first_week import FirstWeek
 from tests.school.test_authorisation import ALLOWED, Scenario, scenario
-from tests.school.world import ADMIN, KEYS, World, fake_encrypted_item, seed, signing_key_for
+from tests.school.world import ADMIN, KEYS, World, bank_comment, fake_encrypted_item, seed, signing_key_for
 
 __all__ = ["scenario"]
 
@@ -169,14 +169,14 @@ def test_rejected_and_duplicate_commands_are_erased(scenario: Scenario) -> None:
         _sign(school, zoe, class_.ann, client_session, work),
         Envelope(class_.ann, client_session, 3, 100, work.body()).sign(school, ann),
     ]
-    comment = CommentSave(class_.course, None, fake_encrypted_item())
+    comment = bank_comment(class_.course, None, fake_encrypted_item())
     right = _sign(school, signing_key_for("tess"), class_.instructor, client_session, comment)
     other = _sign(
         school,
         signing_key_for("tess"),
         class_.instructor,
         client_session,
-        CommentSave(class_.course, 5, fake_encrypted_item()),
+        bank_comment(class_.course, 5, fake_encrypted_item()),
     )
     codes = [builder.put(encode_payload(envelope.raw)) for envelope in (*wrong, right, other)]
     assert codes == [
@@ -200,7 +200,7 @@ def test_rejected_and_duplicate_commands_are_erased(scenario: Scenario) -> None:
 
 def test_erased_entry_blocks_until_its_purge_arrives(scenario: Scenario) -> None:
     builder = SignedLog(scenario.classroom.world)
-    _, code = builder.submit(scenario.classroom.instructor, scenario.commands[CommentSave])
+    _, code = builder.submit(scenario.classroom.instructor, scenario.commands[RecordSave])
     assert code == 0
     target = builder.replica.ledger.applied
     log = list(builder.replica.log.values())
@@ -217,7 +217,7 @@ def test_erased_entry_blocks_until_its_purge_arrives(scenario: Scenario) -> None
 def test_altered_tombstone_changes_the_digest(scenario: Scenario) -> None:
     """The purge's effects cover the tombstones, so a forged one makes the replica diverge."""
     builder = SignedLog(scenario.classroom.world)
-    other = CommentSave(scenario.classroom.course, None, fake_encrypted_item(generation=1))
+    other = bank_comment(scenario.classroom.course, None, fake_encrypted_item(generation=1))
     _, code = builder.submit(scenario.classroom.instructor, other)
     assert code == 0
     target = builder.replica.ledger.applied
@@ -225,7 +225,8 @@ def test_altered_tombstone_changes_the_digest(scenario: Scenario) -> None:
     erased = ErasedPayload.parse(builder.replica.log[target].payload)
     assert erased is not None
     assert erased.tombstone is not None
-    body = (scenario.classroom.course, 77, msgspec.msgpack.decode(erased.tombstone.body)[2])
+    body = msgspec.msgpack.decode(erased.tombstone.body)
+    body[RecordSave.__struct_fields__.index("slot")] = 77
     forged = replace(erased, tombstone=Tombstone(encode(body), ()))
     log = dict(builder.replica.log)
     log[target] = replace(log[target], payload=encode(forged))
@@ -247,7 +248,7 @@ def test_altered_tombstone_changes_the_digest(scenario: Scenario) -> None:
 )
 def test_invalid_tombstone_halts_the_ledger(scenario: Scenario, tombstone: Tombstone | None) -> None:
     builder = SignedLog(scenario.classroom.world)
-    builder.submit(scenario.classroom.instructor, scenario.commands[CommentSave])
+    builder.submit(scenario.classroom.instructor, scenario.commands[RecordSave])
     target = builder.replica.ledger.applied
     builder.submit(ADMIN, Purge((target,), "It was asked for"))
     erased = ErasedPayload.parse(builder.replica.log[target].payload)
@@ -268,7 +269,7 @@ def test_invalid_tombstone_halts_the_ledger(scenario: Scenario, tombstone: Tombs
 
 def test_student_cannot_purge(scenario: Scenario) -> None:
     builder = SignedLog(scenario.classroom.world)
-    builder.submit(scenario.classroom.instructor, scenario.commands[CommentSave])
+    builder.submit(scenario.classroom.instructor, scenario.commands[RecordSave])
     target = builder.replica.ledger.applied
     before = builder.replica.log[target]
     assert builder.submit(scenario.classroom.ann, Purge((target,), "Mine"))[1] == Outcome.NOT_ADMINISTRATOR
@@ -278,7 +279,7 @@ def test_student_cannot_purge(scenario: Scenario) -> None:
 def test_rolled_back_purge_is_applied_again(scenario: Scenario, tmp_path: Path) -> None:
     """The log and the tables change in one transaction, so a rollback restores both."""
     builder = SignedLog(scenario.classroom.world)
-    envelope, _ = builder.submit(scenario.classroom.instructor, scenario.commands[CommentSave])
+    envelope, _ = builder.submit(scenario.classroom.instructor, scenario.commands[RecordSave])
     target = builder.replica.ledger.applied
     log = list(builder.replica.log.values())
     purge_at = log[-1].index + 1
@@ -324,7 +325,7 @@ class FakeHost:
 
 def test_unverified_erasure_raises_alarm_once_caught_up(scenario: Scenario) -> None:
     builder = SignedLog(scenario.classroom.world)
-    builder.submit(scenario.classroom.instructor, scenario.commands[CommentSave])
+    builder.submit(scenario.classroom.instructor, scenario.commands[RecordSave])
     target = builder.replica.ledger.applied
     builder.submit(ADMIN, Purge((target,), "It was asked for"))
     replica = builder.replay()

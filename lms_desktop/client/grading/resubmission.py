@@ -1,0 +1,59 @@
+"""Returns a submission to its student for revision."""
+
+from lms_desktop.client.courses.extensions import set_resubmission
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading import grades
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.deadlines import has_passed
+
+
+async def return_for_resubmission(
+    session: Session, *, row: grades.GradingRow, grade: GradeContent, due_ms: int
+) -> None:
+    """Release one student's `grade`, then ask them to resubmit (instructors). It is safe to repeat.
+
+    Args:
+        due_ms: The student's new due date, in ms UTC. If it is later than the current one, they get an
+            extension, which also reopens a closed assignment for them.
+
+    Raises:
+        InvalidInputError: The student could not resubmit by then, the grade cannot be released, or there is
+            no quorum.
+    """
+    now, assignment = await session.now_ms(), row.assignment
+    if has_passed(due_ms, max(now, row.due)):
+        raise InvalidInputError(_("Choose a future date that is not before the student's current due date."))
+    until_ms = due_ms if due_ms > row.due else None
+    if row.is_inactive or not (until_ms or row.accepts_submissions(now)):
+        raise InvalidInputError(
+            _("The assignment is closed."), hint=_("Reopen it so that the student can resubmit.")
+        )
+    if not (await session.status()).quorum:
+        raise InvalidInputError(
+            _("Work cannot be returned while the school network is unavailable."),
+            hint=_("Wait a moment and try again."),
+        )
+    await grades.save_grade_draft(
+        session,
+        assignment=assignment,
+        row=row,
+        points=grade.points,
+        feedback=grade.feedback,
+        returned=grade.returned,
+        rubric=grade.rubric,
+    )
+    if await grades.find_grade_conflict(session, assignment=assignment, student=row.student):
+        raise InvalidInputError(
+            _("A colleague has just changed this grade."), hint=_("Review it and try again.")
+        )
+    preview = await grades.preview_release(session, assignment=assignment)
+    for line in (line for line in preview.lines if line.row.student == row.student):
+        if line.will_release:
+            await grades.release_grades(session, preview=grades.ReleasePreview(assignment, (line,)))
+        elif line.row.released is None or line.row.has_unreleased_changes:
+            raise InvalidInputError(_("The grade cannot be released: {reason}.").format(reason=line.reason))
+    await set_resubmission(
+        session, assignment=assignment, student=row.student, submission=row.submission, until_ms=until_ms
+    )

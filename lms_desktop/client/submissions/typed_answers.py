@@ -1,0 +1,50 @@
+"""Typed answers, which are submitted as a UTF-8 text file and so get receipts and versions like any file."""
+
+import asyncio
+from pathlib import Path
+
+from lms_desktop.client.errors import FileWriteError, InvalidInputError
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.submit import PreparedSubmission, open_own_submission, prepare_submission
+from lms_desktop.i18n import _, format_integer
+from lms_desktop.school.submissions import SubmissionRow
+
+ANSWER_FILE_NAME = "answer.txt"
+MAX_ANSWER_CHARS = 100_000
+
+
+async def prepare_typed_answer(
+    session: Session, *, assignment: int, text: str, folder: Path
+) -> PreparedSubmission:
+    """Write an answer into the temporary `folder`, ready for `submit_files`.
+
+    Raises:
+        InvalidInputError: It is blank, too long, or the same as the current submission.
+        FileWriteError: The folder cannot be written.
+    """
+    if not text.strip():
+        raise InvalidInputError(_("Type your answer first."))
+    if len(text) > MAX_ANSWER_CHARS:
+        raise InvalidInputError(
+            _("Shorten your answer to {limit} characters.").format(limit=format_integer(MAX_ANSWER_CHARS))
+        )
+    path = folder / ANSWER_FILE_NAME
+    try:
+        await asyncio.to_thread(path.write_bytes, text.encode(errors="replace"))
+    except OSError as error:
+        raise FileWriteError(
+            _("Your answer could not be saved."), hint=_("Free some disk space and try again.")
+        ) from error
+    prepared = await prepare_submission(session, assignment=assignment, paths=[path])
+    if prepared.is_unchanged:
+        raise InvalidInputError(_("No changes since your last submission"))
+    return prepared
+
+
+async def load_typed_answer(session: Session, version: SubmissionRow) -> str:
+    """Return the text of one of the student's submissions, or "" if it was not typed."""
+    submission = await open_own_submission(session, version=version)
+    for file in submission.files:
+        if file.name == ANSWER_FILE_NAME:
+            return (await submission.read(file)).decode(errors="replace")
+    return ""

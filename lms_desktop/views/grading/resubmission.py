@@ -1,0 +1,70 @@
+"""Returning a submission for the student to revise."""
+
+from lms_desktop.client.courses.extensions import set_resubmission
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.points import format_grade
+from lms_desktop.client.grading.resubmission import return_for_resubmission
+from lms_desktop.i18n import _
+from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
+from lms_desktop.views.grading.grading_form import GradingForm
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.viewer.rich_text_label import RichTextLabel
+from lms_desktop.views.widgets.common import Card, label
+from lms_desktop.views.widgets.dialogs import Dialog, form_field
+from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
+from lms_desktop.views.widgets.formatting import now_ms
+
+
+def toggle_resubmission(page: Page, form: GradingForm) -> None:
+    """Offer to return the form's submission, or withdraw the request if it has been returned."""
+    row, grade = form.row, form.value()
+    if row is None or form.error_banner.text():
+        return
+    if row.needs_resubmission:
+        withdraw = set_resubmission(
+            page.session, assignment=row.assignment, student=row.student, submission=None
+        )
+        page.tasks.start(withdraw, busy=form.resubmit_button)
+    elif grade.is_blank:
+        page.messages.info(_("First write feedback that says what to change"))
+        form.feedback.setFocus()
+    else:
+        dialog = ResubmissionDialog(page, row, grade)
+        dialog.accepted.connect(form.mark_clean)
+        dialog.accepted.connect(page.refresh)
+        dialog.open()
+
+
+class ResubmissionDialog(Dialog):
+    """Shows the feedback that the student will get, and asks when the new version is due."""
+
+    def __init__(self, page: Page, row: GradingRow, grade: GradeContent) -> None:
+        title = _("Return to {name} for resubmission").format(name=row.name)
+        super().__init__(page, "resubmission", title, _("&Return work"), page.messages, risk="visible")
+        self._session, self._row, self._grade = page.session, row, grade
+        self._due: DueDateEdit | None = None
+        self.add(
+            label(
+                _("This is released now, and the assignment returns to the student's to-do list."),
+                "muted",
+                wrap=True,
+            ),
+            Card(
+                label(format_grade(grade.points, row.grading), "strong"),
+                RichTextLabel("resubmission.feedback", _("Feedback"), grade.feedback),
+                role="inset",
+            ),
+        )
+        if row.due != NO_DUE_DATE:
+            zone, due = page.context.zone, None if has_passed(row.due, now_ms()) else row.due
+            self._due = DueDateEdit("resubmission.due", _("Resubmit by"), zone, due)
+            self.add(form_field(_("Resubmit &by"), self._due, zone_hint(zone)))
+        self.on_submit = self._return
+        FormAutosave(self, page.context, str(row.submission))
+
+    async def _return(self) -> None:
+        due_ms = NO_DUE_DATE if self._due is None else self._due.validated_timestamp()
+        await return_for_resubmission(self._session, row=self._row, grade=self._grade, due_ms=due_ms)
+        self.messages.success(_("Returned to {name}").format(name=self._row.name))
