@@ -287,7 +287,7 @@ _MESSAGES: dict[Outcome, str] = {
     ),
     Outcome.UNKNOWN_COHORT: N_("This class no longer exists."),
     Outcome.TOO_MANY_COHORTS: N_("The school has too many classes. Delete those of earlier years."),
-    Outcome.COHORT_FULL: N_("This class has too many members. Split it into smaller classes."),
+    Outcome.COHORT_FULL: N_("There are too many students in this class. Split it into smaller classes."),
     Outcome.NOT_A_QUIZ: N_("This assignment is not a quiz."),
     Outcome.NOT_FOR_QUIZZES: N_("This assignment is a quiz. Open it and start an attempt."),
     Outcome.NOT_IN_SITTING: N_("This exam is not open for you. Ask your instructor to start it."),

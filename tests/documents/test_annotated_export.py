@@ -86,7 +86,7 @@ def test_marks_are_displayed_and_printed_in_place(
     for image in render(pdf):
         for position, colour in EXPECTED_PIXELS.items():
             assert image.convert("RGB").getpixel(position) == pytest.approx(colour, abs=25), position
-        assert image.convert("L").crop((image.width - 160, 20, image.width, 40)).getextrema()[0] < 128
+        assert min(image.convert("L").crop((image.width - 160, 20, image.width, 40)).tobytes()) < 128
     assert "Omar:Trèsbien,Ωμέγα" in page_texts(pdf)[0].replace(" ", "")  # PDFium guesses at spaces
 
 

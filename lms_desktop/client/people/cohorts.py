@@ -20,12 +20,12 @@ def titles_by_member(cohorts: Iterable[CohortRow]) -> defaultdict[int, list[str]
 
 
 async def check_title_available(session: Session, title: str, cohort: int | None) -> None:
-    """Raise `InvalidInputError` if another class has this title, by which rosters refer to it."""
+    """Raise `InvalidInputError` if another cohort has this title, by which rosters refer to it."""
     if any(
         row.cohort != cohort and row.title.casefold() == title.casefold()
         for row in await session.query(list_cohorts)
     ):
-        raise InvalidInputError(_("Another class has this name. Choose a different one."))
+        raise InvalidInputError(_("A class with this name already exists. Choose a different one."))
 
 
 async def save_cohort(

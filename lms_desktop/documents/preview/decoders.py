@@ -6,7 +6,7 @@ import json
 import re
 import zipfile
 from base64 import b64decode
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import cache, partial
 from html import escape
 from typing import Any, Final
@@ -317,7 +317,11 @@ def _decode_bundle(bundle: dict[str, Any], images: _EmbeddedImages) -> Iterator[
     if image := images.from_bundle(bundle):
         yield image
         return
-    renderers = {"text/html": render_html, "text/markdown": render_markdown, "text/latex": render_markdown}
+    renderers: dict[str, Callable[..., RichText]] = {
+        "text/html": render_html,
+        "text/markdown": render_markdown,
+        "text/latex": render_markdown,
+    }
     for mime_type, render in renderers.items():
         if mime_type in bundle:
             content = render(_join_lines(bundle[mime_type]), images.from_url)

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 
-from PySide6.QtWidgets import QComboBox, QProgressBar, QWidget
+from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.assessment.totals import to_percent
 from lms_desktop.client.errors import InvalidInputError
@@ -27,6 +27,7 @@ from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
 from lms_desktop.views.widgets.common import Banner, label, named, set_visible
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
+from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.tables import Column, Table
 
 
@@ -180,7 +181,7 @@ class GradeStatisticsDialog(Dialog):
         )
         self.cancel_button.hide()
         self._book = book
-        choice = named(QComboBox(), "statistics.column", _("Column"))
+        choice = DropDown("statistics.column", _("Column"))
         choice.addItems([_("Course total"), *(column.title for column in book.items)])
         self._summary = label(wrap=True)
         self._histogram = BarChart("statistics.histogram", _("Students by percentage"))

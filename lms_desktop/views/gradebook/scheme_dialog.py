@@ -50,6 +50,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
 )
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit, text_edit
+from lms_desktop.views.widgets.fields import DropDown
 
 NUMBER_WIDTH = 120
 CATEGORY_WIDTH = 200
@@ -99,8 +100,7 @@ class CategoriesEditor(QWidget):
             divider(),
         )
         for number, item in enumerate(book.items):
-            category = named(
-                QComboBox(),
+            category = DropDown(
                 f"scheme.item.{number}.category",
                 _("Category of {title}").format(title=item.title),
             )

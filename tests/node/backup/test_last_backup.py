@@ -44,7 +44,7 @@ def machines_db(names: Mapping[int, str], storage_nodes: Collection[int]) -> sql
     for number, name in names.items():
         db.execute(
             "INSERT INTO school_machines VALUES "
-            "(?, ?, ?, '', 1, 1, x'', x'', 1, 0, ?, 0, NULL, 0, NULL, NULL)",
+            "(?, ?, ?, '', 1, 1, x'', x'', 1, 0, ?, 0, 0, NULL, 0, NULL, NULL)",
             (number, name, bytes([number]), number in storage_nodes),
         )
     return db

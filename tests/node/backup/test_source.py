@@ -10,7 +10,7 @@ from lms_desktop.backup.format import BackedUpEntry, decode_entries
 from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine import identity
-from lms_desktop.node.storage import log_storage
+from lms_desktop.node.storage import database, log_storage
 from lms_desktop.node.storage.compaction import compact, is_compaction_due
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.storage.segment_files import SegmentDirectory
@@ -29,6 +29,7 @@ def test_only_storage_nodes_and_self_are_trusted_signers(tmp_path: Path) -> None
     second, third, fourth, retired = machines
     school.execute(school.admin, MachineUpdate(retired.number, None, True, None, False))
     school.execute(school.admin, MachineUpdate(retired.number, None, None, None, True))
+    database.connect(tmp_path / log_storage.LEDGER_FILE).close()
     replica = LedgerReplica(str(tmp_path / log_storage.LEDGER_FILE))
     replica.apply(school.entries)
     LedgerReplica.close_all()

@@ -286,7 +286,12 @@ def test_recovery_is_rejected_while_an_alarm_disables_it(tmp_path: Path, replica
     alarms = AlarmRegistry()
     transport = SimpleNamespace(on_request=lambda request_type, handler: None)
     host: Any = SimpleNamespace(
-        leader=None, alarms=alarms, ledger=replica.ledger, storage=None, transport=transport
+        leader=None,
+        machine=1,
+        alarms=alarms,
+        ledger=replica.ledger,
+        storage=SimpleNamespace(snapshot_index=0),
+        transport=transport,
     )
     server: Any = SimpleNamespace(register=handlers.__setitem__)
     unused: Any = None

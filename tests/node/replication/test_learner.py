@@ -95,9 +95,8 @@ def test_guest_with_a_snapshot_gets_entries_instead_of_segments(tmp_path: Path) 
             voter.host.raft.log.compact(voter.host.raft.log.position(5))
             for from_snapshot, expected in ((False, SegmentsAvailable), (True, PulledEntries)):
                 request = PullEntries(2, head, 0, True, from_snapshot)
-                assert isinstance(
-                    await guest.endpoint.transport.request(voter.number, request, WAIT_S), expected
-                )
+                reply = await guest.endpoint.transport.request(voter.number, request, WAIT_S)
+                assert isinstance(reply, expected)
 
     run(main)
 
