@@ -17,6 +17,8 @@ import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+import psutil
+
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses import course
@@ -68,7 +70,7 @@ async def _measure(folder: Path, count: int, seconds: int, rounds: int) -> dict[
         for attempt in attempts:  # so that every save has its full size
             for item in range(QUESTIONS):
                 attempt.answer(Response(item, (ANSWER,)))
-        rate = await _saturate(attempts[:CLIENTS], seconds)
+        throughput = await _saturate(attempts[:CLIENTS], seconds)
         latencies = await _pace(attempts, rounds)
         for student, attempt in zip(students, attempts, strict=True):
             for _checkpoint in range(CHECKPOINT_INTERVAL_MS, HOUR, CHECKPOINT_INTERVAL_MS):
@@ -81,7 +83,7 @@ async def _measure(folder: Path, count: int, seconds: int, rounds: int) -> dict[
             assert history.submitted.save.answers.responses == tuple(attempt.responses.values())
     return {
         "students": count,
-        "answers_per_s": rate,
+        **throughput,
         "class_p95_s": p95(latencies),
         "hour_log_mb": log_bytes / 1e6,
     }
@@ -108,8 +110,9 @@ async def _answer(attempt: QuizAttempt, number: int) -> None:
     assert ack.copies >= 2
 
 
-async def _saturate(attempts: Sequence[QuizAttempt], seconds: int) -> float:
-    started_at = time.perf_counter()
+async def _saturate(attempts: Sequence[QuizAttempt], seconds: int) -> dict[str, float]:
+    processes = [psutil.Process(), *psutil.Process().children()]
+    cpu_before, started_at = _cpu_s(processes), time.perf_counter()
 
     async def client(attempt: QuizAttempt) -> int:
         count = 0
@@ -118,7 +121,15 @@ async def _saturate(attempts: Sequence[QuizAttempt], seconds: int) -> float:
             count += 1
         return count
 
-    return sum(await asyncio.gather(*map(client, attempts))) / (time.perf_counter() - started_at)
+    total = sum(await asyncio.gather(*map(client, attempts)))
+    return {
+        "answers_per_s": total / (time.perf_counter() - started_at),
+        "answer_cpu_ms": 1000 * (_cpu_s(processes) - cpu_before) / total,  # the clients and all nodes
+    }
+
+
+def _cpu_s(processes: Sequence[psutil.Process]) -> float:
+    return sum(sum(process.cpu_times()[:2]) for process in processes if process.is_running())
 
 
 async def _pace(attempts: Sequence[QuizAttempt], rounds: int) -> list[float]:

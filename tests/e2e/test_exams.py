@@ -9,6 +9,7 @@ import pytest
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.cli import verify
+from lms_desktop.client.courses.copy import preview_copy
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import CommandRejectedError, NodeRequestError
 from lms_desktop.client.grading.rewrap import Rewrapper
@@ -289,5 +290,14 @@ def test_answers_that_arrive_after_the_deadline_are_kept_with_both_times(classro
         collected, late = history.versions
         assert (collected.is_late, late.is_late) == (False, True)
         assert late.save.answers.time <= (history.deadline or 0) < (late.received or 0)
+
+    asyncio.run(run())
+
+
+def test_course_copy_leaves_out_published_quizzes(classroom: Classroom) -> None:
+    async def run() -> None:
+        await open_exam(classroom.instructor, classroom.course)
+        plan = await preview_copy(classroom.instructor, course=classroom.course, days=365)
+        assert [copied.number for copied in plan.assignments] == [classroom.assignment]
 
     asyncio.run(run())

@@ -211,6 +211,7 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
             "CourseUnenrol",
             "CourseSetGroup",
         ),
+        *("SittingStart", "SittingEnd", "AttemptStart", "AttemptExtend"),  # They take effect as they commit.
         *("Purge", "Submission", "SubmissionWithdraw", "GradeSeen"),
     }
 

@@ -119,6 +119,8 @@ class CommandFuzzer:
             return None if self.rng.random() < 0.4 else self.value(typing.get_args(kind)[0], name)
         if typing.get_origin(kind) is tuple:
             return tuple(self.value(typing.get_args(kind)[0], name) for _ in range(self.rng.randint(1, 2)))
+        if typing.get_origin(kind) is typing.Literal:
+            return self.rng.choice(typing.get_args(kind))
         if issubclass(kind, Record):
             return self.record(kind)
         if issubclass(kind, IntEnum):

@@ -125,7 +125,7 @@ def test_practice_quiz_gives_instant_feedback_and_fits_a_small_window(mia: Actor
     mia.wait_for_text("Correct: 2 / 2")
     assert mia.page.width() <= mia.window.width()
     submit(mia)
-    mia.wait_for_text("You scored 2 of 2")
+    mia.wait_for_text("You scored 2 of 4")  # The blank essay earns nothing.
 
 
 def test_full_store_is_shown_and_the_attempt_can_still_be_submitted(mia: Actor) -> None:

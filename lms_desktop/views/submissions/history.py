@@ -205,8 +205,10 @@ class SubmissionHistoryPage(Page):
             self._detail.addWidget(Banner(entry.error, "warning"))
 
     def view_submission(self, entry: api.SubmissionEntry) -> None:
-        """Open a submission in the viewer."""
-        if not entry.error:
+        """Open a submission in the viewer, or the quiz that it belongs to."""
+        if entry.row.attempt is not None:
+            self.context.navigate(Route("assignment", entry.row.assignment, entry.row.course_title))
+        elif not entry.error:
             self.context.navigate(Route("version", entry.row.submission, entry.name, entry.row))
 
     async def _open(self, entry: api.SubmissionEntry) -> StoredFiles:
