@@ -14,6 +14,8 @@ from lms_desktop.node.errors import NodeError
 from lms_desktop.node.transport.peer_selector import PeerSupplier
 
 MAX_CONCURRENT_FETCHES = 2
+CHECK_BATCH_SIZE = 256
+"""Blobs looked up on disk in one step. After a restart, a storage node looks up all of them."""
 _log = logging.getLogger(__name__)
 
 
@@ -57,6 +59,7 @@ class BlobReconciler:
         self._sources = sources
         self._complete: set[bytes] = set()
         self._missing: dict[bytes, int] = {}  # manifest hash -> ledger index; 0 for materials
+        self._absent: set[bytes] = set()  # the missing blobs that have been looked up on disk
         self._scanned_index = 0
         self._failed_at: dict[bytes, float] = {}
         self._loss_count = store.loss_count
@@ -83,6 +86,7 @@ class BlobReconciler:
         """Stop tracking the blobs with these manifest hashes."""
         for digest in digests:
             self._complete.discard(digest)
+            self._absent.discard(digest)
             self._missing.pop(digest, None)
             self._failed_at.pop(digest, None)
 
@@ -119,6 +123,8 @@ class BlobReconciler:
             try:
                 if idle:
                     self._prune_missing()
+                self._scan()
+                await self._find_stored()
                 due = self._next_batch()
                 await asyncio.gather(*map(self._fetch_blob, due))
             except Exception:  # the loop must survive, or downloads would stop for good
@@ -143,9 +149,26 @@ class BlobReconciler:
                 self._pruned_at = self._scanned_at
                 self.discard(self._missing.keys() - set(referenced))
 
+    async def _find_stored(self) -> None:
+        """Mark the blobs that are already on disk as complete, without starting a transfer for each."""
+        if len(self._missing) == len(self._absent):
+            return
+        unchecked = [digest for digest in self._missing if digest not in self._absent]
+        for start in range(0, len(unchecked), CHECK_BATCH_SIZE):
+            batch, loss_count = unchecked[start : start + CHECK_BATCH_SIZE], self._store.loss_count
+            stored = await asyncio.to_thread(self._store.complete_blobs, batch)
+            for digest in self._missing.keys() & batch:
+                if digest in stored and loss_count == self._store.loss_count:
+                    self._mark_complete(digest)
+                else:
+                    self._absent.add(digest)
+
+    def _mark_complete(self, digest: bytes) -> None:
+        self.discard((digest,))
+        self._complete.add(digest)
+
     def _next_batch(self) -> list[bytes]:
         """Return the next missing blobs to download, skipping those that failed recently."""
-        self._scan()
         now = time.monotonic()
         retry_s = self._timeouts.blob_retry_interval_s
         due = (digest for digest in self._missing if now - self._failed_at.get(digest, -retry_s) >= retry_s)
@@ -159,9 +182,7 @@ class BlobReconciler:
                 _log.info("could not download blob %s: %s", digest.hex()[:16], error)
             self._failed_at[digest] = time.monotonic()
         else:
-            self._complete.add(digest)
-            self._failed_at.pop(digest, None)
-            self._missing.pop(digest, None)
+            self._mark_complete(digest)
 
     async def _gc_loop(self) -> None:
         while True:

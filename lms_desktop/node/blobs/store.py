@@ -162,6 +162,14 @@ class BlobStore:
                 )
         return [position for position, digest in enumerate(manifest.hashes) if not present[digest]]
 
+    def complete_blobs(self, digests: Iterable[bytes]) -> set[bytes]:
+        """Return those of the manifest hashes whose manifest and chunks are all stored."""
+        return {
+            digest
+            for digest in digests
+            if (manifest := self.manifest(digest)) is not None and not self.missing_chunks(manifest)
+        }
+
     def damaged_chunks(self, manifest: Manifest) -> list[int]:
         """Like `missing_chunks`, but also read every chunk and verify its hash."""
         return [position for position, digest in enumerate(manifest.hashes) if self.chunk(digest) is None]

@@ -124,3 +124,26 @@ def test_corrupt_manifest_does_not_block_garbage_collection_forever(
                 await swarm.close()
 
     run(scenario())
+
+
+def test_restart_does_not_query_the_ledger_for_each_stored_blob(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 2) as (source, machine):
+            digests = [store_blob(machine.store, bytes([number]), 1_000)[0] for number in range(30)]
+            digests.append(store_blob(source.store, b"submitted meanwhile", 1_000)[0])
+            swarms, scans = [Swarm(peer.store, peer.transport) for peer in (source, machine)], []
+
+            def required(after: int) -> RequiredBlobs:
+                scans.append(after)
+                return RequiredBlobs(digests, [])
+
+            reconciler = BlobReconciler(machine.store, swarms[1], required, lambda: digests, lambda: [1])
+            reconciler.start()
+            await until(lambda: all(map(reconciler.has_blob, digests)))
+            assert machine.store.complete_blobs(digests) == set(digests)
+            assert len(scans) < 5
+            await reconciler.close()
+            for swarm in swarms:
+                await swarm.close()
+
+    run(scenario())
