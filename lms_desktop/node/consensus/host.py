@@ -141,6 +141,7 @@ class RaftHost:
         A commit clears it but leaves the timer running, which is cheaper than rescheduling.
         """
         self._apply_retry_timer: asyncio.TimerHandle | None = None
+        self._committed = asyncio.Event()
         self._unwritten: Update | None = None
         self._on_applied, self._on_role_change = Listeners(), Listeners()
         self._on_segments_needed, self._on_read_index = Listeners(), Listeners()
@@ -281,14 +282,19 @@ class RaftHost:
         self._pending.add_request([on_rejected])
         self.step(ReadIndex(context))
 
-    def prepare_for_reader(self) -> None:
-        """Commit applied state so that other connections see it. There is no fsync if nothing has changed.
+    async def commit_for_reader(self) -> None:
+        """Return once other connections can see everything that is applied now.
 
-        Erased data is removed from the write-ahead log too, which back-to-back reads would otherwise prevent.
+        While more entries are in flight, it first waits for the next batch's fsync instead of adding one.
         """
-        for action in (self._commit, self.storage.purge_wal):
-            if not self.is_disk_full:
-                self.run_guarded(action)
+        changes = self.storage.db.total_changes
+        is_busy = bool(self._proposals) or self.raft.log.last.index > self.applied
+        if is_busy and self.storage.committed_changes < changes:
+            self._committed.clear()
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._committed.wait(), self.timeouts.reader_commit_delay_s)
+        if self.storage.committed_changes < changes and not self.is_disk_full:
+            self.run_guarded(self._commit)
 
     def resume_after_repair(self) -> None:
         """Resume applying entries after a corrupt segment has been repaired."""
@@ -495,6 +501,7 @@ class RaftHost:
     def _commit(self) -> None:
         self._flush_at = None
         self.storage.commit()
+        self._committed.set()
 
     def _flush_applied(self) -> None:
         """Commit applied state that no later batch has made durable."""

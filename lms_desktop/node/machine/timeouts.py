@@ -16,6 +16,8 @@ class Timeouts:
     # Consensus and transport
     flush_delay_s: float = 0.05
     """Longest delay before applied state is fsynced. The log itself is fsynced before it is acknowledged."""
+    reader_commit_delay_s: float = 0.01
+    """How long a query on a busy node waits to share the next batch's fsync."""
     voter_leader_timeout_ms: int = 5_000
     """A voter that hears no leader for this long replicates from peers: it may have been demoted unawares."""
     peer_ban_s: float = 60.0

@@ -1,6 +1,6 @@
 """Runs apps' queries on a read-only connection in a worker thread, so that they cannot stall Raft.
 
-The host applies entries in a transaction that stays open. It is committed before each query, so a query sees
+The host applies entries in a transaction that stays open. A query waits for its commit, so it sees
 everything that the node had applied when the request arrived (read-your-writes).
 
 A query runs once, in one read transaction. Further pages are served from memory through a cursor. They are
@@ -64,10 +64,14 @@ class QueryService:
                 translatable("Unknown query “{name}”", name=request.name),
                 hint=translatable("Restart LMS Desktop. If the problem persists, update it."),
             )
-        async with self._lock:
-            while not self._closed:
-                purge_count = self._purge_count
-                self._host.prepare_for_reader()
+        while not self._closed:
+            purge_count = self._purge_count
+            await self._host.commit_for_reader()
+            async with self._lock:
+                if self._closed:
+                    break
+                if not self._host.is_disk_full:  # Back-to-back reads would keep erased data in the WAL.
+                    self._host.run_guarded(self._host.storage.purge_wal)
                 applied, pages = await asyncio.wrap_future(
                     self._worker.submit(self._read, query, bytes(request.arguments))
                 )

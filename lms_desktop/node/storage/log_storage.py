@@ -52,6 +52,7 @@ class LogStorage:
         snapshot_index: The entries up to here are absent, because a guest installed a snapshot. Usually 0.
             Such a log has no segments.
         last_index: The index of the last entry. Invariant: base.index <= last_index.
+        committed_changes: The value of `db.total_changes` at the last `commit`.
         quarantined_path: Where a corrupt database was moved on opening, if there was one.
     """
 
@@ -65,6 +66,7 @@ class LogStorage:
     ) -> None:
         self.path = path
         self.db = db
+        self.committed_changes = 0
         self.quarantined_path = quarantined_path
         self.segments = SegmentStore(db, files, size)
         self._reader = TieredLogReader(db, self.segments)
@@ -242,6 +244,7 @@ class LogStorage:
         with self._rollback_if_disk_full():
             self.db.execute("COMMIT")
             self.db.execute("BEGIN IMMEDIATE")
+        self.committed_changes = self.db.total_changes
 
     @contextmanager
     def _rollback_if_disk_full(self) -> Iterator[None]:

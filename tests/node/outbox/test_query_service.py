@@ -5,6 +5,7 @@ import sqlite3
 import threading
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import cast
@@ -115,5 +116,23 @@ def test_client_starts_over_when_its_cursor_expires(tmp_path: Path) -> None:
             rows = await NodeClient.query(cast(NodeClient, SimpleNamespace(call=call)), list_people)
             assert rows == list_people(node.storage.db)
             assert requests.count(RunQuery) == 2
+
+    run(scenario())
+
+
+def test_queries_on_a_busy_node_share_the_next_commit(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with one_row_pages(tmp_path) as (node, service):
+            host, statements = node.host, list[str]()
+            host.timeouts = replace(host.timeouts, reader_commit_delay_s=WAIT_S)
+            node.storage.db.set_trace_callback(statements.append)
+            rename_everyone(node, "Before")
+            queries = asyncio.gather(*(service.run(PEOPLE) for _ in range(3)))
+            host.propose(b"in flight", lambda _: None)
+            await asyncio.sleep(0)
+            host._commit()  # as the next batch would
+            rename_everyone(node, "After")
+            assert [names(service, page) for page in await queries] == [["Before"] * 4] * 3
+            assert statements.count("COMMIT") == 1
 
     run(scenario())
