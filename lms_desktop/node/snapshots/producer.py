@@ -23,6 +23,7 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.node.ledger.ledger import EntryOutcome
 from lms_desktop.node.snapshots import files, rows
 from lms_desktop.node.snapshots.voter_history import VoterHistory
+from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.alarms import Capability
@@ -118,7 +119,10 @@ class SnapshotProducer:
         ):
             host.run_guarded(host.storage.commit)
             if not host.is_disk_full:
-                self._schedule(entries[-1])
+                try:
+                    self._schedule(entries[-1])
+                except (SegmentCorruptError, sqlite3.Error) as error:  # It would stop the node.
+                    _log.warning("could not start a snapshot at entry %d: %s", last.index, error)
 
     def _cancel_jobs(self) -> None:
         if self._waiting is not None:

@@ -8,6 +8,7 @@ from dataclasses import replace
 from itertools import count
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import msgpack
 import pytest
@@ -24,6 +25,7 @@ from lms_desktop.node.snapshots.old_entries import OldEntryFetcher
 from lms_desktop.node.snapshots.producer import SnapshotProducer
 from lms_desktop.node.snapshots.voter_history import VOTER_CHAIN_FILE
 from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
 from lms_desktop.protocol.peers import GetLogEntry, GetSnapshotChunk, GetSnapshotOffer, SnapshotOffer
 from lms_desktop.school.audit import Checkpoint, Purge
@@ -342,6 +344,21 @@ async def test_voter_that_cannot_write_a_snapshot_keeps_working(lab: SnapshotLab
     guest = lab.guest()
     assert await guest.install()
     assert guest.storage.snapshot_index == index
+    await lab.commit(PersonRename(lab.school.bob.number, "Robert", "bob"))
+
+
+@with_lab
+async def test_corrupt_old_segment_does_not_stop_a_voter_at_a_snapshot_point(lab: SnapshotLab) -> None:
+    host = lab.running[2].host
+    configuration, read = files.read_manifest(lab.path(2)).configuration_index, host.entry
+
+    def entry(index: int) -> object:
+        if index == configuration:
+            raise SegmentCorruptError(0, "is corrupt")
+        return read(index)
+
+    with patch.object(host, "entry", entry):
+        await lab.commit(Purge((lab.secret_index,), "Left the school"))
     await lab.commit(PersonRename(lab.school.bob.number, "Robert", "bob"))
 
 
