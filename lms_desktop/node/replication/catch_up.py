@@ -1,5 +1,6 @@
 """Tracks whether this node's ledger is behind the cluster, so that apps can mark its data as outdated."""
 
+from statistics import median_high
 from typing import Final
 
 from lms_desktop.node.consensus.host import RaftHost
@@ -12,9 +13,9 @@ DISCOVERY_TICKS: Final = 5
 
 
 def cluster_index(host: RaftHost, gossip: Gossip) -> int | None:
-    """Return the highest index known to be committed, or None if no voter is in contact.
+    """Return the cluster's commit index, or None if no voter is in contact.
 
-    Only voters send their status to every node. Their reports are unsigned, which is enough for a display.
+    Only voters send their status to every node. Their reports are unverified, so the median counts.
     A node that replays an old log does not know the current voters yet, so it also believes other storage
     nodes and machines that it has no record of.
     """
@@ -30,7 +31,7 @@ def cluster_index(host: RaftHost, gossip: Gossip) -> int | None:
     committed = host.raft.commit_index
     if host.is_leader or (not reported and committed - ledger.applied > MAX_ROUTINE_LAG):
         return committed
-    return max(committed, *reported) if reported else None
+    return max(committed, median_high(reported)) if reported else None
 
 
 class CatchUpTracker:

@@ -1,6 +1,14 @@
 """When a node reports that it is behind the cluster."""
 
-from lms_desktop.node.replication.catch_up import DISCOVERY_TICKS, MAX_ROUTINE_LAG, CatchUpTracker
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+from lms_desktop.node.replication.catch_up import (
+    DISCOVERY_TICKS,
+    MAX_ROUTINE_LAG,
+    CatchUpTracker,
+    cluster_index,
+)
 
 
 def percentages(*ticks: tuple[int, int | None]) -> list[int | None]:
@@ -25,3 +33,13 @@ def test_isolated_node_stops_waiting_and_resumes_on_contact() -> None:
 
 def test_withdrawn_report_is_not_waited_for() -> None:
     assert percentages((1, 10**9), (5, 5)) == [1, None]
+
+
+def test_one_voter_cannot_make_a_node_look_outdated_or_current() -> None:
+    host = Mock(is_leader=False, raft=Mock(commit_index=10))
+    for outlier in (0, 10**9):
+        reports = {
+            machine: SimpleNamespace(status=SimpleNamespace(role="voter", applied=applied))
+            for machine, applied in enumerate((900, outlier, 900))
+        }
+        assert cluster_index(host, Mock(reports=reports, divergent={}, forked=set())) == 900
