@@ -3,6 +3,7 @@
 import zipfile
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 from msgspec import structs
@@ -75,6 +76,16 @@ def test_rolled_back_machine_is_not_shown_as_offline(ines: Actor) -> None:
         "Offline",
     ]
     assert ines.page._summary.text().startswith("2 of 3 on")
+
+
+def test_guest_file_that_would_trust_one_computer_gets_a_warning(ines: Actor, monkeypatch) -> None:
+    monkeypatch.setattr("lms_desktop.client.machines.machines.list_voters", AsyncMock(return_value=(2,)))
+    ines.press("nav.machines")
+    ines.press_keys("Alt+P")
+    dialog = ines.dialog("provisioning")
+    assert "three storage computers" not in ines.visible_text(dialog)
+    dialog.kind.setCurrentIndex(1)
+    ines.wait_until(lambda: "three storage computers" in ines.visible_text(dialog))
 
 
 def test_guest_provisioning_file_is_created_listed_and_revoked(ines: Actor, tmp_path: Path) -> None:

@@ -212,12 +212,18 @@ async def create_provisioning_file(
     return await asyncio.to_thread(printouts.write_file, destination, file.to_json())
 
 
-async def _pin_voters(session: Session) -> bytes:
+async def list_voters(session: Session) -> Sequence[int]:
+    """Return the IDs of the current voters, which guests with a new provisioning file will trust."""
     entry = await session.link.call(GetEntry((await session.status()).applied))
-    if entry is None:
+    return () if entry is None else entry.voters[-1]
+
+
+async def _pin_voters(session: Session) -> bytes:
+    voters = await list_voters(session)
+    if not voters:
         return b""
     machines = await session.query(list_machines)
-    return voter_pin((row.machine, row.signing_public) for row in machines if row.machine in entry.voters[-1])
+    return voter_pin((row.machine, row.signing_public) for row in machines if row.machine in voters)
 
 
 async def list_provisioning_tokens(session: Session) -> tuple[TokenRow, ...]:

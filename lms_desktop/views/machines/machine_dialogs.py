@@ -39,6 +39,8 @@ class ProvisioningDialog(Dialog):
         self.kind.addItem(_("Guest (reset at every restart)"), True)
         self.kind.currentIndexChanged.connect(lambda _number: self._on_kind())
         self._explanation = label("", "muted", wrap=True)
+        self._has_single_voter = False
+        self._trust_warning = Banner("", "warning")
         self.uses = _create_spin_box("provisioning.uses", _("Maximum number of computers"), 30, 1000)
         self.days = _create_spin_box("provisioning.days", _("Days until it expires"), 7, 400)
         self.add(
@@ -53,6 +55,7 @@ class ProvisioningDialog(Dialog):
             form_field(_("&Label"), self.label),
             form_field(_("Computer &type"), self.kind),
             self._explanation,
+            self._trust_warning,
             hbox(
                 form_field(_("&Maximum computers"), self.uses),
                 form_field(_("Valid for (&days)"), self.days),
@@ -64,6 +67,21 @@ class ProvisioningDialog(Dialog):
         self.submit_button.clicked.disconnect()
         self.submit_button.clicked.connect(self._choose_destination)
         FormAutosave(self, context, "new")
+        self.tasks.start(self._load(), on_error=self.show_error)
+
+    async def _load(self) -> None:
+        self._has_single_voter = len(await api.list_voters(self._session)) == 1
+        self._show_trust_warning()
+
+    def _show_trust_warning(self) -> None:
+        text = _(
+            "Set up three storage computers first. With a file made now, whoever controls the current "
+            "one could show false records on guest computers until the file expires."
+        )
+        self._trust_warning.set_message(
+            text if self._has_single_voter and self.kind.currentData() else "", "warning"
+        )
+        self.fit_to_content()
 
     def _on_kind(self) -> None:
         guests = self.kind.currentData()
@@ -77,7 +95,7 @@ class ProvisioningDialog(Dialog):
             if guests
             else _("Each computer uses the file once and deletes it after joining.")
         )
-        self.fit_to_content()
+        self._show_trust_warning()
 
     def _choose_destination(self) -> None:
         choose_save_path(self, _("Save the provisioning file"), "provision.json", self.save_to)
