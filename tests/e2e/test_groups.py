@@ -3,7 +3,7 @@
 import asyncio
 from pathlib import Path
 from typing import Any
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, patch
 
 import pytest
 
@@ -13,13 +13,14 @@ from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.encryption import GradeContent, SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
 from lms_desktop.client.grading import grades
-from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.questions import discussions
 from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.resources import resource
-from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.changes import ChangeScope, ChangeSet
+from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.submissions import list_assignment_submissions
 from tests.e2e.lab import Classroom, new_assignment, submit_file, temporary_classroom
 
@@ -150,5 +151,38 @@ def test_rewrap_for_group_continues_after_a_rejected_override(
             assert await readable_usernames(tom, other) == set()
             await Rewrapper(instructor).run()
             assert await readable_usernames(tom, other) == {"mia"}
+
+    asyncio.run(run())
+
+
+def test_submission_triggers_a_rewrap_only_if_its_student_has_stale_keys(tmp_path: Path) -> None:
+    async def run() -> None:
+        async with temporary_classroom(tmp_path, students=2) as classroom:
+            (mia, yusuf), assignment = classroom.students, classroom.assignment
+            tom, rewrapper = await add_assistant(classroom), Rewrapper(classroom.instructor)
+
+            async def notify(student: Session) -> None:
+                scope = ChangeScope(Changes.SUBMISSIONS, classroom.course, assignment, student.person.number)
+                await rewrapper.run_if_stale(ChangeSet([scope]))
+
+            before_grouping = await mia.decryptor.staff_recipient(classroom.course, mia.person.number)
+            await save_group(classroom, classroom.instructor, [mia], [tom])
+            with patch.object(type(mia.decryptor), "staff_recipient", return_value=before_grouping):
+                await submit_file(mia, assignment, SUBMISSION_PDF)  # as if it had been queued offline
+            await submit_file(yusuf, assignment, SUBMISSION_PDF)
+            await notify(yusuf)
+            assert await readable_usernames(tom, assignment) == set()
+            await notify(mia)
+            assert await readable_usernames(tom, assignment) == {"mia"}
+
+            account = next(
+                row for row in await people.list_accounts(classroom.admin) if row.username == "yusuf"
+            )
+            invitation = await people.reinvite(classroom.admin, person=account)
+            yusuf = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+            await notify(mia)
+            assert await list_pending_rewraps(yusuf)
+            await notify(yusuf)
+            assert not await list_pending_rewraps(yusuf)
 
     asyncio.run(run())
