@@ -415,7 +415,6 @@ class Shell(QWidget):
         if not self._cover.isHidden():
             await self._load_status()
             return  # the inbox and badges would be outdated
-        await activate_courses(self.session, courses)
         await self._load_inbox()
         if self.session.person.role == Role.STUDENT:
             grades = sum(item.kind == inbox_api.InboxKind.FEEDBACK for item in self.inbox)
@@ -429,6 +428,7 @@ class Shell(QWidget):
             self.tasks.start(self.context.rewrapper.run())
         await self._count_lost_changes()
         await self._load_status()
+        await activate_courses(self.session, courses)  # last, so that downloads do not delay the first page
 
     async def _count_lost_changes(self) -> None:
         count = await lost_changes.count_lost_changes(self.session)
