@@ -13,7 +13,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.encrypted_items import WrappedKey, WrappedKeyBytes
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people import Role, role_of
-from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, query
 from lms_desktop.school.revisions import add_first_revision, add_revision, revision_eraser
 from lms_desktop.school.rules import (
     CommandContext,
@@ -679,12 +679,12 @@ def get_course(db: Database, number: int, person: int) -> list[CourseRow]:
 
 
 @query
-def list_members(db: Database, course: int) -> list[MemberRow]:
+def list_members(db: Database, course: int, people: IdFilter = None) -> list[MemberRow]:
     """Return a course's staff followed by its enrolled students, each sorted by name."""
     return fetch_rows(
         MemberRow,
         db.execute(
-            """
+            f"""
             SELECT p.person, p.name, p.username, m.staff, p.key, p.encryption, m."group"
             FROM (
                 SELECT s.person AS person, 1 AS staff, 0 AS "group" FROM school_staff s
@@ -693,6 +693,7 @@ def list_members(db: Database, course: int) -> list[MemberRow]:
                 SELECT e.student, 0, e."group" FROM school_enrolments e WHERE e.course = :course AND e.active
             ) m
             JOIN school_people p ON p.person = m.person
+            WHERE {id_filter_sql("m.person", people)}
             ORDER BY m.staff DESC, p.name, p.person
             """,
             {"course": course},

@@ -38,6 +38,9 @@ class Query(NamedTuple):
 QUERIES: dict[str, Query] = {}
 """All registered queries, keyed by function name."""
 
+IdFilter = tuple[int, ...] | None
+"""A query argument that limits the rows to these IDs. None means all."""
+
 R = TypeVar("R", bound=Row)
 P = ParamSpec("P")
 QueryFunction = Callable[Concatenate[Connection, P], list[R]]
@@ -57,6 +60,11 @@ def query(run: Q) -> Q:
 def id_list_sql(ids: Sequence[int]) -> str:
     """Return integers as the right-hand side of an SQL ``IN``."""
     return f"({', '.join(format(number, 'd') for number in ids)})"
+
+
+def id_filter_sql(column: str, ids: IdFilter) -> str:
+    """Return the SQL condition that `column` is one of `ids`."""
+    return "TRUE" if ids is None else f"{column} IN {id_list_sql(ids)}"
 
 
 def fetch_rows(

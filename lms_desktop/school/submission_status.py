@@ -11,7 +11,7 @@ from lms_desktop.school import deadlines
 from lms_desktop.school.assignments import AssignmentRow, GradingType
 from lms_desktop.school.courses import CourseRow, can_view_student_sql, teaches_student_sql
 from lms_desktop.school.overrides import ACCOMMODATIONS_CTE, Accommodations, encode_accommodations
-from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
+from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, id_list_sql, query
 from lms_desktop.school.rules import register_tables
 from lms_desktop.school.schema import Database, Numbers
 
@@ -250,10 +250,11 @@ def get_student_status(
 
 @query
 def list_assignment_statuses(
-    db: Database, assignment: int, person: int, accommodations: Accommodations = ()
+    db: Database, assignment: int, person: int, accommodations: Accommodations = (), students: IdFilter = None
 ) -> list[SubmissionStatusRow]:
     """Return the status in an assignment of each enrolled student whom the staff member `person` can see."""
     where = f"a.assignment = ? AND e.active AND {can_view_student_sql('e.course', 'e.student')}"
+    where += f" AND {id_filter_sql('e.student', students)}"
     return _select_statuses(db, accommodations, _FOR_STAFF, where, assignment, person)
 
 

@@ -25,7 +25,7 @@ from lms_desktop.school.overrides import (
     encode_accommodations,
     verify_extension_permit,
 )
-from lms_desktop.school.queries import fetch_rows, id_list_sql, query
+from lms_desktop.school.queries import IdFilter, fetch_rows, id_filter_sql, id_list_sql, query
 from lms_desktop.school.quizzes import close_attempt, is_quiz, require_attempt
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -412,10 +412,10 @@ def list_submission_versions(
 
 @query
 def list_assignment_submissions(
-    db: Database, assignment: int, accommodations: Accommodations = ()
+    db: Database, assignment: int, accommodations: Accommodations = (), students: IdFilter = None
 ) -> list[SubmissionRow]:
     """Return all versions submitted to an assignment, grouped by student, newest first."""
-    where = "s.assignment = ? ORDER BY s.student, s.number DESC"
+    where = f"s.assignment = ? AND {id_filter_sql('s.student', students)} ORDER BY s.student, s.number DESC"
     return _select_submissions(db, accommodations, where, assignment)
 
 

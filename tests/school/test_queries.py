@@ -24,7 +24,7 @@ from lms_desktop.school.grades import GradeCorrect
 from lms_desktop.school.materials import Material, MaterialEdit, MaterialRead
 from lms_desktop.school.overrides import Accommodation
 from lms_desktop.school.people import PersonInvite, Role
-from lms_desktop.school.queries import QUERIES
+from lms_desktop.school.queries import QUERIES, IdFilter
 from lms_desktop.school.tutor import TutorConfigure, TutorMode
 from lms_desktop.trust.wire import decode, encode
 from tests.school.world import (
@@ -301,7 +301,15 @@ def test_audit_log_shows_names_verbatim(world: World) -> None:
     assert row.message == "Ada Admin added <b>Bobby</b> {0} with the username bobby."
 
 
-_EXAMPLES = {int: 1, int | None: 1, bool: False, str: "ann", bytes: bytes(32), AuditFilter: AuditFilter()}
+_EXAMPLES = {
+    IdFilter: None,
+    int: 1,
+    int | None: 1,
+    bool: False,
+    str: "ann",
+    bytes: bytes(32),
+    AuditFilter: AuditFilter(),
+}
 
 
 @pytest.mark.parametrize("name", sorted(QUERIES))

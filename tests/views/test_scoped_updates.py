@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import pytest
 from msgspec.structs import replace
 from PySide6.QtWidgets import QPushButton
 
@@ -97,3 +98,37 @@ def test_late_submission_reaches_the_inbox_without_a_reload(
 
     assert (InboxKind.LATE, overdue) in [(item.kind, item.number) for item in omar.window.shell.inbox]
     assert "list_late_submissions" not in queries
+
+
+@pytest.mark.parametrize("name", ["grading", "roster"])
+def test_submission_does_not_requery_classmates(
+    open_app, school, run, monkeypatch, tmp_path: Path, name: str
+) -> None:
+    mia, omar = run(open_session(school, "mia")), open_app("A").sign_in("omar")
+    status = run(mia.query(list_outstanding_assignments, mia.person.number, now_ms()))[0]
+    omar.window.shell.navigate(Route(name, status.assignment, item=status.student))
+    omar.settle()
+    students, query = set(), omar.window.session.query
+
+    async def record(function, *args, **kwargs):
+        rows = await query(function, *args, **kwargs)
+        if function.__name__.startswith("list_assignment_"):
+            students.update(row.student for row in rows)
+        return rows
+
+    def shown() -> list:
+        return list(omar.page.list.rows.rows if name == "grading" else omar.page.statuses)
+
+    monkeypatch.setattr(omar.window.session, "query", record)
+    (tmp_path / "work.txt").write_text("My work")
+
+    run(submit_file(mia, status.assignment, tmp_path / "work.txt"))
+    omar.wait_until(lambda: any(row.submission for row in shown() if row.student == status.student))
+    omar.settle()
+
+    assert students == {status.student}
+    updated = shown()
+    omar.page.refresh()
+    omar.settle()
+    assert len(students) > 1
+    assert shown() == updated

@@ -1,12 +1,12 @@
 """Submission and read-status rosters for staff, their CSV export, and due date change previews."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, StrEnum, auto
 from pathlib import Path
 
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.courses.overrides import load_overrides
+from lms_desktop.client.courses.overrides import load_accommodations, load_overrides
 from lms_desktop.client.files.csv_export import format_iso_time, save_csv
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
@@ -76,6 +76,23 @@ async def load_roster(session: Session, *, assignment: int) -> AssignmentRoster:
         {entry.student: entry.exemption_reason for entry in effective if entry.exempt},
         await session.now_ms(),
     )
+
+
+async def reload_statuses(
+    session: Session, roster: AssignmentRoster, students: Iterable[int]
+) -> AssignmentRoster:
+    """Return `roster` with fresh statuses for those of `students` who are in it."""
+    accommodations = await load_accommodations(session)
+    rows = await session.query(
+        list_assignment_statuses,
+        roster.row.assignment,
+        session.person.number,
+        accommodations,
+        tuple(students),
+    )
+    changed = {row.student: row for row in rows}
+    statuses = tuple(changed.get(row.student, row) for row in roster.statuses)
+    return replace(roster, statuses=statuses, now_ms=await session.now_ms())
 
 
 async def list_readers(session: Session, item_id: int, kind: str = "material") -> list[ReaderRow]:

@@ -4,6 +4,7 @@ When two graders edit the same grade concurrently, both grades are kept until th
 """
 
 import asyncio
+import dataclasses
 from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
@@ -67,6 +68,7 @@ from lms_desktop.school.grades import (
     list_released_grade_history,
 )
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.queries import IdFilter
 from lms_desktop.school.submission_status import SubmissionStatusRow, list_assignment_statuses
 from lms_desktop.school.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.trust.item_encryption import EncryptionContext, generate_item_key, wrap_item_key
@@ -223,12 +225,12 @@ async def load_grading_roster(
     row = await get_assignment(session, assignment)
     course = await get_course(session, row.course)
     grader, student_allowances = session.person.number, await load_accommodations(session)
-    statuses = await session.query(list_assignment_statuses, assignment, grader, student_allowances)
-    statuses = [status for status in statuses if students is None or status.student in students]
+    only = None if students is None else tuple(students)
+    statuses = await session.query(list_assignment_statuses, assignment, grader, student_allowances, only)
     versions: dict[int, list[SubmissionRow]] = {}
-    for version in await session.query(list_assignment_submissions, assignment, student_allowances):
+    for version in await session.query(list_assignment_submissions, assignment, student_allowances, only):
         versions.setdefault(version.student, []).append(version)
-    grades = await _load_grade_rows(session, assignment, statuses)
+    grades = await _load_grade_rows(session, assignment, statuses, only)
     decrypted = await session.decryptor.decrypt_all_as_staff(list(grades.values()), GradeContent)
     errors = {
         key: str(result)
@@ -236,7 +238,7 @@ async def load_grading_roster(
         if isinstance(result, CannotDecryptError)
     }
     contents = dict(zip(grades, map(grade_or_blank, decrypted), strict=True))
-    members = {member.person for member in await _members_with_keys(session, row.course)}
+    members = {member.person for member in await _members_with_keys(session, row.course, only)}
     uncommitted = await session.uncommitted_ids()
     rows = []
     current_submissions = {status.submission for status in statuses}
@@ -248,7 +250,11 @@ async def load_grading_roster(
     )
     required = row.content.required_files
     missing_files = await asyncio.to_thread(
-        lambda: {key: find_missing_files(required, file_list) for key, file_list in files.items()}
+        lambda: {
+            key: find_missing_files(required, file_list)
+            for key, file_list in files.items()
+            if key in current_submissions
+        }
     )
     generated = dict(previous.generated) if previous is not None else {}
     generated |= await asyncio.to_thread(
@@ -285,11 +291,23 @@ async def load_grading_roster(
     return GradingRoster(row, course, tuple(rows), files, generated, rubric, regrades)
 
 
+async def reload_grading_rows(
+    session: Session, roster: GradingRoster, students: Collection[int]
+) -> GradingRoster:
+    """Return `roster` with fresh rows for `students`, or reload it all if one of them has joined or left."""
+    assignment, rows = roster.row.assignment, {row.student: row for row in roster.rows}
+    fresh = await load_grading_roster(session, assignment=assignment, previous=roster, students=students)
+    changed = {row.student: row for row in fresh.rows}
+    if changed.keys() != rows.keys() & students:
+        return await load_grading_roster(session, assignment=assignment, previous=fresh)
+    return dataclasses.replace(fresh, rows=tuple((rows | changed).values()))
+
+
 async def _load_grade_rows(
-    session: Session, assignment: int, statuses: Sequence[SubmissionStatusRow]
+    session: Session, assignment: int, statuses: Sequence[SubmissionStatusRow], only: IdFilter
 ) -> dict[int, GradeRow]:
     """Return the grades that `statuses` name, by ID, even if one has been replaced since they were read."""
-    rows = {row.grade: row for row in await session.query(list_assignment_grades, assignment)}
+    rows = {row.grade: row for row in await session.query(list_assignment_grades, assignment, only)}
     students = {
         grade: status.student for status in statuses for grade in (status.grade, status.released) if grade
     }
@@ -702,8 +720,8 @@ def _rubric_withhold_reason(grade: GradeContent) -> str:
     return ""
 
 
-async def _members_with_keys(session: Session, course: int) -> list[MemberRow]:
-    members = await session.query(list_members, course)
+async def _members_with_keys(session: Session, course: int, only: IdFilter = None) -> list[MemberRow]:
+    members = await session.query(list_members, course, only)
     return [member for member in members if member.encryption is not None]
 
 

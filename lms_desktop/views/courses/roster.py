@@ -20,6 +20,7 @@ from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.deadlines import NO_DUE_DATE, format_lateness, format_time_with_zone
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.revisions import ReaderRow
@@ -477,11 +478,25 @@ class RosterPage(StudentListPage):
         )
 
     async def load(self) -> None:
-        self.roster = await load_roster(self.session, assignment=self.route.key)
-        content, statuses = self.roster.row.content, self.roster.statuses
-        course = await courses_api.get_course(self.session, self.roster.row.course)
+        roster = await load_roster(self.session, assignment=self.route.key)
+        course = await courses_api.get_course(self.session, roster.row.course)
         for action in self._staff_actions:
             action.setVisible(course.is_staff)
+        self._show_roster(roster)
+
+    async def apply_changes(self, changes: ChangeSet) -> None:
+        """After submissions, reload only their students."""
+        if self.roster is None or not changes.is_student_activity:
+            await self.load()
+        else:
+            self._show_roster(
+                await roster_api.reload_statuses(self.session, self.roster, changes.students or ())
+            )
+
+    def _show_roster(self, roster: AssignmentRoster) -> None:
+        self.roster = roster
+        content, statuses = roster.row.content, roster.statuses
+        self.refresh_after(status.due for status in statuses)
         template = (
             _("No due date. {missing} of {students} not submitted.")
             if content.due == NO_DUE_DATE
@@ -568,6 +583,11 @@ class ReadStatusPage(StudentListPage):
         read = sum(status.read is not None for status in statuses)
         summary = _("Read by {read} of {students}").format(read=read, students=len(statuses))
         self.show_students(self.route.title, summary, statuses)
+
+    async def apply_changes(self, changes: ChangeSet) -> None:
+        """Ignore progress in assignments."""
+        if changes.assignments is None:
+            await self.load()
 
     async def write_csv(self, path: Path) -> Path:
         return await roster_api.export_readers(self.session, rows=self.table.rows.rows, destination=path)

@@ -7,7 +7,7 @@ until grades are released, which is a separate step with a preview.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
 
@@ -253,10 +253,21 @@ class GradingPage(Page):
 
     async def load(self) -> None:
         """Reload the roster without overwriting edits in progress."""
-        saves_before = self.autosaver.completed_saves
-        roster = await api.load_grading_roster(
-            self.session, assignment=self._assignment, previous=self._roster
+        await self._show_loaded(
+            api.load_grading_roster(self.session, assignment=self._assignment, previous=self._roster)
         )
+
+    async def apply_changes(self, changes: ChangeSet) -> None:
+        """After submissions, reload only their students and the selected one, who may have a local draft."""
+        if self._roster is None or self._row is None or not changes.is_student_activity:
+            await self.load()
+        else:
+            students = {self._row.student, *(changes.students or ())}
+            await self._show_loaded(api.reload_grading_rows(self.session, self._roster, students))
+
+    async def _show_loaded(self, loading: Awaitable[GradingRoster]) -> None:
+        saves_before = self.autosaver.completed_saves
+        roster = await loading
         self.menu.roster = roster
         if roster.row.quiz is not None:
             self._score_quiz()
