@@ -119,7 +119,8 @@ class Lesson:
         self._people: list[Actor] = []
 
     async def run(self) -> None:
-        await self.school.seed(lambda _step: None, with_quizzes=False)
+        self.school.with_quizzes = False
+        await self.school.seed(lambda _step: None)
         launcher = DemoLauncherWindow(self.school)
         launcher.resize(*WINDOW_SIZE)
         launcher.show()

@@ -78,6 +78,8 @@ class DemoSchool:
             folder, names, command=command, timeouts=timeouts
         )
         self.people: list[DemoPerson] = []
+        self.with_quizzes = True
+        """Whether `seed` publishes a quiz with results, and an exam that is ready to start."""
         self.index_timeout_s = 60.0
         """How long `seed` waits for the tutor's index before it skips the sample conversation."""
 
@@ -142,7 +144,7 @@ class DemoSchool:
         await asyncio.gather(*joined)
         await wait_for_voters(self.nodes)
 
-    async def seed(self, on_progress: Callable[[str], None], *, with_quizzes: bool = True) -> None:
+    async def seed(self, on_progress: Callable[[str], None]) -> None:
         """Create the school with sample people, courses, submissions and grades.
 
         Each person can sign in as soon as they appear in `people`. The other nodes start late to leave CPU
@@ -150,7 +152,6 @@ class DemoSchool:
 
         Args:
             on_progress: Receives a description of each stage.
-            with_quizzes: Also publish a quiz with results, and an exam that is ready to start.
 
         Raises:
             ClientError: A step failed or timed out.
@@ -172,7 +173,7 @@ class DemoSchool:
             members = [student.person.number for student in students]
             cohort = await cohorts.save_cohort(administrator, title="10A", added=members)
             await cohorts.link_cohort(instructor, course=seeded[1][0], cohort=cohort)
-            if with_quizzes:
+            if self.with_quizzes:
                 await seed_quizzes(instructor, students[1:], seeded[1][0], due_in_days(6, "17:00"))
             await joining
             on_progress(_("Indexing materials and adding sample discussions"))

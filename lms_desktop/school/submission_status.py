@@ -333,7 +333,8 @@ def list_missing_submissions(
 
 _LATE = f"""
         e.active AND NOT a.archived AND NOT k.archived
-        AND s.timestamp > r.due AND g.submission IS NOT t.submission {_TAUGHT}
+        AND s.timestamp > r.due AND g.submission IS NOT t.submission
+        AND (a.quiz IS NULL OR r.points > 0) {_TAUGHT}
 """
 
 
@@ -374,7 +375,7 @@ class ProgressRow(Row):
 
 
 class GradingSummaryRow(Row):
-    """An assignment's student counts by grading stage. Exempt students are not counted in ``to_grade``."""
+    """An assignment's student counts by grading stage. ``to_grade`` omits exemptions and practice."""
 
     course_title: str
     assignment: int
@@ -434,8 +435,8 @@ def list_course_progress(
 _TO_GRADE = f"""{ACCOMMODATIONS_CTE}
 SELECT k.title AS course_title, a.assignment, r.title, r.due, count(*) AS enrolled,
     count(t.submission) AS submitted,
-    sum(t.submission IS NOT NULL AND g.submission IS NOT t.submission AND NOT coalesce(u.exempt, 0))
-        AS to_grade,
+    sum(t.submission IS NOT NULL AND g.submission IS NOT t.submission AND NOT coalesce(u.exempt, 0)
+        AND (a.quiz IS NULL OR r.points > 0)) AS to_grade,
     sum(t.grade IS NOT NULL AND t.grade IS NOT t.released) AS drafts, count(t.released) AS released
 FROM school_courses c
 JOIN school_revisions k ON k.revision = c.revision

@@ -25,8 +25,8 @@ class InstrumentedSchool(DemoSchool):
 
     is_seeded = False
 
-    async def seed(self, *arguments: Any, **options: Any) -> None:
-        await super().seed(*arguments, **options)
+    async def seed(self, *arguments: Any) -> None:
+        await super().seed(*arguments)
         self.is_seeded = True
         report_milestone("whole")
 

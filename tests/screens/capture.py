@@ -488,7 +488,8 @@ async def capture_all(
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as work:
         school = DemoSchool(Path(work))
         try:
-            await asyncio.wait_for(school.seed(on_progress, with_quizzes=False), SEED_TIMEOUT_S)
+            school.with_quizzes = False
+            await asyncio.wait_for(school.seed(on_progress), SEED_TIMEOUT_S)
             await add_assistant(school)
             for scheme in PALETTES:
                 theme.apply(scheme)

@@ -31,7 +31,8 @@ async def quiz_result_screens(camera: Camera, school: DemoSchool) -> None:
     for attempt in attempts:
         await attempt.tick()
     await camera.capture_page("quiz-monitor", window, Route("quiz", exam, "Quiz"))
-    window.findChild(QPushButton, "monitor.add_time").click()
+    (add_time,) = window.findChildren(QPushButton, "monitor.add_time")
+    add_time.click()
     await camera.capture_open_dialog("quiz-add-time", window, "add_time")
     await camera.capture_page("quiz-grading", window, Route("grading", quiz, "Quiz"))
     for attempt in attempts:

@@ -29,7 +29,8 @@ INTERVALS = Intervals(sidebar_debounce_ms=60)
 async def _seed(school: DemoSchool) -> None:
     """Seed the school and let the tutor index it, so that a copy starts no worker to catch up."""
     school.index_timeout_s = SEED_TIMEOUT_S
-    await school.seed(lambda _step: None, with_quizzes=False)
+    school.with_quizzes = False
+    await school.seed(lambda _step: None)
     session = await open_session(school, "omar")
     for row in await list_courses(session):
         while (await tutor.get_tutor_state(session, course=row.course)).state != "ready":  # noqa: ASYNC110
@@ -56,6 +57,10 @@ async def add_nodes(school: DemoSchool, names: tuple[str, ...]) -> None:
     file = await machines.create_provisioning_file(session, destination=school.folder / "join.json")
     for machine in new_machines:
         await setup.join_school(machine.link, provisioning=file, timeout_s=SEED_TIMEOUT_S)
+    if len(school.nodes) > 3:  # Only the first three become storage nodes by themselves.
+        for row in (await machines.load_overview(session, include_tutors=False)).machines:
+            if row.name in [node.name for node in school.nodes[3:]]:
+                await machines.set_storage_node(session, machine=row.machine, storage_node=True)
     await wait_for_voters(school.nodes)
 
 

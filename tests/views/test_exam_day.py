@@ -6,7 +6,8 @@ The leader is killed, then a student's computer, then a third node, which leaves
 import asyncio
 import time
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -34,6 +35,15 @@ from tests.views.school import SEED_TIMEOUT_S, add_nodes, open_session
 OUTAGE_S = 60
 QUESTIONS = 25
 ESSAY = "Explain how you double a number."
+
+
+@pytest.fixture
+def school(run: Runner, tmp_path: Path) -> Iterator[DemoSchool]:
+    """Five voters, without courses."""
+    with closing(DemoSchool(tmp_path / "school", ("A",))) as school:
+        run(school.add_people(run(school.create())))
+        run(add_nodes(school, ("B", "C", "D", "E")))
+        yield school
 
 
 def confirm(actor: Actor, dialog: str) -> None:
@@ -140,7 +150,6 @@ async def released_answers(student: Session, assignment: int) -> dict[int, tuple
 def test_every_acknowledged_answer_is_scored_and_released(
     school: DemoSchool, run: Runner, open_app: Callable[..., Actor], tmp_path: Path
 ) -> None:
-    run(add_nodes(school, ("B", "C", "D", "E")), timeout_s=SEED_TIMEOUT_S)
     leader = run(find_leader(school.nodes))
     front, back, doomed, spare = (node for node in school.nodes if node is not leader)
     omar, room = open_app(front.name).sign_in("omar"), ExamRoom(run)

@@ -15,6 +15,7 @@ from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.quizzes.submitting import upload_response_file
 from lms_desktop.client.session import Session
 from lms_desktop.school.quizzes import QuizRow
+from lms_desktop.school.submission_status import list_grading_summaries
 from lms_desktop.views.quiz_monitor.students import MonitorRow
 from lms_desktop.views.screen.page import Route
 from tests.support.exams import EXAM, open_exam
@@ -98,6 +99,8 @@ def test_essay_and_upload_are_graded_released_and_reviewed(
     attempt.answer(Response(upload, files=(omar.run(upload_response_file(mia, quiz, drawing, ())),)))
     omar.run(attempt.submit())
     omar.wait_until(lambda: mias_row(omar).points == "To grade")
+    omar.settle()
+    assert mias_row(omar).grading.needs_grading
     omar.press("monitor.grade")
     omar.press(f"item.{upload}.file.1.open")
     assert not omar.dialog("upload_preview").error_banner.text()
@@ -178,3 +181,15 @@ def test_highest_attempt_gives_the_grade(omar: Actor, mia: Session) -> None:
     confirm(omar, "release")
     assert (released_points(omar, mia, quiz), omar.run(load_own_review(mia, quiz)).number) == (200, 1)
     assert not mias_row(omar).grading.is_outdated
+
+
+def test_practice_attempt_is_collected_by_hand_and_never_graded(omar: Actor, mia: Session) -> None:
+    quiz = publish(omar, "short_answer", "essay", settings=QuizSettings(practice=True))
+    omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisbon", "The tilt").close())
+    omar.press("monitor.collect")
+    confirm(omar, "collect")
+    row = mias_row(omar)
+    assert (row.points, row.grading.saved_grade) == ("2", None)
+    staff = omar.window.session
+    summaries = omar.run(staff.query(list_grading_summaries, staff.person.number))
+    assert not any(summary.to_grade for summary in summaries if summary.assignment == quiz.assignment)

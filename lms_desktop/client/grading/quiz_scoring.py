@@ -193,15 +193,11 @@ class QuizScorer:
     async def _load_histories(
         self, quiz: QuizRow, roster: GradingRoster, last: QuizResults | None
     ) -> dict[int, list[AttemptHistory]]:
-        counts = {row.student: len(row.versions) for row in last.roster.rows} if last else {}
+        seen = {row.student: row.versions for row in last.roster.rows} if last else {}
         histories: dict[int, list[AttemptHistory]] = {}
         for row in roster.rows:
             if row.versions:
-                known = (
-                    last.histories[row.student]
-                    if last and counts.get(row.student) == len(row.versions)
-                    else []
-                )
+                known = last.histories[row.student] if last and seen.get(row.student) == row.versions else []
                 histories[row.student] = [] if any(history.error for history in known) else known
         stale = {student for student, known in histories.items() if not known}
         for student in stale if len(stale) <= _MAX_SINGLE_READS else {0}:
@@ -258,6 +254,8 @@ class QuizScorer:
                 if (outcome := await asyncio.to_thread(_total_and_review, results, row.student)) is None:
                     continue
                 total, review, digest = outcome
+                if total is None and row.saved_grade is None:
+                    continue  # Without a draft, it stays in the queue of work to grade.
                 if digest == digests.get(row.student) and _has_total(row, total):
                     continue
                 on_progress(done, len(rows))

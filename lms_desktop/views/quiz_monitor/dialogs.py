@@ -58,6 +58,7 @@ class AddTimeDialog(StudentActionDialog):
             page, "add_time", _("Add time"), _("This applies to the current attempt only."), students
         )
         minutes = named(QSpinBox(minimum=1, maximum=MAX_MINUTES, value=5), "add_time.minutes", _("Minutes"))
+        minutes.selectAll()
         self.add(form_field(_("Minutes"), minutes))
         self.on_submit = lambda: send(page, add_time(page.session, quiz, self.students, minutes.value()))
         FormAutosave(self, page.context, f"add-time/{quiz.assignment}")
@@ -73,6 +74,7 @@ class ExtraTimeDialog(StudentActionDialog):
             QSpinBox(maximum=MAX_EXTRA_PERCENT, singleStep=5), "extra_time.percent", _("Extra time (%)")
         )
         percent.setValue(current)
+        percent.selectAll()
         self.add(form_field(_("Extra time (%)"), percent))
 
         async def save() -> None:

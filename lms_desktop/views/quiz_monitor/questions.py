@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass
+from string import ascii_uppercase
 
 from PySide6.QtWidgets import QWidget
 
@@ -17,7 +18,7 @@ from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer
 from lms_desktop.client.quizzes.proctoring import withdraw_question
 from lms_desktop.i18n import _
-from lms_desktop.views.items.answer_widget import option_text
+from lms_desktop.views.items.answer_widget import captioned, option_text
 from lms_desktop.views.items.item_dialog import ItemDialog
 from lms_desktop.views.items.item_text import ItemText
 from lms_desktop.views.quiz_monitor.dialogs import KeyChangeDialog, send
@@ -167,6 +168,12 @@ class QuestionAnalysis(QWidget):
         for position, (title, bars) in enumerate(_charts(row)):
             self._details.addWidget(label(title, "strong", wrap=True))
             self._details.addWidget(BarChart(f"analysis.chart.{position}", title, bars))
+            field = row.item.body.fields()[position]
+            if legend := "".join(
+                captioned(_option_name(option), option_text(field, option))
+                for option in range(len(field.options))
+            ):
+                self._details.addWidget(ItemText(f"analysis.options.{position}", legend, row.item.images))
 
     def _ask_withdraw(self) -> None:
         page, quiz, row = self._page, self._results.quiz, self._shown
@@ -214,6 +221,10 @@ class QuestionAnalysis(QWidget):
         editor.open()
 
 
+def _option_name(option: int) -> str:
+    return ascii_uppercase[option] if option < len(ascii_uppercase) else str(option + 1)
+
+
 def _charts(row: AnalysedQuestion) -> list[tuple[str, list[Bar]]]:
     """Return a title and bars for each field. Correct answers have a tick as well as a colour."""
     statistics, fields, charts = row.statistics, row.item.body.fields(), []
@@ -233,7 +244,7 @@ def _charts(row: AnalysedQuestion) -> list[tuple[str, list[Bar]]]:
                 solution.chosen(len(field.options), position),
             )
             answers = [
-                ((item_plain_text(option_text(field, option)), option in correct), counts[option])
+                ((_option_name(option), option in correct), counts[option])
                 for option in range(len(field.options))
             ]
         else:
