@@ -4,7 +4,6 @@ from collections.abc import Sequence
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.item_bank.bank import ItemBank
 from lms_desktop.client.item_bank.quiz_drafts import build_key
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -43,5 +42,4 @@ async def seed_quizzes(
                 values = ("0" if values[0] == "1" else "1", *values[1:])
             attempt.answer(Response(prompt.item, values))
         await wait_for_submission(student, item=await attempt.submit(), until=ItemState.ACCEPTED)
-    await QuizScorer(instructor, quiz).score()
     return exam, quiz

@@ -14,7 +14,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grading.quiz_answers import BackgroundScoring
 from lms_desktop.views.grading.release_dialogs import ReleaseDialog
-from lms_desktop.views.quiz_monitor.questions import QuestionAnalysis
+from lms_desktop.views.quiz_monitor.questions import ItemAnalysisTab
 from lms_desktop.views.quiz_monitor.students import StudentMonitor
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.bar_chart import BarChart, percent_histogram
@@ -52,7 +52,7 @@ class QuizMonitorPage(Page):
             icon_name="send",
             on_click=lambda: self.tasks.start(self._prepare_release(), busy=self._release),
         )
-        self.students, self.questions = StudentMonitor(self), QuestionAnalysis(self, self._scoring.scorer)
+        self.students, self.questions = StudentMonitor(self), ItemAnalysisTab(self, self._scoring.scorer)
         self._summary, self._scores = (
             label("", "muted", wrap=True),
             BarChart("monitor.scores", _("Scores (%)")),

@@ -69,7 +69,7 @@ class AnalysedQuestion:
         return format_points(None if value is None else round(100 * value))
 
 
-class QuestionAnalysis(QWidget):
+class ItemAnalysisTab(QWidget):
     """Lists a quiz's questions, and charts the answers to the selected one."""
 
     def __init__(self, page: Page, scorer: QuizScorer) -> None:
