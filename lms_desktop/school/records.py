@@ -71,12 +71,11 @@ MAX_RECORDS_PER_COMMAND = 300
 
 
 class Writers(Enum):
-    """Who may save and delete a record. Graders are instructors and teaching assistants."""
+    """Who may save a record. Graders are instructors and teaching assistants."""
 
     INSTRUCTORS = auto()
     GRADERS = auto()
     STUDENT = auto()
-    GRADERS_AND_STUDENT = auto()
 
 
 class Readers(Enum):
@@ -242,7 +241,7 @@ class RecordShare(Command):
 
 
 class RecordDelete(Command):
-    """Delete versions of records, and all earlier ones (their writers). A concurrent edit survives."""
+    """Delete versions of records, and all earlier ones (staff writers). A concurrent edit survives."""
 
     TRAITS = Trait.RESTORABLE
 
@@ -299,7 +298,7 @@ def _delete_version(db: Database, item: int) -> None:
 
 def _require_writer(db: Database, policy: RecordPolicy, address: RecordAddress, ctx: CommandContext) -> None:
     if ctx.author == address.student:
-        require(policy.writers in (Writers.STUDENT, Writers.GRADERS_AND_STUDENT), Outcome.NOT_STAFF)
+        require(policy.writers is Writers.STUDENT, Outcome.NOT_STAFF)
         require(is_enrolled(db, address.course, ctx.author), Outcome.NOT_ENROLLED)
         return
     require(policy.writers is not Writers.STUDENT, Outcome.NOT_OWNER)
@@ -465,8 +464,8 @@ def _apply_record_delete(db: Database, command: RecordDelete, ctx: CommandContex
     for record_type, address, position in versions:
         policy = RECORD_TYPES[record_type].POLICY
         _require_writer(db, policy, address, ctx)
-        if ctx.author == address.student:  # a student must not delete what staff wrote or collected
-            require(policy.writers is Writers.STUDENT, Outcome.NOT_STAFF)
+        # Otherwise a student could replace a request that has been answered, or exceed `max_slots`.
+        require(ctx.author != address.student, Outcome.NOT_STAFF)
         changes |= policy.changes
         deleted += [old.item for old in _list_versions(db, record_type, address) if old.position <= position]
     for item in deleted:

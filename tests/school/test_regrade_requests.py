@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.records import OwnRecordSave, RecordSave
+from lms_desktop.school.records import OwnRecordSave, RecordDelete, RecordSave
 from lms_desktop.school.regrade_requests import (
     RegradeReply,
     RegradeRequest,
@@ -24,6 +24,7 @@ def test_request_needs_a_released_grade_and_an_open_window(classroom: Classroom)
     item = world.accept(ann, request)
     assert world.reject(ann, request) is Outcome.ALREADY_EXISTS
     assert world.reject(ann, OwnRecordSave(RegradeReply.TYPE, *fields)) is Outcome.NOT_STAFF
+    assert world.reject(ann, RecordDelete(classroom.course, (item,))) is Outcome.NOT_STAFF
     world.now += DAY
     assert world.reject(ann, replace(request, slot=2)) is Outcome.REGRADES_CLOSED
     assert [row.item for row in list_open_regrade_requests(world.db, staff)] == [item]
