@@ -187,6 +187,18 @@ def test_slow_decode_does_not_replace_newer_file(view: FileView, run: Runner) ->
     assert view.export_name == "second.csv"
 
 
+def test_preloaded_page_is_ready_when_it_is_shown(view: FileView, run: Runner) -> None:
+    async def show(name: str) -> list[int]:
+        await view.show_file(name, SAMPLE)
+        return [image.width() for image, _page in view.reader.view._rendered.values()]
+
+    assert run(show("first.pdf")) == []
+    run.until(lambda: view.reader.view.is_rendered)
+    view.preload("next.pdf", SAMPLE)
+    run.until(lambda: not view._prerender_task.is_running)
+    assert run(show("next.pdf")) == [view.reader.view.paper_rect(0).width()]
+
+
 def test_preloaded_file_is_reused_or_closed(view: FileView, run: Runner) -> None:
     for name, data in (("loops.zip", make_zip({"a.py": CODE})), ("essay.pdf", SAMPLE)):
         view.preload(name, data)

@@ -417,6 +417,7 @@ class GradingPage(Page):
             with suppress(ClientError):  # Reported when that submission is selected.
                 _submission, first, data = await self._cache.get(upcoming[0])
                 self.file.preload(first.name, data)
+                await self.annotator.store.load(upcoming[0].student)
 
     def _versions_to_prefetch(self) -> list[SubmissionRow]:
         """Return the next submissions in the list and the next ungraded ones."""

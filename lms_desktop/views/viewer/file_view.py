@@ -47,7 +47,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.layouts import FlowLayout
-from lms_desktop.views.widgets.tasks import TaskScope
+from lms_desktop.views.widgets.tasks import LatestTask, TaskScope
 
 MAX_EXTRACTED_FILES = 2_000  # per archive, when opening a file in another program
 MIN_FONT_PT = 5.0
@@ -89,6 +89,7 @@ class FileView(QWidget):
         self._tasks = tasks
         self._open_files: list[_OpenFile] = []  # enclosing archives, then the displayed file
         self._document: PreviewDocument | None = None  # set only for unpaginated content
+        self._prerender_task = LatestTask(self)
         self._preloaded: tuple[bytes, asyncio.Task[tuple[PreviewDocument, OpenResult]]] | None = None
         self._archive: ArchiveListing | None = None  # set while its listing is displayed
         self._font_offset_pt = 0
@@ -185,13 +186,18 @@ class FileView(QWidget):
         return Siblings(source, current, _read_all(container, paths))
 
     def preload(self, name: str, data: bytes) -> None:
-        """Start decoding a file, for a later `show_file` call with the same `data` object."""
+        """Start rendering a file, for a later `show_file` call with the same `data` object."""
         if self._preloaded is None or self._preloaded[0] is not data:
             self._discard_preloaded()
             self._preloaded = data, asyncio.ensure_future(open_file(data, name))
+            self._prerender_task.start(self._prerender(self._preloaded[1]))
+
+    async def _prerender(self, opening: asyncio.Task[tuple[PreviewDocument, OpenResult]]) -> None:
+        await self.reader.prerender(*await asyncio.shield(opening))
 
     def _discard_preloaded(self) -> None:
         if self._preloaded is not None:
+            self._prerender_task.stop()
             task = self._preloaded[1]
             task.cancel()
             task.add_done_callback(lambda done: None if done.cancelled() else done.result()[0].close())
@@ -200,6 +206,7 @@ class FileView(QWidget):
     async def _load(self, file: _OpenFile) -> tuple[PreviewDocument, OpenResult]:
         if self._preloaded is None or self._preloaded[0] is not file.data:
             return await open_file(file.preview or file.data, file.name)
+        self._prerender_task.stop()
         task, self._preloaded = self._preloaded[1], None
         return await task
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 
 from PySide6.QtCore import QPoint, QPointF, QRect, QRectF, QSize, QSizeF, Qt, Signal
 from PySide6.QtGui import (
@@ -69,6 +70,7 @@ class PdfCanvas(QAbstractScrollArea):
         self._page_rects: list[QRect] = []  # in content pixels
         self._is_auto_scrolling = False
         self._rendered: dict[int, tuple[QImage, RenderedPage]] = {}
+        self._prerendered: dict[PreviewDocument, tuple[QImage, RenderedPage]] = {}  # at most one first page
         self._failed_pages: set[int] = set()
         self._highlight: tuple[int, Sequence[Rect]] = (0, ())
         self._matches: Mapping[int, Sequence[TextSpan]] = {}
@@ -92,6 +94,8 @@ class PdfCanvas(QAbstractScrollArea):
         self._selection_task.stop()
         self._document, self.sizes = document, [QSizeF(*size) for size in sizes]
         self._rendered, self._failed_pages, self._matches = {}, set(), {}
+        if document in self._prerendered:
+            self._rendered[0] = self._prerendered.pop(document)
         self._highlight, self._selected = (0, ()), (0, TextSpan())
         self.page = min(self.page, max(len(self.sizes) - 1, 0))
         self._lay_out()
@@ -130,8 +134,8 @@ class PdfCanvas(QAbstractScrollArea):
             self.page = page
             self.page_changed.emit(page)
 
-    def _scale(self) -> float:
-        return float(QGuiApplication.primaryScreen().logicalDotsPerInch() / 72 * self.zoom)
+    def _scale(self, zoom: float | None = None) -> float:
+        return float(QGuiApplication.primaryScreen().logicalDotsPerInch() / 72 * (zoom or self.zoom))
 
     def _lay_out(self) -> None:
         """Position the pages, keeping the same content at the top of the viewport."""
@@ -271,9 +275,15 @@ class PdfCanvas(QAbstractScrollArea):
                 colour,
             )
 
-    def _render_size(self, page: int) -> QSize:
+    async def prerender(self, document: PreviewDocument, page_size: QSizeF, zoom: float) -> None:
+        """Render the first page of a document that is likely to be shown next. `page_size` is in points."""
+        size = self._render_size((page_size * self._scale(zoom)).toSize())
+        with suppress(ResourceLimitError):  # reported when it is shown
+            self._prerendered = {document: await _render_page(document, 0, size)}
+
+    def _render_size(self, shown: QSize) -> QSize:
         """Return the size in device pixels at which to render a page."""
-        size = self._page_rects[page].size() * self.devicePixelRatioF()
+        size = shown * self.devicePixelRatioF()
         excess = size.width() * size.height() / MAX_PAGE_PIXELS
         return (size if excess <= 1 else size / excess**0.5).expandedTo(QSize(1, 1))
 
@@ -290,22 +300,17 @@ class PdfCanvas(QAbstractScrollArea):
         for page in (*visible, visible.stop, visible.start - 1):
             if 0 <= page < len(self._page_rects) and page not in self._failed_pages:
                 cached = self._rendered.get(page)
-                if cached is None or cached[0].size() != self._render_size(page):
+                if cached is None or cached[0].size() != self._render_size(self._page_rects[page].size()):
                     return page
         return None
 
     async def _render_pages(self) -> None:
         while (page := self._next_page_to_render()) is not None:
-            size = self._render_size(page)
+            size = self._render_size(self._page_rects[page].size())
             try:
-                rendered = await asyncio.to_thread(
-                    self._document.request, RenderRequest(page, size.width(), size.height()), RenderedPage
-                )
+                self._rendered[page] = await _render_page(self._document, page, size)
             except ResourceLimitError:
                 self._failed_pages.add(page)
-            else:
-                image = QImage(rendered.pixels, *size.toTuple(), 4 * size.width(), QImage.Format.Format_RGB32)
-                self._rendered[page] = image, rendered  # keeps alive the buffer that the image shares
             visible = self.visible_pages()
             near = range(visible.start - 1, visible.stop + 1)
             self._rendered = {page: self._rendered[page] for page in self._rendered if page in near}
@@ -386,6 +391,14 @@ class PdfCanvas(QAbstractScrollArea):
         except ResourceLimitError:
             return
         QGuiApplication.clipboard().setText(text[span.start : span.end])
+
+
+async def _render_page(document: PreviewDocument, page: int, size: QSize) -> tuple[QImage, RenderedPage]:
+    """Return a page's image, and the response whose buffer it shares."""
+    rendered = await asyncio.to_thread(
+        document.request, RenderRequest(page, size.width(), size.height()), RenderedPage
+    )
+    return QImage(rendered.pixels, *size.toTuple(), 4 * size.width(), QImage.Format.Format_RGB32), rendered
 
 
 class CitationBar(QFrame):

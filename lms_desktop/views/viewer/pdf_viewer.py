@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Sequence
 
-from PySide6.QtCore import QEvent, QObject, QSize, Qt, QTimer, Signal
+from PySide6.QtCore import QEvent, QObject, QSize, QSizeF, Qt, QTimer, Signal
 from PySide6.QtGui import QColor, QIntValidator, QPalette, QResizeEvent, QTextCursor, QWheelEvent
 from PySide6.QtWidgets import (
     QAbstractButton,
@@ -371,19 +371,26 @@ class PdfViewer(QWidget):
     def fit_width(self) -> None:
         """Fit the widest page to the viewport, also on later resizes. Images are fitted entirely."""
         self._is_fitted = True
-        if not self.pages:
-            return
+        if self.pages:
+            self._set_zoom(self._fitted_zoom(self.view.sizes, is_image=self._is_image))
+
+    def _fitted_zoom(self, sizes: Sequence[QSizeF], *, is_image: bool) -> float:
         pixels_per_point = self.view.screen().logicalDotsPerInch() / 72
         available = self.view.maximumViewportSize() - QSize(2 * PAGE_GAP_PX, 2 * PAGE_GAP_PX)
-        if self._is_image:
-            size = self.view.sizes[0] * pixels_per_point
-            self._set_zoom(min(available.width() / size.width(), available.height() / size.height(), 1.0))
-            return
-        page_width = max(size.width() for size in self.view.sizes[:50])
+        if is_image:
+            size = sizes[0] * pixels_per_point
+            return min(available.width() / size.width(), available.height() / size.height(), 1.0)
+        page_width = max(size.width() for size in sizes[:50])
         available_width = available.width() - self.view.verticalScrollBar().sizeHint().width()
-        self._set_zoom(
-            min(max(available_width / (page_width * pixels_per_point), ZOOM_LEVELS[0] / 2), ZOOM_LEVELS[-1])
+        return min(
+            max(available_width / (page_width * pixels_per_point), ZOOM_LEVELS[0] / 2), ZOOM_LEVELS[-1]
         )
+
+    async def prerender(self, document: PreviewDocument, result: OpenResult) -> None:
+        """Render a document's first page, so that a later `show_document` displays it at once."""
+        if not result.problem and (sizes := [QSizeF(*size) for size in result.sizes]):
+            zoom = self._fitted_zoom(sizes, is_image=result.is_image) if self._is_fitted else self.view.zoom
+            await self.view.prerender(document, sizes[0], zoom)
 
     def toggle_text(self) -> None:
         """Switch between the rendered page and its plain text, which screen readers can read."""
