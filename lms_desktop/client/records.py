@@ -248,12 +248,14 @@ async def release_records(
 async def release_with_grades(
     session: Session, *, course: int, assignment: int, students: Collection[int]
 ) -> None:
-    """Queue the release of these students' unreleased `Readers.WITH_GRADE` records."""
+    """Queue the release of these students' unreleased `Readers.WITH_GRADE` records that are readable."""
     for kind in RECORD_TYPES.values():
         if kind.POLICY.readers is Readers.WITH_GRADE:
             rows = await session.query(list_records, kind.TYPE, session.person.number, course, assignment)
             due = [row for row in rows if row.student in students and not row.is_released]
-            await release_records(session, due, wait_s=0)
+            contents = zip(due, await decrypt_records(session, due, kind), strict=True)
+            readable = [row for row, content in contents if not isinstance(content, CannotDecryptError)]
+            await release_records(session, readable, wait_s=0)
 
 
 async def wrap_for_students(

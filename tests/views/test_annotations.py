@@ -10,15 +10,16 @@ from PySide6.QtCore import QPointF, Qt
 from PySide6.QtTest import QTest
 
 from lms_desktop.assessment.annotations import Annotation, AnnotationKind
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading import annotation_store, grades
 from lms_desktop.client.grading.annotation_store import AnnotationEdit, AnnotationStore, new_annotation_id
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import erasure, people
-from lms_desktop.client.records import save_record
+from lms_desktop.client.records import load_records, prepare_save, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_released_annotations
 from lms_desktop.resources import resource
 from lms_desktop.school.annotations import AnnotationBatch
+from lms_desktop.school.records import RecordAddress
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Route
 from tests.documents.test_annotated_export import page_texts, png
@@ -203,10 +204,10 @@ def test_two_graders_keep_each_others_annotations(scenario, run) -> None:
         for session in (scenario.classroom.instructor, scenario.colleague)
     )
     harsh, long = new_comment(row, "Harsh"), [new_comment(row, "é" * 2_000) for _ in range(20)]
-    run(nora.load(row.student))
     for edit in (harsh, *long):
         omar.edit(edit)
     run(omar.send())
+    run(nora.load(row.student))
     nora.edit(new_comment(row, "Nora's"))
     nora.edit(structs.replace(harsh, is_deletion=True))
     omar.edit(AnnotationEdit(row.student, structs.replace(long[0].annotation, text="Short")))
@@ -218,10 +219,96 @@ def test_two_graders_keep_each_others_annotations(scenario, run) -> None:
     assert run(readable(scenario, mia)) == ["After release", "Nora's", "Short", *["é" * 2_000] * 19]
 
 
+def reworded(edit: AnnotationEdit, text: str) -> AnnotationEdit:
+    return AnnotationEdit(edit.student, structs.replace(edit.annotation, text=text))
+
+
+def test_simultaneous_edits_of_one_batch_are_all_kept(scenario, run, monkeypatch) -> None:
+    room, row = scenario.classroom, run(first_row(scenario))
+    omar, nora = (
+        AnnotationStore(session, row.assignment) for session in (room.instructor, scenario.colleague)
+    )
+    first, second, shared, harsh = edits = [new_comment(row, "Draft") for _ in range(4)]
+    for edit in edits:
+        omar.edit(edit)
+    run(omar.send())
+    run(nora.load(row.student))
+    for edit in (reworded(first, "A"), reworded(shared, "C"), structs.replace(harsh, is_deletion=True)):
+        omar.edit(edit)
+    for edit in (reworded(second, "B"), reworded(shared, "D")):
+        nora.edit(edit)
+
+    async def save_after_omar(*args, **kwargs):
+        monkeypatch.setattr(annotation_store, "save_record", save_record)
+        await omar.send()
+        nora.edit(reworded(second, "B, typed while saving"))
+        return await save_record(*args, **kwargs)
+
+    monkeypatch.setattr(annotation_store, "save_record", save_after_omar)
+    run(nora.send())
+    run(nora.send())
+    assert texts(nora.annotations(row.student)) == ["A", "B, typed while saving", "C", "D"]
+    (his,) = (annotation for annotation in nora.annotations(row.student) if annotation.text == "C")
+    nora.edit(AnnotationEdit(row.student, his, is_deletion=True))
+    run(nora.send())
+    run(release(scenario))
+    run(people.rename(room.admin, person=row.student, name="Mia L", username="mia"))  # commits after it
+    received = run(load_records(room.students[0], AnnotationBatch, course=room.course, history=True))
+    assert texts(mark for record in received for mark in record.content.annotations) == [
+        "A",
+        "B, typed while saving",
+        "D",
+    ]
+
+
+def test_open_comment_shows_a_colleagues_edit(grader, scenario) -> None:
+    grader.press_keys("Shift+N")
+    grader.type("annotation.text", "Mine")
+    grader.run(grader.page.annotator.store.send())
+    row = grader.page.form.row
+    nora = AnnotationStore(scenario.colleague, row.assignment)
+    grader.run(nora.load(row.student))
+    nora.edit(reworded(AnnotationEdit(row.student, nora.annotations(row.student)[0]), "Ours"))
+    grader.run(nora.send())
+    grader.wait_until(lambda: grader.find("annotation.text").toPlainText() == "Ours")
+
+
+def test_deletion_that_missed_the_release_reaches_the_student(scenario, run, monkeypatch) -> None:
+    room, row = scenario.classroom, run(first_row(scenario))
+    store, harsh = AnnotationStore(room.instructor, row.assignment), new_comment(row, "Harsh")
+    store.edit(harsh)
+    run(store.send())
+    run(release(scenario))
+    monkeypatch.setattr(store, "is_released", lambda _submission: False)  # as on a computer that is offline
+    store.edit(structs.replace(harsh, is_deletion=True))
+    run(store.send())
+    assert run(readable(scenario, room.students[0])) == ["Harsh"]
+    run(AnnotationStore(room.instructor, row.assignment).load(row.student))
+    run(people.rename(room.admin, person=row.student, name="Mia L", username="mia"))  # commits after it
+    assert run(readable(scenario, room.students[0])) == []
+
+
+def test_unreadable_batch_does_not_stop_a_release(scenario, run) -> None:
+    room, row = scenario.classroom, run(first_row(scenario))
+    address = RecordAddress(room.course, row.assignment, row.student, 1)
+    build = run(prepare_save(room.instructor, AnnotationBatch(1, ()), address, None, release=False))
+    run(
+        room.instructor.send(
+            lambda ref: build(type(ref)(ref.author, ref.client_session, ref.seq + 1)), label="Damaged"
+        )
+    )
+    store = AnnotationStore(room.instructor, row.assignment)
+    store.edit(new_comment(row, "Fine"))
+    run(store.send())
+    run(release(scenario))
+    run(people.rename(room.admin, person=row.student, name="Mia L", username="mia"))  # commits after it
+    assert run(readable(scenario, room.students[0])) == ["Fine"]
+
+
 def test_late_annotations_are_released_rewrapped_and_erased(scenario, run) -> None:
     room, row = scenario.classroom, run(first_row(scenario))
     run(release(scenario))
-    late = AnnotationBatch((new_comment(row, "Sent offline").annotation,))
+    late = AnnotationBatch(row.versions[0].submission, (new_comment(row, "Sent offline").annotation,))
     run(
         save_record(room.instructor, late, course=room.course, assignment=row.assignment, student=row.student)
     )

@@ -2,10 +2,12 @@
 
 import asyncio
 import secrets
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 from weakref import WeakValueDictionary
+
+from msgspec.structs import replace
 
 from lms_desktop.assessment.annotations import Annotation
 from lms_desktop.client.courses.course import get_assignment
@@ -13,7 +15,7 @@ from lms_desktop.client.drafts import run_draft_io
 from lms_desktop.client.errors import ClientError, CommandRejectedError
 from lms_desktop.client.records import load_records, release_records, save_record
 from lms_desktop.client.session import Session
-from lms_desktop.school.annotations import AnnotationBatch
+from lms_desktop.school.annotations import AnnotationBatch, AnnotationCopy, merge_batches
 from lms_desktop.school.grades import list_released_grade_history
 from lms_desktop.trust.wire import Record, encode
 
@@ -21,20 +23,21 @@ MAX_BATCH_BYTES: Final = 40_000
 
 
 class AnnotationEdit(Record):
-    """An addition, change or deletion that has not been sent."""
+    """An addition, change or deletion that has not been sent. The store fills in `replaces`."""
 
     student: int
     annotation: Annotation
     is_deletion: bool = False
+    replaces: tuple[AnnotationCopy, ...] = ()
 
 
 class _SentBatch(Record):
-    """The annotations in a slot, and the ID of the record version that holds them."""
+    """The batch in a slot, and the ID of the record version that holds it."""
 
     student: int
     slot: int
     item: int
-    annotations: tuple[Annotation, ...]
+    content: AnnotationBatch
 
 
 class _AnnotationDraft(Record):
@@ -60,16 +63,16 @@ class AnnotationStore:
         self._batches: dict[int, dict[int, _SentBatch]] = {}  # by student, then slot
         self._edits: dict[int, AnnotationEdit] = {}  # by annotation ID
         self._queued: list[_SentBatch] = []
+        self._own_slots: set[int] = set()
+        self._sending = 0  # a slot to hide, because its edits still count as unsent
+        self._to_compact: set[int] = set()  # students
         self._released: set[int | None] = set()  # submissions
         self._releasing: set[int] = set()  # record versions
         self._read_lock, self._send_lock = asyncio.Lock(), asyncio.Lock()
 
     def annotations(self, student: int) -> list[Annotation]:
         """Return the annotations on all of a student's versions as of `load`, with later local edits."""
-        batches = self._batches.get(student, {}).values()
-        edits = self._edits_of(student)
-        stored = {annotation.id: annotation for batch in batches for annotation in batch.annotations}
-        return list(_apply((stored | {key: edit.annotation for key, edit in edits.items()}).values(), edits))
+        return list(self._merge(student))
 
     def is_released(self, submission: int) -> bool:
         """Return whether, as of `load`, the student sees a version's annotations as soon as they are sent."""
@@ -77,7 +80,14 @@ class AnnotationStore:
 
     def edit(self, edit: AnnotationEdit) -> None:
         """Apply an edit in memory. Follow it with `save_draft` and eventually `send`."""
-        self._edits[edit.annotation.id] = edit
+        key = edit.annotation.id
+        if key in self._edits:
+            seen = self._edits[key].replaces
+        else:
+            seen = next(
+                (copies for shown, copies in self._merge(edit.student).items() if shown.id == key), ()
+            )
+        self._edits[key] = replace(edit, replaces=seen)
 
     async def load(self, student: int) -> None:
         """Read a student's annotations from the ledger, skipping any that cannot be decrypted.
@@ -97,16 +107,15 @@ class AnnotationStore:
                 student=student,
             )
             batches = [
-                _SentBatch(student, record.row.slot, record.row.item, record.content.annotations)
-                for record in records
+                _SentBatch(student, record.row.slot, record.row.item, record.content) for record in records
             ]
             self._batches[student] = {
                 batch.slot: batch for batch in batches + self._queued if batch.student == student
             }
+        if self._compacted(student):
+            self._to_compact.add(student)
         grades = await self._session.query(list_released_grade_history, self._assignment, student)
-        rows = [
-            (record.row, first.submission) for record in records for first in record.content.annotations[:1]
-        ]
+        rows = [(record.row, record.content.submission) for record in records]
         self._released |= {grade.submission for grade in grades}
         self._released |= {submission for row, submission in rows if row.is_released}
         missed = [
@@ -137,7 +146,7 @@ class AnnotationStore:
         await self._restore_draft()
         errors = []
         async with self._send_lock:
-            for student in {edit.student for edit in self._edits.values()}:
+            for student in {edit.student for edit in self._edits.values()} | self._to_compact:
                 try:
                     await self._send_edits(student)
                 except ClientError as error:
@@ -146,8 +155,32 @@ class AnnotationStore:
         if errors:
             raise errors[0]
 
-    def _edits_of(self, student: int) -> dict[int, AnnotationEdit]:
-        return {key: edit for key, edit in self._edits.items() if edit.student == student}
+    def _edits_by_submission(self, student: int) -> dict[int, list[AnnotationEdit]]:
+        edits: dict[int, list[AnnotationEdit]] = {}
+        for edit in self._edits.values():
+            if edit.student == student:
+                edits.setdefault(edit.annotation.submission, []).append(edit)
+        return edits
+
+    def _merge(self, student: int) -> dict[Annotation, tuple[AnnotationCopy, ...]]:
+        """This user's copies come first, so that an annotation keeps its ID while they edit it."""
+        unsent = {-key: _to_batch(edits) for key, edits in self._edits_by_submission(student).items()}
+        sent = sorted(
+            self._batches.get(student, {}).values(), key=lambda batch: batch.slot not in self._own_slots
+        )
+        return merge_batches(
+            unsent | {batch.slot: batch.content for batch in sent if batch.slot != self._sending}
+        )
+
+    def _compacted(self, student: int) -> list[_SentBatch]:
+        """Return the batches that still hold removed copies, without those copies."""
+        batches, compacted = self._batches[student].values(), []
+        removed = {copy for batch in batches for copy in batch.content.removed}
+        for batch in batches:
+            kept = tuple(mark for mark in batch.content.annotations if (batch.slot, mark.id) not in removed)
+            if kept != batch.content.annotations:
+                compacted.append(replace(batch, content=replace(batch.content, annotations=kept)))
+        return compacted
 
     async def _restore_draft(self) -> None:
         if self._course:
@@ -161,36 +194,38 @@ class AnnotationStore:
 
     async def _send_edits(self, student: int) -> None:
         await self.load(student)
-        edits, batches = self._edits_of(student), list(self._batches[student].values())
-        stored = {annotation.id for batch in batches for annotation in batch.annotations}
-        added = _apply((edit.annotation for key, edit in edits.items() if key not in stored), edits)
-        for submission in {annotation.submission for annotation in added}:
-            for part in _split(annotation for annotation in added if annotation.submission == submission):
-                await self._write(student, submission, part, None)
-        for batch in batches:
-            if (edited := _apply(batch.annotations, edits)) != batch.annotations:
-                first, *overflow = _split(edited)
-                for part in overflow:
-                    await self._write(student, part[0].submission, part, None)
-                await self._write(student, batch.annotations[0].submission, first, batch)
-        self._edits = {key: edit for key, edit in self._edits.items() if edit is not edits.get(key)}
+        for edits in self._edits_by_submission(student).values():
+            for part in _split(edits):
+                slot, batch = new_annotation_id(), _to_batch(part)
+                if batch.annotations or batch.removed:
+                    self._sending = slot
+                    await self._write(student, slot, batch, None)
+                    self._sending = 0
+                    self._own_slots.add(slot)
+                for edit in part:
+                    key = edit.annotation.id
+                    if (latest := self._edits.pop(key)) is not edit:  # edited again while it was being sent
+                        self._edits[key] = replace(latest, replaces=((slot, key),))
+        if self._compacted(student):
+            await self.load(student)  # so as not to put back what a colleague has just removed
+        self._to_compact.discard(student)
+        with suppress(CommandRejectedError):  # as in an archived course; readers hide removed copies anyway
+            for old in self._compacted(student):
+                await self._write(student, old.slot, old.content, old.item)
 
-    async def _write(
-        self, student: int, submission: int, annotations: tuple[Annotation, ...], replaces: _SentBatch | None
-    ) -> None:
-        slot = replaces.slot if replaces else new_annotation_id()
+    async def _write(self, student: int, slot: int, content: AnnotationBatch, replaces: int | None) -> None:
         sent = await save_record(
             self._session,
-            AnnotationBatch(annotations),
+            content,
             course=self._course,
             assignment=self._assignment,
             student=student,
             slot=slot,
-            replaces=replaces.item if replaces else None,
-            release=self.is_released(submission),
+            replaces=replaces,
+            release=self.is_released(content.submission),
         )
         async with self._read_lock:  # a concurrent load may predate this write
-            batch = self._batches[student][slot] = _SentBatch(student, slot, sent.record_id, annotations)
+            batch = self._batches[student][slot] = _SentBatch(student, slot, sent.record_id, content)
             if sent.is_pending:
                 self._queued = [*(other for other in self._queued if other.slot != slot), batch]
 
@@ -203,20 +238,23 @@ def annotation_store(session: Session, assignment: int) -> AnnotationStore:
     return _stores.setdefault((session, assignment), AnnotationStore(session, assignment))
 
 
-def _apply(annotations: Iterable[Annotation], edits: Mapping[int, AnnotationEdit]) -> tuple[Annotation, ...]:
-    pairs = ((annotation, edits.get(annotation.id)) for annotation in annotations)
-    return tuple(edit.annotation if edit else old for old, edit in pairs if not (edit and edit.is_deletion))
+def _to_batch(edits: Sequence[AnnotationEdit]) -> AnnotationBatch:
+    return AnnotationBatch(
+        edits[0].annotation.submission,
+        tuple(edit.annotation for edit in edits if not edit.is_deletion),
+        tuple(copy for edit in edits for copy in edit.replaces),
+    )
 
 
-def _split(annotations: Iterable[Annotation]) -> Iterator[tuple[Annotation, ...]]:
-    """Yield at least one group, each small enough for a record."""
-    group: list[Annotation] = []
+def _split(edits: Iterable[AnnotationEdit]) -> Iterator[list[AnnotationEdit]]:
+    """Yield groups that are small enough for a record."""
+    group: list[AnnotationEdit] = []
     total = 0
-    for annotation in annotations:
-        size = len(encode(annotation))
+    for edit in edits:
+        size = len(encode(edit))
         if group and total + size > MAX_BATCH_BYTES:
-            yield tuple(group)
+            yield group
             group, total = [], 0
-        group.append(annotation)
+        group.append(edit)
         total += size
-    yield tuple(group)
+    yield group

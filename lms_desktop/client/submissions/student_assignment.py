@@ -20,7 +20,7 @@ from lms_desktop.client.submissions.due_dates import StudentDeadline
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import deadlines
-from lms_desktop.school.annotations import AnnotationBatch
+from lms_desktop.school.annotations import AnnotationBatch, merge_batches
 from lms_desktop.school.assignments import AssignmentRow, AssignmentSeen, GradingType, list_unseen_assignments
 from lms_desktop.school.grades import GradeRow, GradeSeen, list_released_grade_history
 from lms_desktop.school.outcomes import Outcome
@@ -178,7 +178,7 @@ async def load_released_grade(session: Session, status: SubmissionStatusRow) -> 
 async def load_released_annotations(session: Session, *, course: int, assignment: int) -> list[Annotation]:
     """Return the annotations on all of the student's versions, skipping any that await a rewrap."""
     records = await load_records(session, AnnotationBatch, course=course, assignment=assignment)
-    return [annotation for record in records for annotation in record.content.annotations]
+    return list(merge_batches({record.row.slot: record.content for record in records}))
 
 
 async def _annotated_versions(session: Session, status: SubmissionStatusRow) -> tuple[SubmissionRow, ...]:

@@ -133,6 +133,9 @@ class AnnotationEditor(QWidget):
 
     async def _load(self, student: int) -> None:
         await self.store.load(student)
+        selected = self._view.selected
+        if selected is not None and (stored := self._stored(selected)) not in (None, selected):
+            self._view.select(stored)  # or the next keystroke would replace a colleague's edit unseen
         self._update()
 
     @property
