@@ -22,7 +22,7 @@ from lms_desktop.school.encrypted_items import (
     validate_student_wrapped_key,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, id_list_sql, query
+from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.revisions import is_conflicting_edit
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -414,11 +414,9 @@ _CURRENT_GRADES_JOIN = (
 
 
 @query
-def list_assignment_grades(db: Database, assignment: int, students: IdFilter = None) -> list[GradeRow]:
+def list_assignment_grades(db: Database, assignment: int) -> list[GradeRow]:
     """Return each student's latest saved and latest released grade for an assignment."""
-    where = (
-        f"WHERE g.assignment = ? AND {id_filter_sql('g.student', students)} ORDER BY g.student, g.position"
-    )
+    where = "WHERE g.assignment = ? ORDER BY g.student, g.position"
     return fetch_rows(GradeRow, db.execute(_GRADES + _CURRENT_GRADES_JOIN + where, (assignment,)))
 
 

@@ -32,6 +32,7 @@ from lms_desktop.client.grading import (
     returned_files,
 )
 from lms_desktop.client.grading.grade_csv import ImportState
+from lms_desktop.client.grading.grade_history import find_grade_conflict
 from lms_desktop.client.grading.local_drafts import save_local_draft
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.returned_files import ReturnState
@@ -427,15 +428,15 @@ def test_concurrent_grades_conflict_until_resolved(graders: GradingFixture) -> N
             second, row=seen_by_second, points=800, feedback="other", assignment=assignment
         )
         student = seen_by_first.student
-        assert await grades.find_grade_conflict(first, student=student, assignment=assignment) is None
-        conflict = await grades.find_grade_conflict(second, student=student, assignment=assignment)
+        assert await find_grade_conflict(first, student=student, assignment=assignment) is None
+        conflict = await find_grade_conflict(second, student=student, assignment=assignment)
         assert conflict is not None
         assert (conflict.theirs.points, conflict.mine.points) == (700, 800)
         row = (await graders.rows(first))["long"]
         await grades.save_grade_draft(
             first, row=row, points=750, feedback="mine, typed on", assignment=assignment
         )
-        conflict = await grades.find_grade_conflict(second, student=student, assignment=assignment)
+        conflict = await find_grade_conflict(second, student=student, assignment=assignment)
         assert conflict is not None, "a further draft must not resolve the conflict"
         assert (conflict.theirs.points, conflict.mine.points) == (750, 800)
         row = (await graders.rows(second))["long"]
@@ -444,7 +445,7 @@ def test_concurrent_grades_conflict_until_resolved(graders: GradingFixture) -> N
         await grades.resolve_grade_conflict(
             second, row=row, conflict=conflict, keep_mine=True, assignment=assignment
         )
-        assert await grades.find_grade_conflict(second, student=student, assignment=assignment) is None
+        assert await find_grade_conflict(second, student=student, assignment=assignment) is None
         row = (await graders.rows(first))["long"]
         assert row.saved_grade is not None
         assert row.saved_grade.points == 800
@@ -486,16 +487,14 @@ def test_stale_local_draft_does_not_hide_a_newer_grade(graders: GradingFixture) 
         assert not any(item.has_local_draft for item in (colleagues, own)), (
             "autosave would overwrite the newer grade"
         )
-        conflict = await grades.find_grade_conflict(first, assignment=assignment, student=colleagues.student)
+        conflict = await find_grade_conflict(first, assignment=assignment, student=colleagues.student)
         assert conflict is not None, "the draft must not be lost"
         assert (conflict.theirs.points, conflict.mine.feedback) == (600, "an old thought")
-        assert await grades.find_grade_conflict(first, assignment=assignment, student=own.student) is None
+        assert await find_grade_conflict(first, assignment=assignment, student=own.student) is None
         await grades.resolve_grade_conflict(
             first, assignment=assignment, row=colleagues, conflict=conflict, keep_mine=False
         )
-        assert (
-            await grades.find_grade_conflict(first, assignment=assignment, student=colleagues.student) is None
-        )
+        assert await find_grade_conflict(first, assignment=assignment, student=colleagues.student) is None
 
     asyncio.run(run())
 
@@ -614,7 +613,7 @@ def test_last_of_concurrent_drafts_by_one_grader_wins(graders: GradingFixture) -
                 for n in scores
             )
             await asyncio.gather(*drafts)
-            assert await grades.find_grade_conflict(staff, assignment=assignment, student=row.student) is None
+            assert await find_grade_conflict(staff, assignment=assignment, student=row.student) is None
             assert (await graders.rows())["long"].saved_grade == GradeContent(2)
 
     asyncio.run(run())

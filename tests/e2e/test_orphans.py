@@ -11,6 +11,7 @@ from lms_desktop.client.courses import announcements, course, drafts
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.encryption import GradeContent, PostContent, QuestionContent
 from lms_desktop.client.grading import comment_bank, grades, returned_files
+from lms_desktop.client.grading.grade_history import load_grade_history
 from lms_desktop.client.machines import disaster_recovery
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import changes, restorer
@@ -83,7 +84,7 @@ async def assert_restored(school: DemoSchool, staff: Session, lost: OrphanedIds)
     assert len(row.versions) == 2
     (current,) = (version for version in row.versions if version.submission == row.submission)
     assert await read_single_file(await grades.open_submission(staff, version=current)) == ESSAY
-    (grade,) = await grades.load_grade_history(student, assignment=lost.assignment, student=row.student)
+    (grade,) = await load_grade_history(student, assignment=lost.assignment, student=row.student)
     assert (grade.value.points, grade.value.feedback) == (1750, "Well argued")
     assert grade.value.returned is not None
     assert (

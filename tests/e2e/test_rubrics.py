@@ -9,6 +9,7 @@ from lms_desktop.assessment.rubrics import Criterion, CriterionKind
 from lms_desktop.client.courses import copy, staff
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading import grades, regrade_requests, rubrics
+from lms_desktop.client.grading.grade_history import find_grade_conflict, load_grade_history
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.people import erasure, people
@@ -16,7 +17,7 @@ from lms_desktop.client.recovery import changes, restorer
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.assignments import list_assignments
 from lms_desktop.school.courses import Course
-from lms_desktop.school.grades import list_assignment_grades
+from lms_desktop.school.grades import list_grades_by_id
 from lms_desktop.school.submission_status import list_assignment_statuses
 from tests.e2e.lab import DAY_MS, Classroom, eventually
 from tests.support.orphans import abandoned_history, session_at
@@ -37,9 +38,7 @@ async def release(room: Classroom) -> None:
 
 
 async def released_points(room: Classroom, student: Session) -> int | None:
-    history = await grades.load_grade_history(
-        student, assignment=room.assignment, student=student.person.number
-    )
+    history = await load_grade_history(student, assignment=room.assignment, student=student.person.number)
     return history[0].value.points
 
 
@@ -86,7 +85,7 @@ def test_two_graders_merge_different_criteria_and_must_settle_the_same_one(class
         await rubrics.save_rubric(instructor, rubric=RUBRIC, **key(classroom))
         await apply_items(instructor, first, STRONG, feedback="Good.")
         await apply_items(tom, first, SPELLING)
-        assert await grades.find_grade_conflict(tom, assignment=assignment, student=first.student) is None
+        assert await find_grade_conflict(tom, assignment=assignment, student=first.student) is None
         await apply_items(instructor, second, STRONG, SOURCES)
         await apply_items(tom, second, WEAK)
         merged, disputed = (await grades.preview_release(instructor, assignment=assignment)).lines
@@ -193,7 +192,7 @@ def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) 
     asyncio.run(scenario())
 
 
-@pytest.mark.parametrize("interrupted", [list_assignment_grades, list_assignment_statuses])
+@pytest.mark.parametrize("interrupted", [list_grades_by_id, list_assignment_statuses])
 def test_grade_saved_while_the_roster_loads_is_never_shown_as_blank(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch, interrupted: object
 ) -> None:

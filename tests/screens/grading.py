@@ -13,7 +13,7 @@ from lms_desktop.client.encryption import FeedbackFiles, GradeContent
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading import bulk_download, comment_bank, grade_csv, grades
 from lms_desktop.client.grading.duplicates import DuplicateFile
-from lms_desktop.client.grading.grades import GradeConflict
+from lms_desktop.client.grading.grade_history import GradeConflict
 from lms_desktop.school.grades import list_assignment_grades
 from lms_desktop.views.grading.bulk_download import BulkDownloadDialog
 from lms_desktop.views.grading.comment_bank import CommentBankDialog, EditCommentDialog

@@ -12,13 +12,14 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.editing import parse_edit
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import comment_bank, grades, rubrics
+from lms_desktop.client.grading.grading_type import check_grading_change
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.home.inbox import load_inbox
 from lms_desktop.demo.school import submit_file
 from lms_desktop.school.assignments import Assignment, GradingType
 from lms_desktop.school.courses import Course
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
-from lms_desktop.views.grading.grading_page import grading_badge
+from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.page import Route
 from tests.support.rubrics import RUBRIC
 from tests.views.accessibility import find_label_problems
@@ -95,7 +96,7 @@ def test_typed_answer_without_a_due_date_is_marked_complete(
     assert not any(line.cells[1].missing or line.cells[1].late for line in book.lines)
     assert [parse_edit(book, book.lines[0], 1, text).mark.points for text in "ci"] == [1000, 0]
     with pytest.raises(InvalidInputError, match="already have points"):
-        grader.run(grades.check_grading_change(room.instructor, book.items[1].assignment, JOURNAL))
+        grader.run(check_grading_change(room.instructor, book.items[1].assignment, JOURNAL))
 
     elsewhere = open_app("C").sign_in("mia")
     go(elsewhere, "assignment", assignment)

@@ -21,14 +21,14 @@ from lms_desktop.client.files import preflight
 from lms_desktop.client.gradebook.book import GradebookCell
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import bulk_download, grades, returned_files
-from lms_desktop.client.grading.grades import load_grade_history
+from lms_desktop.client.grading.grade_history import load_grade_history
 from lms_desktop.client.grading.local_drafts import save_local_draft
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade, load_assignment_details
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
-from lms_desktop.views.grading.grading_page import grading_badge
+from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Route
 from tests.client import pdfs

@@ -9,7 +9,7 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import load_grade_history
+from lms_desktop.client.grading.grade_history import load_grade_history
 from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, start_attempt
 from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.quizzes.submitting import upload_response_file

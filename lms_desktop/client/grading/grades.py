@@ -1,4 +1,4 @@
-"""Grading an assignment: load submissions, save drafts, release, regrade and view history.
+"""Grading an assignment: load submissions, save drafts, release and regrade.
 
 When two graders edit the same grade concurrently, both grades are kept until the conflict is resolved.
 """
@@ -34,6 +34,7 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.generated_files import classify_paths
+from lms_desktop.client.grading.grade_history import GradeConflict, decrypt_grades, grade_or_blank
 from lms_desktop.client.grading.local_drafts import (
     LocalGradeDraft,
     discard_local_draft,
@@ -46,15 +47,14 @@ from lms_desktop.client.grading.regrade_requests import Regrades, load_regrades
 from lms_desktop.client.grading.rubric_scores import (
     load_concurrent_scores,
     load_rubric,
-    manual_part,
     rescore_grade,
 )
 from lms_desktop.client.records import release_with_grades
 from lms_desktop.client.session import Session, WriteResult
-from lms_desktop.client.submissions.decryption import DecryptedSubmission, decrypt_own_grade, load_file_list
+from lms_desktop.client.submissions.decryption import DecryptedSubmission, load_file_list
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import Assignment, AssignmentRow, GradingType, RequiredFile
+from lms_desktop.school.assignments import AssignmentRow, GradingType, RequiredFile
 from lms_desktop.school.courses import CourseRow, MemberRow, list_members
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grades import (
@@ -65,6 +65,7 @@ from lms_desktop.school.grades import (
     GradeWrappedKey,
     list_assignment_grades,
     list_grade_history,
+    list_grades_by_id,
     list_released_grade_history,
 )
 from lms_desktop.school.outcomes import Outcome
@@ -230,7 +231,9 @@ async def load_grading_roster(
     versions: dict[int, list[SubmissionRow]] = {}
     for version in await session.query(list_assignment_submissions, assignment, student_allowances, only):
         versions.setdefault(version.student, []).append(version)
-    grades = await _load_grade_rows(session, assignment, statuses, only)
+    # By ID, because a grade may have been replaced since the statuses were read.
+    named = {grade for status in statuses for grade in (status.grade, status.released) if grade}
+    grades = {grade.grade: grade for grade in await session.query(list_grades_by_id, tuple(named))}
     decrypted = await session.decryptor.decrypt_all_as_staff(list(grades.values()), GradeContent)
     errors = {
         key: str(result)
@@ -301,46 +304,6 @@ async def reload_grading_rows(
     if changed.keys() != rows.keys() & students:
         return await load_grading_roster(session, assignment=assignment, previous=fresh)
     return dataclasses.replace(fresh, rows=tuple((rows | changed).values()))
-
-
-async def _load_grade_rows(
-    session: Session, assignment: int, statuses: Sequence[SubmissionStatusRow], only: IdFilter
-) -> dict[int, GradeRow]:
-    """Return the grades that `statuses` name, by ID, even if one has been replaced since they were read."""
-    rows = {row.grade: row for row in await session.query(list_assignment_grades, assignment, only)}
-    students = {
-        grade: status.student for status in statuses for grade in (status.grade, status.released) if grade
-    }
-    for grade, student in students.items():
-        if grade not in rows:
-            rows |= {row.grade: row for row in await session.query(list_grade_history, assignment, student)}
-    return {grade: row for grade, row in rows.items() if grade in students}
-
-
-async def check_grading_change(session: Session, row: AssignmentRow, content: Assignment) -> None:
-    """Raise InvalidInputError if editing an assignment would change what its grades or rubric mean."""
-    old = row.content
-    if content.grading is GradingType.POINTS or (content.grading, content.points) == (
-        old.grading,
-        old.points,
-    ):
-        return
-    roster = await load_grading_roster(session, assignment=row.assignment)
-    if roster.rubric is not None:
-        raise InvalidInputError(
-            _("An assignment with a rubric is graded with points."), hint=_("Remove the rubric first.")
-        )
-    scores = {
-        grade.points
-        for student in roster.rows
-        for grade in (student.latest_grade, student.released_grade)
-        if grade
-    }
-    if scores - {None, 0, content.points}:
-        raise InvalidInputError(
-            _("Some students already have points that do not fit this grading."),
-            hint=_("Clear their points first, or grade with points."),
-        )
 
 
 async def load_file_lists(
@@ -424,7 +387,7 @@ async def _keep_scores(session: Session, row: GradingRow, content: GradeContent)
         return content
     check_points(content.points, row.points)
     history = await session.query(list_grade_history, row.assignment, row.student)
-    current = await _decrypt_grades(session, [grade for grade in history if not grade.conflicting][:1])
+    current = await decrypt_grades(session, [grade for grade in history if not grade.conflicting][:1])
     return rescore_grade(
         replace(content, rubric=assessment), row.points, scores=current[0].scores if current else ()
     )
@@ -723,110 +686,6 @@ def _rubric_withhold_reason(grade: GradeContent) -> str:
 async def _members_with_keys(session: Session, course: int, only: IdFilter = None) -> list[MemberRow]:
     members = await session.query(list_members, course, only)
     return [member for member in members if member.encryption is not None]
-
-
-def grade_or_blank(decrypted: GradeContent | CannotDecryptError) -> GradeContent:
-    """Substitute a blank grade for a decryption error, so that it can be displayed and replaced."""
-    return decrypted if isinstance(decrypted, GradeContent) else GradeContent()
-
-
-@dataclass(frozen=True, slots=True)
-class HistoryEntry:
-    """One revision of a grade."""
-
-    row: GradeRow
-    value: GradeContent
-
-
-async def load_grade_history(session: Session, *, assignment: int, student: int) -> tuple[HistoryEntry, ...]:
-    """Return a grade's revisions, newest first. Students get only the released ones."""
-    is_own = session.person.number == student
-    query = list_released_grade_history if is_own else list_grade_history
-    rows = await session.query(query, assignment, student)
-    values = (
-        [decrypt_own_grade(session, row) for row in rows] if is_own else await _decrypt_grades(session, rows)
-    )
-    return tuple(map(HistoryEntry, rows, values))
-
-
-@dataclass(frozen=True, slots=True)
-class GradeConflict:
-    """Concurrent edits of one grade. `theirs`, whose ID is `current`, applies until this is resolved.
-
-    Both sides have the rubric scores of both. If `is_trivial`, keeping `mine` loses nothing.
-    """
-
-    current: int
-    other_grader: str
-    theirs: GradeContent
-    mine: GradeContent
-    is_trivial: bool = False
-
-
-async def find_grade_conflict(session: Session, *, assignment: int, student: int) -> GradeConflict | None:
-    """Return the unresolved conflict between the user's grade and a colleague's, if any.
-
-    The user's side is a concurrent write, or a local draft that predates the colleague's grade.
-    """
-    history = await session.query(list_grade_history, assignment, student)  # Newest first.
-    current = next((grade for grade in history if not grade.conflicting), None)
-    if current is None:
-        return None
-    own = [grade for grade in history if grade.author == session.person.number]
-    mine = await _superseded_local_draft(session, current, own)
-    base = None
-    conflicting = own[:1] if own and own[0].conflicting else []
-    # A colleague's later draft leaves the conflict open; a later release resolves it.
-    if (
-        mine is None
-        and conflicting
-        and (conflicting[0].position > current.position or current.released is None)
-    ):
-        (mine,) = await _decrypt_grades(session, conflicting)
-        base = manual_part(await _load_base(session, history, conflicting[0]))
-    (theirs,) = await _decrypt_grades(session, [current])
-    if mine is None or mine == theirs:
-        return None
-    assessment = mine.rubric or theirs.rubric
-    if assessment is None:
-        return GradeConflict(current.grade, current.author_name, theirs, mine)
-    if base is not None and manual_part(mine) in (base, manual_part(theirs)):
-        return None  # only scores differ, and every roster merges those
-    maximum, is_trivial = (
-        (await get_assignment(session, assignment)).content.points,
-        manual_part(theirs) == base,
-    )
-    theirs = rescore_grade(theirs, maximum, assessment.rubric, mine.scores)
-    mine = rescore_grade(mine, maximum, assessment.rubric, theirs.scores)
-    return GradeConflict(current.grade, current.author_name, theirs, mine, is_trivial)
-
-
-async def _load_base(session: Session, history: Sequence[GradeRow], grade: GradeRow) -> GradeContent:
-    """Return the last current grade that the author of a conflicting one had seen."""
-    for earlier in history:
-        if grade.conflicting and earlier.grade == grade.replaces:
-            grade = earlier
-    return GradeContent() if grade.conflicting else (await _decrypt_grades(session, [grade]))[0]
-
-
-async def _superseded_local_draft(
-    session: Session, current: GradeRow, own: Sequence[GradeRow]
-) -> GradeContent | None:
-    """Return an unsent local draft that predates a colleague's current grade."""
-    if current.author == session.person.number:
-        return None  # The user's own latest edit is the committed one.
-    key = {"assignment": current.assignment, "student": current.student}
-    draft, uncommitted = await load_local_draft(session, **key), await session.uncommitted_ids()
-    if (
-        draft is None
-        or await load_draft_if_newer(session, **key, grade=current.grade, uncommitted=uncommitted) is not None
-    ):
-        return None
-    return None if draft.content in await _decrypt_grades(session, own) else draft.content  # Already sent.
-
-
-async def _decrypt_grades(session: Session, grades: Sequence[GradeRow]) -> list[GradeContent]:
-    return list(map(grade_or_blank, await session.decryptor.decrypt_all_as_staff(grades, GradeContent)))
 
 
 async def resolve_grade_conflict(

@@ -4,6 +4,7 @@ from lms_desktop.client.courses.extensions import set_resubmission
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_history import find_grade_conflict
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import has_passed
@@ -44,7 +45,7 @@ async def return_for_resubmission(
         returned=grade.returned,
         rubric=grade.rubric,
     )
-    if await grades.find_grade_conflict(session, assignment=assignment, student=row.student):
+    if await find_grade_conflict(session, assignment=assignment, student=row.student):
         raise InvalidInputError(
             _("A colleague has just changed this grade."), hint=_("Review it and try again.")
         )

@@ -15,7 +15,7 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.drafts import Draft, validate_files
 from lms_desktop.client.courses.roster import load_roster
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import check_grading_change
+from lms_desktop.client.grading.grading_type import check_grading_change
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.i18n import _
 from lms_desktop.school import limits

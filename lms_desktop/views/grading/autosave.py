@@ -15,7 +15,8 @@ from PySide6.QtCore import QTimer
 
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading import grades as api
-from lms_desktop.client.grading.grades import GradeConflict, GradingRow, find_grade_conflict
+from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict
+from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.local_drafts import save_local_draft
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext

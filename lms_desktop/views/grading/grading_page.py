@@ -6,45 +6,39 @@ until grades are released, which is a separate step with a preview.
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable
 from contextlib import suppress
-from pathlib import Path, PurePosixPath
+from pathlib import PurePosixPath
 
 from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.assessment.rubrics import Criterion
 from lms_desktop.client.errors import ClientError, InvalidInputError
-from lms_desktop.client.files import preflight
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
-from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.grading import grade_csv, returned_files
 from lms_desktop.client.grading import grades as api
+from lms_desktop.client.grading import returned_files
 from lms_desktop.client.grading.bulk_download import student_folder_name
 from lms_desktop.client.grading.comment_bank import Comment, apply_points_adjustment
+from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow
-from lms_desktop.client.grading.points import format_grade
 from lms_desktop.client.submissions import claims as claims_api
-from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.i18n import N_, _
-from lms_desktop.school.assignments import GradingType
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions import SubmissionRow
 from lms_desktop.views.annotations.annotated_view import AnnotatedView
 from lms_desktop.views.annotations.editor import AnnotationEditor
 from lms_desktop.views.grading.autosave import GradeAutosaver, grade_content
-from lms_desktop.views.grading.bulk_download import BulkDownloadDialog
 from lms_desktop.views.grading.comment_bank import CommentBankDialog, EditCommentDialog
 from lms_desktop.views.grading.duplicate_files import DuplicateFilesBanner
-from lms_desktop.views.grading.grade_import import GradeImportDialog
+from lms_desktop.views.grading.file_returner import FileReturner
 from lms_desktop.views.grading.grading_form import GradingForm
+from lms_desktop.views.grading.grading_menu import GradingMenu
+from lms_desktop.views.grading.grading_status import grading_badge, needs_grading
 from lms_desktop.views.grading.quiz_answers import QuizAnswersPane
 from lms_desktop.views.grading.release_dialogs import GradeHistoryDialog, RegradeDialog, ReleaseDialog
 from lms_desktop.views.grading.resubmission import toggle_resubmission
-from lms_desktop.views.grading.return_dialog import ReturnFilesDialog
 from lms_desktop.views.grading.rubric_actions import RubricActions
 from lms_desktop.views.grading.student_list import create_student_list
 from lms_desktop.views.grading.submission_cache import MAX_PREFETCH_BYTES, SubmissionCache
@@ -58,50 +52,12 @@ from lms_desktop.views.widgets.common import (
     hbox,
     label,
     make_splitter,
-    menu_button,
     shortcut,
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import choose_file, choose_files, choose_folder, choose_save_path
 
 PREFETCH_COUNT = 3
-
-
-def grading_badge(student: GradingRow) -> tuple[str, str]:
-    """Return the label and colour tone for a student's grading status."""
-    if student.has_regrade_request:
-        return _("Regrade request"), "accent"
-    if student.is_outdated:
-        return _("Resubmitted"), "accent"
-    if student.needs_resubmission:
-        return _("Returned"), "warning"
-    points = format_grade(student.latest_grade.points, student.grading) if student.latest_grade else ""
-    if student.released is not None:
-        return (
-            (_("{points}, changed").format(points=points), "warning")
-            if student.has_unreleased_changes or student.has_local_draft
-            else (points, "success")
-        )
-    if student.latest_grade is not None and not student.latest_grade.is_blank:
-        return _("Draft: {points}").format(points=points), "warning"
-    if student.exempt:
-        return _("Exempt"), ""
-    if student.current_version is None:
-        return (_("Unsubmitted"), "warning") if student.versions else (_("Not submitted"), "")
-    if student.is_late:
-        return _("Late"), "accent"
-    return (_("Files missing") if student.missing_files else _("To grade")), "accent"
-
-
-def needs_grading(student: GradingRow, criterion: Criterion | None = None) -> bool:
-    """Return whether a non-exempt student's submission has no score yet, overall or for a criterion."""
-    grade = grade_content(student)
-    feedback_suffices = student.released is not None or student.grading is GradingType.UNGRADED
-    ungraded = student.is_outdated or (grade.is_blank if feedback_suffices else grade.points is None)
-    if criterion is not None and student.latest_grade and student.latest_grade.rubric:
-        ungraded = student.latest_grade.rubric.score(criterion) is None or student.is_outdated
-    return student.current_version is not None and ungraded and not student.exempt
 
 
 class GradingPage(Page):
@@ -152,8 +108,6 @@ class GradingPage(Page):
         self.list.row_selected.connect(self._on_select)
         self._open_files: StoredFiles | None = None  # The set that the displayed file belongs to.
         self._failed_version: SubmissionRow | None = None  # The row as it was when opening failed.
-        self._working_copy: tuple[FileEntry, Path] | None = None  # of the submitted file that is shown
-        self._upload_lock = asyncio.Lock()
         viewer = self._build_viewer()
         self.form = GradingForm(context.zone, self.session.person.number)
         self.list.row_activated.connect(lambda _row: self._focus_score())
@@ -236,6 +190,13 @@ class GradingPage(Page):
         (self.quiz or self.form).focus_score()
 
     def _connect_form(self) -> None:
+        self._returner = FileReturner(
+            self,
+            self.form,
+            self.autosaver,
+            lambda: self._row,
+            lambda: self._roster.rows if self._roster else (),
+        )
         self._rubric_actions = RubricActions(self, self.form, self.menu.button.menu())
         self.form.rubric.scope_changed.connect(self.refresh)
         self.form.resubmit_button.clicked.connect(lambda: toggle_resubmission(self, self.form))
@@ -246,8 +207,6 @@ class GradingPage(Page):
         self.form.regrade_requested.connect(self._regrade)
         self.form.history_requested.connect(self._show_history)
         self.form.version_chosen.connect(self._show_version)
-        self.form.attach_requested.connect(self._attach)
-        self.form.return_edited.clicked.connect(self._return_edited)
         self.form.returned_files_requested.connect(self._show_returned)
         self.form.conflict_resolved.connect(self._on_conflict_choice)
 
@@ -386,7 +345,7 @@ class GradingPage(Page):
         self._check_for_conflict(student)
 
     def _show_version(self, version: SubmissionRow | None) -> None:
-        self._forget_working_copy()
+        self._returner.watch(None)
         self.tasks.start(self._open(version), key="open")
 
     async def _open(self, version: SubmissionRow | None) -> None:
@@ -458,7 +417,7 @@ class GradingPage(Page):
         self.autosaver.queue_save(student, self.form.value(), undoing=self._undoing)
         self._undoing = False
 
-    def _on_saved(self, student: GradingRow, conflict: api.GradeConflict | None) -> bool:
+    def _on_saved(self, student: GradingRow, conflict: GradeConflict | None) -> bool:
         self.on_changes(ChangeSet.unscoped(Changes.GRADES))
         if self._row is None or student.student != self._row.student:
             return False
@@ -489,7 +448,7 @@ class GradingPage(Page):
             self.tasks.start(self._load_conflict(student), key="conflict")
 
     async def _load_conflict(self, student: GradingRow) -> None:
-        conflict = await api.find_grade_conflict(
+        conflict = await find_grade_conflict(
             self.session, assignment=self._assignment, student=student.student
         )
         if self._row is not None and self._row.student == student.student:
@@ -501,7 +460,7 @@ class GradingPage(Page):
 
     async def _resolve_conflict(self, student: GradingRow, keep_mine: bool) -> None:
         key = {"assignment": self._assignment}
-        conflict = await api.find_grade_conflict(self.session, student=student.student, **key)
+        conflict = await find_grade_conflict(self.session, student=student.student, **key)
         if conflict is not None:
             await api.resolve_grade_conflict(
                 self.session, row=student, conflict=conflict, keep_mine=keep_mine, **key
@@ -538,71 +497,9 @@ class GradingPage(Page):
             self.form.insert_comment(comment.text, points)
             self.form.feedback.setFocus()
 
-    def _attach(self) -> None:
-        if self._row is not None:
-            student = self._row
-            choose_files(
-                self,
-                _("Files to return to {name}").format(name=student.name),
-                _("All files (*)"),
-                lambda paths: self.context.run_in_background(
-                    self._return_files(student, paths), busy=self.form.attach_button
-                ),
-            )
-
     def on_files_edited(self) -> None:
         """Offer to return the current file if the grader has edited it in another program."""
-        self.tasks.start(self._offer_edited(), key="edited")
-
-    async def _offer_edited(self) -> None:
-        if (copy := self._working_copy) is not None:
-            file, path = copy
-            is_edited = await asyncio.to_thread(working_copies.has_changed, path, file.sha256)
-            self.form.return_edited.setVisible(is_edited and copy is self._working_copy)
-
-    def _forget_working_copy(self) -> None:
-        self._working_copy = None
-        self.form.return_edited.hide()
-
-    def _return_edited(self) -> None:
-        if self._row is not None and self._working_copy is not None:
-            file, path = self._working_copy
-            self.context.run_in_background(
-                self._return_files(self._row, [path], file.name), busy=self.form.return_edited
-            )
-
-    async def _return_files(self, student: GradingRow, paths: Sequence[Path], name: str = "") -> None:
-        """Add files to a student's grade, even if the grader moves on. `name` renames a single file."""
-        async with self._upload_lock:  # each upload includes the files of the previous one
-            checked = [await preflight.inspect_file(path) for path in paths]
-            if name:
-                checked = [replace(checked[0], file=replace(checked[0].file, name=name))]
-            await self._add_returned(student, checked)
-        contents = [(chosen.path, chosen.file.sha256) for chosen in checked]
-        await asyncio.to_thread(working_copies.mark_exported, self.session, contents)
-        self.context.refresh_status()
-
-    async def _add_returned(self, student: GradingRow, checked: Sequence[preflight.CheckedFile]) -> None:
-        shown = self._row is not None and self._row.student == student.student
-        earlier = (
-            self.form.returned if shown else grade_content(self.autosaver.with_local_edits(student)).returned
-        )
-        returned = await returned_files.upload_returned_files(
-            self.session, assignment=self._assignment, row=student, files=checked, earlier=earlier
-        )
-        if self._row is not None and self._row.student == student.student:
-            self.form.set_returned(returned)
-            return
-        rows = self._roster.rows if self._roster is not None else ()
-        student = self.autosaver.with_local_edits(
-            next((row for row in rows if row.student == student.student), student)
-        )
-        content = replace(grade_content(student), returned=returned)
-        self.autosaver.record_edit(student, content)
-        await self.autosaver.save(student, content)
-        text = _("Attached {file} to {name}'s grade")
-        text = text.format(file=summarize_names(returned.names), name=student.name)
-        self.messages.success(text, hint=_("The student sees it when you release the grade."))
+        self._returner.check_for_edits()
 
     def _show_returned(self) -> None:
         if self.form.returned is not None:
@@ -625,15 +522,13 @@ class GradingPage(Page):
         """Show one of the open files, reading it unless `data` is given."""
         if self._open_files is None:
             return
-        self._forget_working_copy()
+        self._returner.watch(None)
         if data is None:
             data = await self._open_files.read(file)
         await self.file.show_file(file.name, data, self._with_student_name(file), container=self._open_files)
         if isinstance(self._open_files, DecryptedSubmission):
-            self._working_copy = (
-                file,
-                await self._file_actions.working_copy(self._with_student_name(file), data),
-            )
+            path = await self._file_actions.working_copy(self._with_student_name(file), data)
+            self._returner.watch((file, path))
             self.on_files_edited()
 
     def _with_student_name(self, file: FileEntry) -> FileEntry:
@@ -705,81 +600,3 @@ class GradingPage(Page):
         self._open_files = None
         self.file.close_file()
         self._cache.clear()
-
-
-class GradingMenu:
-    """The grading page's More menu. `save_form` is called before any action that reads grades."""
-
-    def __init__(
-        self, page: Page, save_form: Callable[[], None], open_comment_bank: Callable[[], None]
-    ) -> None:
-        self._page = page
-        self._save_form = save_form
-        self.roster: GradingRoster | None = None
-        self.button = menu_button(
-            "grading.more",
-            _("&More"),
-            (
-                ("assignment", "assignment", _("&View assignment"), self.view_assignment),
-                ("download", "download", _("&Download all submissions ..."), self.download),
-                ("return", "upload", _("&Return annotated files ..."), self.return_files),
-                ("save_csv", "table", _("&Export grades ..."), self.export_csv),
-                ("import_csv", "table", _("&Import grades ..."), self.import_csv),
-                ("bank", "quote", _("&Comment bank ..."), open_comment_bank),
-            ),
-        )
-
-    def view_assignment(self) -> None:
-        """Show the instructions, attachments and rubric as students see them."""
-        if self.roster is not None:
-            row = self.roster.row
-            self._page.context.navigate(Route("assignment_preview", row.assignment, row.content.title))
-
-    def download(self) -> None:
-        """Ask for a folder and download all submissions into it."""
-        roster = self.roster
-        if roster is not None:
-            choose_folder(
-                self._page,
-                _("Choose a download folder"),
-                lambda path: BulkDownloadDialog(self._page, self._page.context, roster, path).open(),
-            )
-
-    def return_files(self) -> None:
-        """Open the dialog for returning annotated files in bulk."""
-        if self.roster is not None:
-            self._save_form()
-            page = self._page
-            ReturnFilesDialog(page, page.context, self.roster.row.assignment, page.refresh).open()
-
-    def export_csv(self) -> None:
-        """Ask for a destination and export the grades as CSV."""
-        roster = self.roster
-        if roster is not None:
-            suggestion = grade_csv.default_csv_name(roster)
-            self._save_form()
-            choose_save_path(
-                self._page,
-                _("Export grades"),
-                suggestion,
-                lambda path: self._page.tasks.start(self._write(roster.row.assignment, path)),
-            )
-
-    async def _write(self, assignment: int, path: Path) -> None:
-        written = await grade_csv.export_grades(self._page.session, assignment=assignment, path=path)
-        text = _("Exported {name}").format(name=written.name)
-        self._page.messages.success(text, hint=str(written.parent))
-
-    def import_csv(self) -> None:
-        """Ask for a CSV file and open the import preview."""
-        roster, page = self.roster, self._page
-        if roster is not None:
-            self._save_form()
-            choose_file(
-                page,
-                _("Import grades"),
-                _("CSV files (*.csv)"),
-                lambda path: GradeImportDialog(
-                    page, page.context, roster.row.assignment, path, page.refresh
-                ).open(),
-            )

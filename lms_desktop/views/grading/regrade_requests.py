@@ -7,6 +7,7 @@ from PySide6.QtWidgets import QCheckBox, QWidget
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_history import load_grade_history
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.regrade_requests import (
     RegradeThread,
@@ -94,9 +95,7 @@ class RegradeReplyDialog(Dialog):
                 returned=grade.returned,
                 rubric=grade.rubric,
             )
-            history = await grades.load_grade_history(
-                self._session, assignment=row.assignment, student=row.student
-            )
+            history = await load_grade_history(self._session, assignment=row.assignment, student=row.student)
             if history[0].row.conflicting and history[0].value == grade:
                 raise InvalidInputError(
                     _("Someone else changed this grade at the same time."),

@@ -9,7 +9,8 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.grading import grades as api
-from lms_desktop.client.grading.grades import GradingRow, ReleaseLine, find_grade_conflict, load_grade_history
+from lms_desktop.client.grading.grade_history import find_grade_conflict, load_grade_history
+from lms_desktop.client.grading.grades import GradingRow, ReleaseLine
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.assignments import GradingType

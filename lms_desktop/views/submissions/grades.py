@@ -11,7 +11,7 @@ from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.gradebook.explanation import format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import own_grades as api
-from lms_desktop.client.grading.grades import HistoryEntry, load_grade_history
+from lms_desktop.client.grading.grade_history import HistoryEntry, load_grade_history
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.home import dashboard as dashboard_api
 from lms_desktop.client.submissions.student_assignment import (

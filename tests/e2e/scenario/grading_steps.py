@@ -4,7 +4,8 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
-from lms_desktop.client.grading.grades import GradingRow, load_grade_history
+from lms_desktop.client.grading.grade_history import load_grade_history
+from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.local_drafts import save_local_draft
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.home import dashboard

@@ -1,0 +1,131 @@
+"""A grade's revisions, and the conflicts between graders that they reveal."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.encryption import (
+    GradeContent,
+)
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+)
+from lms_desktop.client.grading.local_drafts import (
+    load_draft_if_newer,
+    load_local_draft,
+)
+from lms_desktop.client.grading.rubric_scores import (
+    manual_part,
+    rescore_grade,
+)
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.decryption import decrypt_own_grade
+from lms_desktop.school.grades import (
+    GradeRow,
+    list_grade_history,
+    list_released_grade_history,
+)
+
+
+def grade_or_blank(decrypted: GradeContent | CannotDecryptError) -> GradeContent:
+    """Substitute a blank grade for a decryption error, so that it can be displayed and replaced."""
+    return decrypted if isinstance(decrypted, GradeContent) else GradeContent()
+
+
+@dataclass(frozen=True, slots=True)
+class HistoryEntry:
+    """One revision of a grade."""
+
+    row: GradeRow
+    value: GradeContent
+
+
+async def load_grade_history(session: Session, *, assignment: int, student: int) -> tuple[HistoryEntry, ...]:
+    """Return a grade's revisions, newest first. Students get only the released ones."""
+    is_own = session.person.number == student
+    query = list_released_grade_history if is_own else list_grade_history
+    rows = await session.query(query, assignment, student)
+    values = (
+        [decrypt_own_grade(session, row) for row in rows] if is_own else await decrypt_grades(session, rows)
+    )
+    return tuple(map(HistoryEntry, rows, values))
+
+
+@dataclass(frozen=True, slots=True)
+class GradeConflict:
+    """Concurrent edits of one grade. `theirs`, whose ID is `current`, applies until this is resolved.
+
+    Both sides have the rubric scores of both. If `is_trivial`, keeping `mine` loses nothing.
+    """
+
+    current: int
+    other_grader: str
+    theirs: GradeContent
+    mine: GradeContent
+    is_trivial: bool = False
+
+
+async def find_grade_conflict(session: Session, *, assignment: int, student: int) -> GradeConflict | None:
+    """Return the unresolved conflict between the user's grade and a colleague's, if any.
+
+    The user's side is a concurrent write, or a local draft that predates the colleague's grade.
+    """
+    history = await session.query(list_grade_history, assignment, student)  # Newest first.
+    current = next((grade for grade in history if not grade.conflicting), None)
+    if current is None:
+        return None
+    own = [grade for grade in history if grade.author == session.person.number]
+    mine = await _superseded_local_draft(session, current, own)
+    base = None
+    conflicting = own[:1] if own and own[0].conflicting else []
+    # A colleague's later draft leaves the conflict open; a later release resolves it.
+    if (
+        mine is None
+        and conflicting
+        and (conflicting[0].position > current.position or current.released is None)
+    ):
+        (mine,) = await decrypt_grades(session, conflicting)
+        base = manual_part(await _load_base(session, history, conflicting[0]))
+    (theirs,) = await decrypt_grades(session, [current])
+    if mine is None or mine == theirs:
+        return None
+    assessment = mine.rubric or theirs.rubric
+    if assessment is None:
+        return GradeConflict(current.grade, current.author_name, theirs, mine)
+    if base is not None and manual_part(mine) in (base, manual_part(theirs)):
+        return None  # only scores differ, and every roster merges those
+    maximum, is_trivial = (
+        (await get_assignment(session, assignment)).content.points,
+        manual_part(theirs) == base,
+    )
+    theirs = rescore_grade(theirs, maximum, assessment.rubric, mine.scores)
+    mine = rescore_grade(mine, maximum, assessment.rubric, theirs.scores)
+    return GradeConflict(current.grade, current.author_name, theirs, mine, is_trivial)
+
+
+async def _load_base(session: Session, history: Sequence[GradeRow], grade: GradeRow) -> GradeContent:
+    """Return the last current grade that the author of a conflicting one had seen."""
+    for earlier in history:
+        if grade.conflicting and earlier.grade == grade.replaces:
+            grade = earlier
+    return GradeContent() if grade.conflicting else (await decrypt_grades(session, [grade]))[0]
+
+
+async def _superseded_local_draft(
+    session: Session, current: GradeRow, own: Sequence[GradeRow]
+) -> GradeContent | None:
+    """Return an unsent local draft that predates a colleague's current grade."""
+    if current.author == session.person.number:
+        return None  # The user's own latest edit is the committed one.
+    key = {"assignment": current.assignment, "student": current.student}
+    draft, uncommitted = await load_local_draft(session, **key), await session.uncommitted_ids()
+    if (
+        draft is None
+        or await load_draft_if_newer(session, **key, grade=current.grade, uncommitted=uncommitted) is not None
+    ):
+        return None
+    return None if draft.content in await decrypt_grades(session, own) else draft.content  # Already sent.
+
+
+async def decrypt_grades(session: Session, grades: Sequence[GradeRow]) -> list[GradeContent]:
+    return list(map(grade_or_blank, await session.decryptor.decrypt_all_as_staff(grades, GradeContent)))

@@ -1,0 +1,96 @@
+"""The grading page's More menu."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+from lms_desktop.client.grading import grade_csv
+from lms_desktop.client.grading.grades import GradingRoster
+from lms_desktop.i18n import _
+from lms_desktop.views.grading.bulk_download import BulkDownloadDialog
+from lms_desktop.views.grading.grade_import import GradeImportDialog
+from lms_desktop.views.grading.return_dialog import ReturnFilesDialog
+from lms_desktop.views.screen.page import Page, Route
+from lms_desktop.views.widgets.common import (
+    menu_button,
+)
+from lms_desktop.views.widgets.dialogs import choose_file, choose_folder, choose_save_path
+
+
+class GradingMenu:
+    """The grading page's More menu. `save_form` is called before any action that reads grades."""
+
+    def __init__(
+        self, page: Page, save_form: Callable[[], None], open_comment_bank: Callable[[], None]
+    ) -> None:
+        self._page = page
+        self._save_form = save_form
+        self.roster: GradingRoster | None = None
+        self.button = menu_button(
+            "grading.more",
+            _("&More"),
+            (
+                ("assignment", "assignment", _("&View assignment"), self.view_assignment),
+                ("download", "download", _("&Download all submissions ..."), self.download),
+                ("return", "upload", _("&Return annotated files ..."), self.return_files),
+                ("save_csv", "table", _("&Export grades ..."), self.export_csv),
+                ("import_csv", "table", _("&Import grades ..."), self.import_csv),
+                ("bank", "quote", _("&Comment bank ..."), open_comment_bank),
+            ),
+        )
+
+    def view_assignment(self) -> None:
+        """Show the instructions, attachments and rubric as students see them."""
+        if self.roster is not None:
+            row = self.roster.row
+            self._page.context.navigate(Route("assignment_preview", row.assignment, row.content.title))
+
+    def download(self) -> None:
+        """Ask for a folder and download all submissions into it."""
+        roster = self.roster
+        if roster is not None:
+            choose_folder(
+                self._page,
+                _("Choose a download folder"),
+                lambda path: BulkDownloadDialog(self._page, self._page.context, roster, path).open(),
+            )
+
+    def return_files(self) -> None:
+        """Open the dialog for returning annotated files in bulk."""
+        if self.roster is not None:
+            self._save_form()
+            page = self._page
+            ReturnFilesDialog(page, page.context, self.roster.row.assignment, page.refresh).open()
+
+    def export_csv(self) -> None:
+        """Ask for a destination and export the grades as CSV."""
+        roster = self.roster
+        if roster is not None:
+            suggestion = grade_csv.default_csv_name(roster)
+            self._save_form()
+            choose_save_path(
+                self._page,
+                _("Export grades"),
+                suggestion,
+                lambda path: self._page.tasks.start(self._write(roster.row.assignment, path)),
+            )
+
+    async def _write(self, assignment: int, path: Path) -> None:
+        written = await grade_csv.export_grades(self._page.session, assignment=assignment, path=path)
+        text = _("Exported {name}").format(name=written.name)
+        self._page.messages.success(text, hint=str(written.parent))
+
+    def import_csv(self) -> None:
+        """Ask for a CSV file and open the import preview."""
+        roster, page = self.roster, self._page
+        if roster is not None:
+            self._save_form()
+            choose_file(
+                page,
+                _("Import grades"),
+                _("CSV files (*.csv)"),
+                lambda path: GradeImportDialog(
+                    page, page.context, roster.row.assignment, path, page.refresh
+                ).open(),
+            )
