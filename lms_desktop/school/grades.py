@@ -421,10 +421,11 @@ def list_assignment_grades(db: Database, assignment: int) -> list[GradeRow]:
 
 
 @query
-def list_conflicting_grades(db: Database, assignment: int) -> list[GradeRow]:
-    """Return an assignment's grades that never became current, because another was saved at the same time."""
-    where = "WHERE g.assignment = ? AND g.conflicting ORDER BY g.position"
-    return fetch_rows(GradeRow, db.execute(_GRADES + where, (assignment,)))
+def list_conflicting_grades(db: Database, assignments: Numbers, students: Numbers) -> list[GradeRow]:
+    """Return the grades that never became current, because another was saved at the same time."""
+    where = f"""WHERE g.assignment IN {id_list_sql(assignments)} AND g.student IN {id_list_sql(students)}
+        AND g.conflicting ORDER BY g.position"""
+    return fetch_rows(GradeRow, db.execute(_GRADES + where))
 
 
 @query

@@ -270,7 +270,7 @@ def test_open_comment_shows_a_colleagues_edit(grader, scenario) -> None:
     grader.run(nora.load(row.student))
     nora.edit(reworded(AnnotationEdit(row.student, nora.annotations(row.student)[0]), "Ours"))
     grader.run(nora.send())
-    grader.wait_until(lambda: grader.find("annotation.text").toPlainText() == "Ours")
+    grader.wait_until(lambda: grader.page.annotated.card.text.toPlainText() == "Ours")
 
 
 def test_deletion_that_missed_the_release_reaches_the_student(scenario, run, monkeypatch) -> None:

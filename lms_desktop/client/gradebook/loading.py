@@ -6,9 +6,10 @@ Staff and students run the same code on the same released grades, so they see th
 import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Self
+from typing import NamedTuple, Self
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
+from lms_desktop.assessment.rubrics import Scores
 from lms_desktop.assessment.totals import GradeEntry, compute_total
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.file_requirements import find_missing_files
@@ -24,7 +25,8 @@ from lms_desktop.client.gradebook.book import (
     GradeMark,
 )
 from lms_desktop.client.grading.grades import load_file_lists
-from lms_desktop.client.records import load_records
+from lms_desktop.client.grading.rubric_scores import load_concurrent_scores, rescore_grade
+from lms_desktop.client.records import LoadedRecord, load_records
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
@@ -43,6 +45,7 @@ from lms_desktop.school.gradebook import (
 )
 from lms_desktop.school.grades import GradeRow, list_grades_by_id
 from lms_desktop.school.overrides import Accommodations
+from lms_desktop.school.rubrics import AssignmentRubric
 from lms_desktop.school.submission_status import SubmissionStatusRow, list_gradebook_statuses
 from lms_desktop.school.submissions import list_submissions_by_id
 
@@ -52,8 +55,26 @@ _EMPTY_CELL = GradebookCell()
 
 Cells = dict[tuple[int, int], GradebookCell]
 """Cells by (student, item ID)."""
-MarkCache = dict[tuple[int, bytes], GradeMark]
-"""Decrypted grades by (record ID, key commitment). An erasure changes the commitment."""
+
+
+class _Scoring(NamedTuple):
+    """The arguments of `rescore_grade`, with the rubric's record ID in place of the rubric."""
+
+    maximum: int
+    rubric: int
+    concurrent: Scores
+
+
+class _Marks(NamedTuple):
+    """A grade as it is stored, and its points as the grading page shows them."""
+
+    stored: GradeMark
+    rescored: int | None = None
+    content_hash: int = 0
+
+
+MarkCache = dict[tuple[int, bytes, _Scoring | None], _Marks]
+"""Decrypted grades by (record ID, key commitment, scoring). An erasure changes the commitment."""
 
 
 class GradebookLoader:
@@ -65,7 +86,12 @@ class GradebookLoader:
     """
 
     def __init__(
-        self, session: Session, book: Gradebook, accommodations: Accommodations, marks: MarkCache
+        self,
+        session: Session,
+        book: Gradebook,
+        accommodations: Accommodations,
+        marks: MarkCache,
+        rubrics: Sequence[LoadedRecord[AssignmentRubric]],
     ) -> None:
         self.book = book
         self.due_dates: set[int] = set()
@@ -73,6 +99,10 @@ class GradebookLoader:
         self._as_student = session.person.role is Role.STUDENT
         self._accommodations = accommodations
         self._marks = marks
+        self._rubric_ids = {record.row.assignment: record.row.item for record in rubrics}  # by stable ID
+        self._rubrics = {
+            record.row.item: record.content.rubric for record in rubrics if record.content.rubric.criteria
+        }
 
     @classmethod
     async def open(
@@ -116,7 +146,9 @@ class GradebookLoader:
             course_row, scheme, saved[0].row.item if saved else None, tuple(columns), lines, include_drafts
         )
         marks = previous._marks if previous and len(previous._marks) < MAX_CACHED_MARKS else {}
-        return cls(session, book, await load_accommodations(session), marks)
+        is_student = session.person.role is Role.STUDENT
+        rubrics = [] if is_student else await load_records(session, AssignmentRubric, course=course)
+        return cls(session, book, await load_accommodations(session), marks, rubrics)
 
     @property
     def batch_size(self) -> int:
@@ -168,24 +200,32 @@ class GradebookLoader:
         )
         ids = {grade for status in statuses for grade in (status.grade, status.released) if grade}
         grades = {row.grade: row for row in await session.query(list_grades_by_id, tuple(ids))}
-        marks = await self._decrypt(grades, GradeContent)
+        marks = await self._decrypt(grades, GradeContent, await self._load_scoring(statuses, assignments))
         times = await self._load_submission_times(grades)
         files = await self._find_missing_files(statuses, assignments) if check_files else {}
         now = await session.now_ms()
         self.due_dates.update(status.due for status in statuses if status.is_outstanding)
 
-        def mark_of(grade: int | None, status: SubmissionStatusRow) -> GradeMark:
+        def mark_of(grade: int | None, status: SubmissionStatusRow, *, rescored: bool = False) -> GradeMark:
             if grade is None:
                 return GradeMark(exempt=status.exempt)
             days_late = _days_late(status, times.get(grades[grade].submission or 0))
-            return GradeMark(marks[grade].points, status.exempt, days_late, marks[grade].unreadable)
+            stored = marks[grade].stored
+            points = marks[grade].rescored if rescored else stored.points
+            return GradeMark(points, status.exempt, days_late, stored.unreadable)
+
+        def is_draft(status: SubmissionStatusRow) -> bool:
+            if status.grade is None or status.released is None:
+                return status.has_draft_grade
+            latest, released = marks[status.grade], marks[status.released]
+            return (latest.rescored, latest.content_hash) != (released.stored.points, released.content_hash)
 
         return {
             (status.student, assignments[status.assignment].stable_id): GradebookCell(
-                latest=mark_of(status.grade, status),
+                latest=mark_of(status.grade, status, rescored=True),
                 released=mark_of(status.released, status),
                 record=status.grade,
-                is_draft=status.has_draft_grade,
+                is_draft=is_draft(status),
                 submitted=status.submission is not None,
                 needs_grading=status.needs_grading,
                 late=status.is_late,
@@ -193,6 +233,24 @@ class GradebookLoader:
                 missing_files=files.get(status.submission or 0, ()),
             )
             for status in statuses
+        }
+
+    async def _load_scoring(
+        self, statuses: Sequence[SubmissionStatusRow], assignments: Mapping[int, AssignmentRow]
+    ) -> dict[int, _Scoring]:
+        """Return how to rescore each latest grade, whose stored points may predate a rubric edit or merge."""
+        rubrics = {
+            key: rubric for key, row in assignments.items() if (rubric := self._rubric_ids.get(row.stable_id))
+        }
+        if not rubrics:
+            return {}
+        scores = await load_concurrent_scores(self._session, rubrics, {status.student for status in statuses})
+        return {
+            status.grade: _Scoring(
+                status.points, rubrics[status.assignment], scores.get((status.assignment, status.student), ())
+            )
+            for status in statuses
+            if status.grade and status.assignment in rubrics
         }
 
     async def _load_submission_times(self, grades: Mapping[int, GradeRow]) -> dict[int, int]:
@@ -210,22 +268,23 @@ class GradebookLoader:
         needed, marks = (*latest.values(), *released.values()), {}
         for kind in (ManualGrade, FinalOverride):
             marks.update(
-                await self._decrypt({row.item: row for row in needed if row.type == kind.TYPE}, kind)
+                await self._decrypt({row.item: row for row in needed if row.type == kind.TYPE}, kind, {})
             )
         return {
             key: GradebookCell(
-                marks[row.item],
-                marks[released[key].item] if key in released else GradeMark(),
+                marks[row.item].stored,
+                marks[released[key].item].stored if key in released else GradeMark(),
                 row.item,
                 not row.is_released,
             )
             for key, row in latest.items()
         }
 
-    async def _decrypt(self, rows: Mapping[int, EncryptedRow], kind: type[C]) -> dict[int, GradeMark]:
-        new = {
-            key: row for number, row in rows.items() if (key := (number, row.commitment)) not in self._marks
-        }
+    async def _decrypt(
+        self, rows: Mapping[int, EncryptedRow], kind: type[C], scoring: Mapping[int, _Scoring]
+    ) -> dict[int, _Marks]:
+        keys = {number: (number, row.commitment, scoring.get(number)) for number, row in rows.items()}
+        new = {key: rows[number] for number, key in keys.items() if key not in self._marks}
         decryptor, encrypted = self._session.decryptor, list(new.values())
         results: list[C | CannotDecryptError] = []
         if new and self._as_student:
@@ -235,13 +294,20 @@ class GradebookLoader:
         for key, result in zip(new, results, strict=True):
             match result:
                 case GradeContent(points=points):
-                    self._marks[key] = GradeMark(points)
+                    self._marks[key] = _Marks(GradeMark(points), self._rescore(result, key[2]), hash(result))
                 case ManualGrade(points=points, exempt=exempt):
-                    self._marks[key] = GradeMark(points, exempt)
+                    self._marks[key] = _Marks(GradeMark(points, exempt))
                 case ContentErasedError():
-                    self._marks[key] = GradeMark()
-        unreadable = GradeMark(unreadable=True)  # not cached: the key may arrive later
-        return {number: self._marks.get((number, row.commitment), unreadable) for number, row in rows.items()}
+                    self._marks[key] = _Marks(GradeMark())
+        unreadable = _Marks(GradeMark(unreadable=True))  # not cached: the key may arrive later
+        return {number: self._marks.get(key, unreadable) for number, key in keys.items()}
+
+    def _rescore(self, grade: GradeContent, scoring: _Scoring | None) -> int | None:
+        if scoring is None:
+            return grade.points
+        return rescore_grade(
+            grade, scoring.maximum, self._rubrics.get(scoring.rubric), scoring.concurrent
+        ).points
 
     async def _find_missing_files(
         self, statuses: Sequence[SubmissionStatusRow], assignments: Mapping[int, AssignmentRow]

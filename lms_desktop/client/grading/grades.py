@@ -100,6 +100,7 @@ class GradingRow(SubmissionStatusRow):
     missing_files: tuple[RequiredFile, ...]
     is_rescored: bool = False
     has_regrade_request: bool = False
+    has_rubric: bool = False
 
     @property
     def current_version(self) -> SubmissionRow | None:
@@ -264,7 +265,7 @@ async def load_grading_roster(
         lambda: {key: classify_paths(file.name for file in files[key]) for key in files if key in new}
     )
     rubric = await load_rubric(session, course=row.course, assignment=assignment)
-    concurrent = await load_concurrent_scores(session, assignment) if rubric else {}
+    concurrent = await load_concurrent_scores(session, [assignment], (status.student for status in statuses))
     regrades = await load_regrades(session, course=row.course, assignment=assignment)
     for status in statuses:
         grade, stored = grades.get(status.grade or 0), contents.get(status.grade or 0)
@@ -275,7 +276,9 @@ async def load_grading_roster(
             grade=status.grade,
             uncommitted=uncommitted,
         )
-        saved = stored and rescore_grade(stored, status.points, rubric, concurrent.get(status.student, ()))
+        saved = stored and rescore_grade(
+            stored, status.points, rubric, concurrent.get((assignment, status.student), ())
+        )
         local = local and rescore_grade(local, status.points, rubric, saved.scores if saved else ())
         student = GradingRow(
             **asdict(status),
@@ -288,6 +291,7 @@ async def load_grading_roster(
             has_signed_in=status.student in members,
             missing_files=missing_files.get(status.submission or 0, ()),
             is_rescored=saved != stored and status.grade not in errors,
+            has_rubric=rubric is not None,
             has_regrade_request=bool(regrades.open_threads(status.student)),
         )
         rows.append(student)
@@ -552,7 +556,7 @@ async def _send_regrade(
     local_draft: LocalGradeDraft | None,
 ) -> WriteResult:
     content = await _keep_scores(session, row, content)
-    if _rubric_withhold_reason(content):
+    if _rubric_withhold_reason(row, content):
         raise InvalidInputError(
             _("The rubric is incomplete."), location=row.name, hint=_("Grade every criterion first.")
         )
@@ -660,7 +664,7 @@ def _withhold_reason(row: GradingRow) -> str:
         return _("cannot be opened")
     if not row.has_unreleased_changes:
         return _("already released")
-    if reason := _rubric_withhold_reason(row.saved_grade):
+    if reason := _rubric_withhold_reason(row, row.saved_grade):
         return reason
     if row.is_rescored:
         return _("rescoring has not synced yet")
@@ -675,7 +679,9 @@ def _withhold_reason(row: GradingRow) -> str:
     return ""
 
 
-def _rubric_withhold_reason(grade: GradeContent) -> str:
+def _rubric_withhold_reason(row: GradingRow, grade: GradeContent) -> str:
+    if not row.has_rubric:  # once it is removed, nobody can settle or complete its scores
+        return ""
     if grade.rubric is not None and grade.rubric.is_disputed:
         return _("graders disagree")
     if grade.points is None and any(score.selection for score in grade.scores):

@@ -1,5 +1,7 @@
 """Keeps the points of a grade consistent with its rubric scores."""
 
+from collections.abc import Iterable
+
 from msgspec.structs import replace
 
 from lms_desktop.assessment.rubrics import Rubric, RubricAssessment, Scores, rescore
@@ -16,15 +18,18 @@ async def load_rubric(session: Session, *, course: int, assignment: int) -> Rubr
     return next((record.content.rubric for record in records if record.content.rubric.criteria), None)
 
 
-async def load_concurrent_scores(session: Session, assignment: int) -> dict[int, Scores]:
-    """Return, by student, the scores in grades that lost a race with another grader's. They still count."""
-    rows = await session.query(list_conflicting_grades, assignment)
-    scores: dict[int, Scores] = {}
+async def load_concurrent_scores(
+    session: Session, assignments: Iterable[int], students: Iterable[int]
+) -> dict[tuple[int, int], Scores]:
+    """Return, by (assignment, student), the scores in grades that lost a race. They still count."""
+    rows = await session.query(list_conflicting_grades, tuple(assignments), tuple(students))
+    scores: dict[tuple[int, int], Scores] = {}
     for row, grade in zip(
         rows, await session.decryptor.decrypt_all_as_staff(rows, GradeContent), strict=True
     ):
         if isinstance(grade, GradeContent):
-            scores[row.student] = scores.get(row.student, ()) + grade.scores
+            key = row.assignment, row.student
+            scores[key] = scores.get(key, ()) + grade.scores
     return scores
 
 
