@@ -69,7 +69,7 @@ class QueryService:
             await self._host.commit_for_reader()
             async with self._lock:
                 if self._closed:
-                    break
+                    break  # type: ignore[unreachable]  # closed while waiting
                 if not self._host.is_disk_full:  # Back-to-back reads would keep erased data in the WAL.
                     self._host.run_guarded(self._host.storage.purge_wal)
                 applied, pages = await asyncio.wrap_future(
