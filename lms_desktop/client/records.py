@@ -61,6 +61,7 @@ async def save_record(  # noqa: PLR0913
     slot: int = 0,
     replaces: int | None = None,
     release: bool = False,
+    linked_blobs: tuple[bytes, ...] = (),
     wait_s: float | None = None,
 ) -> WriteResult:
     """Save a new version of a record.
@@ -70,6 +71,7 @@ async def save_record(  # noqa: PLR0913
     Args:
         replaces: The version that the user edited. If another has superseded it, this one is flagged.
         release: Let `student` read it at once.
+        linked_blobs: See `RecordSave`.
         wait_s: See `Session.send`.
 
     Raises:
@@ -81,7 +83,9 @@ async def save_record(  # noqa: PLR0913
         rows = await session.query(get_stable_id, course, assignment)
         assignment = rows[0].stable_id if rows else assignment
     address, label = RecordAddress(course, assignment, student, slot), record_label(content.TYPE)
-    build = await prepare_save(session, content, address, replaces, release=release)
+    build = await prepare_save(
+        session, content, address, replaces, release=release, linked_blobs=linked_blobs
+    )
     blob = _attached_blob(content)
     if blob is None:
         return await session.send(build, label=label, wait_s=wait_s)
@@ -93,7 +97,13 @@ async def save_record(  # noqa: PLR0913
 
 
 async def prepare_save(
-    session: Session, content: RecordContent, address: RecordAddress, replaces: int | None, *, release: bool
+    session: Session,
+    content: RecordContent,
+    address: RecordAddress,
+    replaces: int | None,
+    *,
+    release: bool,
+    linked_blobs: tuple[bytes, ...] = (),
 ) -> Callable[[CommandRef], RecordSave]:
     """Look up a record's recipients, and return a function that encrypts it for a command ID."""
     if content.padding_size > MAX_CONTENT_BYTES:
@@ -126,6 +136,7 @@ async def prepare_save(
                 for group, recipient in groups.items()
             ),
             key if readers is Readers.EVERYONE else None,
+            linked_blobs,
         )
 
     return build

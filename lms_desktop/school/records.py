@@ -4,6 +4,7 @@ A type is a subclass of `RecordContent`. Each `RecordAddress` of a type is a las
 keeps a bounded history. Nodes see a record's type, address, author and padded size, but not its content.
 """
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Annotated, ClassVar, NamedTuple
@@ -44,6 +45,7 @@ from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
+    execute_for_entries,
     insert,
     register_tables,
     require,
@@ -56,6 +58,7 @@ from lms_desktop.school.schema import (
     Command,
     ContentHash,
     Database,
+    Erasable,
     FileSize,
     Hash,
     Number,
@@ -68,6 +71,7 @@ from lms_desktop.trust.item_encryption import EncryptionContext, FileKey
 from lms_desktop.trust.wire import Record
 
 MAX_RECORDS_PER_COMMAND = 300
+MAX_LINKED_BLOBS = 1_800
 
 
 class Writers(Enum):
@@ -193,6 +197,7 @@ class RecordSave(Command):
         replaces: The version that this one is based on.
         groups: Only for types that all teaching assistants read.
         disclosed_key: The item key, only for public types.
+        linked_blobs: The manifests of further blobs that `blob` refers to. Versions can share them.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -207,6 +212,7 @@ class RecordSave(Command):
     blob: AttachedBlob | None = None
     groups: Annotated[tuple[GroupItemKey, ...], length_range(0, limits.MAX_GROUPS)] = ()
     disclosed_key: ContentHash | None = None
+    linked_blobs: Annotated[tuple[Hash, ...], length_range(0, MAX_LINKED_BLOBS), Erasable(())] = ()
 
     @property
     def address(self) -> RecordAddress:
@@ -263,6 +269,11 @@ CREATE TABLE IF NOT EXISTS school_records (
 );
 CREATE INDEX IF NOT EXISTS school_records_address ON school_records (
     course, type, assignment, student, slot, position);
+CREATE TABLE IF NOT EXISTS school_linked_blobs (
+    position INTEGER NOT NULL,
+    manifest BLOB NOT NULL,
+    PRIMARY KEY (position, manifest)
+) WITHOUT ROWID;
 """)
 _IN_SCOPE = "d.type = ? AND d.course = ? AND d.assignment = ? AND d.student = ?"
 
@@ -291,7 +302,20 @@ def _find_version(db: Database, course: int, item: int) -> tuple[str, RecordAddr
     return None if record_type is None else (record_type, RecordAddress(course, *address), position)
 
 
+def linked_blob_manifests(db: Database, after: int = 0) -> list[bytes]:
+    """Return the blobs that the kept versions after the log index `after` link to."""
+    rows = db.execute("SELECT manifest FROM school_linked_blobs WHERE position > ?", (after,))
+    return list(dict.fromkeys(manifest for (manifest,) in rows))
+
+
+def _erase_records(db: Database, positions: Sequence[int]) -> None:
+    erase_items(db, positions)
+    execute_for_entries(db, "DELETE FROM school_linked_blobs WHERE position", positions)
+
+
 def _delete_version(db: Database, item: int) -> None:
+    position = "SELECT position FROM school_records WHERE item = ?"
+    db.execute(f"DELETE FROM school_linked_blobs WHERE position = ({position})", (item,))
     db.execute("DELETE FROM school_records WHERE item = ?", (item,))
     discard_item(db, item)
 
@@ -342,6 +366,7 @@ def _validate_recipients(db: Database, policy: RecordPolicy, command: RecordSave
 
 
 def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, *, is_new: bool) -> None:
+    require(command.blob is not None or not command.linked_blobs, Outcome.INVALID)
     if is_new:
         sql = f"SELECT count(DISTINCT slot) FROM school_records d WHERE {_IN_SCOPE}"
         slots = select_int(db, sql, (command.type, *command.address[:3]))
@@ -357,7 +382,7 @@ def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, *, is
     N_("{who} tried to save a course record."),
     N_("{who} saved a record in “{course}”: {subject}."),
     N_("{who} saved a record for {person} in “{course}”: {subject}."),
-    erase=erase_items,
+    erase=_erase_records,
 )
 def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -> RuleResult:
     require(command.type in RECORD_TYPES, Outcome.UNKNOWN_KIND)
@@ -393,6 +418,8 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
         conflicting=conflicting,
         is_released=is_released,
     )
+    links = [(ctx.index, manifest) for manifest in command.linked_blobs]
+    db.executemany("INSERT OR IGNORE INTO school_linked_blobs VALUES (?, ?)", links)
     visible = None if is_released else next((version for version in earlier if version.is_released), None)
     for version in earlier[policy.versions - 1 :]:
         if version is not visible:
@@ -415,7 +442,7 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
     301,
     N_("{who} tried to save a course record."),
     N_("{who} saved a record in “{course}”: {subject}."),
-    erase=erase_items,
+    erase=_erase_records,
 )
 def _apply_own_record_save(db: Database, command: OwnRecordSave, ctx: CommandContext) -> RuleResult:
     require(command.student == ctx.author, Outcome.NOT_OWNER)

@@ -31,4 +31,5 @@ from lms_desktop.school import (  # noqa: F401
     submission_status,
     submissions,
     tutor,
+    workspaces,
 )

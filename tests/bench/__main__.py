@@ -29,6 +29,7 @@ NAMES = (
     "demo",
     "encoder",
     "exam",
+    "workspace",
     "failover",
     "flood",
     "frozen",

@@ -62,8 +62,8 @@ def measure(quick: bool) -> Mapping[str, float]:
 async def _measure(folder: Path, count: int, seconds: int, rounds: int) -> dict[str, float]:
     async with temporary_classroom(folder, ("A", "B", "C")) as lab:
         await wait_for_voters(lab.school.nodes)
-        students = await _enrol(lab, count)
-        log_before = await _log_bytes(lab)
+        students = await enrol_students(lab, count)
+        log_before = await measure_log_bytes(lab)
         key = sample_quiz(*["short_answer"] * QUESTIONS, settings=QuizSettings(minutes=60, exam_mode=True))
         quiz = await open_exam(lab.instructor, lab.course, students, key)
         attempts = [await start_attempt(student, quiz.assignment) for student in students]
@@ -76,7 +76,7 @@ async def _measure(folder: Path, count: int, seconds: int, rounds: int) -> dict[
             for _checkpoint in range(CHECKPOINT_INTERVAL_MS, HOUR, CHECKPOINT_INTERVAL_MS):
                 await attempt.checkpoint()
             await student.wait_for_outcome(await attempt.submit(), quiz.title)
-        log_bytes = await _log_bytes(lab) - log_before
+        log_bytes = await measure_log_bytes(lab) - log_before
         histories = await load_attempt_histories(lab.instructor, quiz)
         for attempt, history in zip(attempts, histories, strict=True):
             assert history.submitted is not None
@@ -89,7 +89,7 @@ async def _measure(folder: Path, count: int, seconds: int, rounds: int) -> dict[
     }
 
 
-async def _enrol(lab: Classroom, count: int) -> list[Session]:
+async def enrol_students(lab: Classroom, count: int) -> list[Session]:
     students = []
     for number, node in zip(range(count), itertools.cycle(lab.school.nodes)):
         person = people.NewPerson(f"student.{number}", f"Student {number}", Role.STUDENT)
@@ -154,7 +154,7 @@ async def _pace(attempts: Sequence[QuizAttempt], rounds: int) -> list[float]:
     return latencies
 
 
-async def _log_bytes(lab: Classroom) -> int:
+async def measure_log_bytes(lab: Classroom) -> int:
     """Return the size of the log's entries, of which there are too few to fill a segment."""
     await lab.instructor.link.call(CatchUp())
     uri = (lab.school.nodes[0].data / "ledger.db").as_uri() + "?mode=ro"

@@ -71,6 +71,16 @@ class FakeFileManager(QObject):
         """Ignore the URL."""
 
 
+async def open_workspace(student: GuiDriver) -> Path:
+    """Start or continue working on the assignment that is shown, and return the folder."""
+    await student.find("workspace.open")
+    await student.settle()
+    await student.click("workspace.open")
+    workspace, tasks = student.page.workspace_panel.workspace, student.page.tasks
+    await until(lambda: workspace.is_open and not tasks.is_running("workspace"), "the workspace")
+    return Path(workspace.folder.path)
+
+
 class StarterFileScenario:
     """Alternates between an instructor and a student on one machine."""
 
@@ -107,21 +117,15 @@ class StarterFileScenario:
         await omar.sign_out_and_close()
 
     async def submit(self, lesson: Lesson) -> None:
-        """The student downloads the starter file, edits it externally and submits it."""
+        """The student opens the starter file, edits it externally and submits it."""
         mia = await self.open_as("mia")
         await mia.click_row(lesson.title)
-        await mia.click("assignment.copy")
-        await mia.choose_file(self.home)
-        copy = self.home / lesson.title / lesson.name
-        await until(copy.exists, "the copy")
+        copy = await open_workspace(mia) / lesson.name
         assert copy.read_bytes() == lesson.starter
         copy.write_bytes(lesson.submitted)
-        await mia.activate()
-        await mia.click("submission.drop.choose")
-        await mia.choose_file(copy)
-        await mia.activate()
-        await mia.wait_for_text("All required files are included")
-        await mia.click("submission.submit")
+        await mia.wait_for_text("last saved")
+        await mia.settle()
+        await mia.click("workspace.submit")
         await mia.wait_for_text("RECEIPT")
         await mia.settle()
         await mia.sign_out_and_close()

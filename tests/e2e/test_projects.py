@@ -5,11 +5,13 @@ import os
 from pathlib import Path
 
 from lms_desktop.cli import verify
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading import bulk_download, grades, returned_files
 from lms_desktop.client.grading.duplicates import DuplicateIndex
 from lms_desktop.client.submissions import claims, history, receipts, submit
-from lms_desktop.client.submissions.student_assignment import download_starter_files, load_assignment_details
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.trust.receipts import MAX_FILES, FileReceipt
 from tests.client.folders import write_tree
 from tests.e2e.lab import Classroom, new_assignment, submit_file
@@ -129,10 +131,10 @@ def test_starter_files_keep_empty_folders_and_executable_bits(classroom: Classro
 
     async def run() -> Path:
         assignment = await new_assignment(classroom, paths=[starter])
-        return (
-            await download_starter_files(classroom.students[0], assignment=assignment, parent=tmp_path)
-            / "lab"
-        )
+        workspace = Workspace(classroom.students[0], await get_assignment(classroom.instructor, assignment))
+        await workspace.open()
+        assert "lab/Helper.class" in workspace.listing.files
+        return workspace.folder.path / "lab"
 
     copy = asyncio.run(run())
     assert {path.name for path in copy.iterdir()} == {"main.py", "check.sh", "Helper.class", "results"}

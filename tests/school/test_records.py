@@ -14,6 +14,7 @@ from lms_desktop.school.records import (
     RecordSave,
     RecordShare,
     SharedKey,
+    linked_blob_manifests,
     list_records,
 )
 from lms_desktop.school.schema import AttachedBlob
@@ -49,6 +50,15 @@ def test_student_keeps_the_released_version_while_drafts_are_pruned(classroom: C
     assert visible(classroom, Mark, classroom.instructor) == drafts[-1:]
     assert visible(classroom, Mark, classroom.instructor, history=True) == [released, *drafts[-2:]]
     assert len(encrypted_blob_manifests(classroom.world.db)) == 3
+
+
+def test_linked_blob_is_kept_while_any_kept_version_links_it(classroom: Classroom) -> None:
+    address = classroom.course, classroom.assignment, classroom.ann, 0
+    for name in "abc":
+        blob, links = AttachedBlob(seed("list"), 10), (seed(name), seed("unchanged"))
+        command = RecordSave(Mark.TYPE, *address, None, fake_encrypted_item(), blob, linked_blobs=links)
+        classroom.world.accept(classroom.instructor, command)
+    assert set(linked_blob_manifests(classroom.world.db)) == set(map(seed, ("b", "c", "unchanged")))
 
 
 def test_concurrent_edit_is_flagged_and_survives_a_delete(classroom: Classroom) -> None:

@@ -6,9 +6,11 @@ import asyncio
 import gc
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
 from PySide6.QtCore import QEvent, QLocale, Qt, QTranslator
+from PySide6.QtGui import QDesktopServices
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QWidget
 from pytestqt.qtbot import QtBot
@@ -114,3 +116,13 @@ def open_app(school: DemoSchool, run: Runner) -> Iterator[Callable[..., Actor]]:
             return actor
 
         yield open_actor
+
+
+@pytest.fixture
+def opened(monkeypatch: pytest.MonkeyPatch) -> list[Path]:
+    """The files that were opened in other programs."""
+    paths: list[Path] = []
+    monkeypatch.setattr(
+        QDesktopServices, "openUrl", lambda url: paths.append(Path(url.toLocalFile())) or True
+    )
+    return paths

@@ -96,6 +96,7 @@ def reachable_routes(actor: Actor) -> list[Route]:
             course,
             material,
             Route("grading", assignment),
+            Route("live", assignment),
             Route("gradebook", page.row.course),
             Route("roster", assignment, "Task"),
             Route("read_status", page.materials[0].material, "Reading"),

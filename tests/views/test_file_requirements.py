@@ -3,7 +3,6 @@
 from pathlib import Path
 
 from PIL import Image
-from PySide6.QtGui import QDesktopServices
 from PySide6.QtWidgets import QFileDialog
 
 from lms_desktop.client.courses import course as courses_api
@@ -11,7 +10,6 @@ from lms_desktop.school.courses import Course
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.dialogs import set_default_folder
 from tests.views.actor import Actor
-from tests.views.test_student_workflows import FakeExternalViewer
 
 
 def new_course(omar: Actor) -> int:
@@ -63,7 +61,7 @@ def test_student_is_warned_of_missing_files_but_can_submit(open_app, tmp_path: P
     assert [cell.missing_files[0].names for cell in line.cells[:-1]] == [("*.sb3",)]
 
 
-def test_working_copy_is_saved_to_chosen_folder_without_overwriting(open_app, tmp_path: Path) -> None:
+def test_workspace_is_exported_to_chosen_folder_without_overwriting(open_app, tmp_path: Path) -> None:
     starters, usb_drive = tmp_path / "starters", tmp_path / "stick"
     for folder in (starters, usb_drive):
         folder.mkdir()
@@ -82,18 +80,12 @@ def test_working_copy_is_saved_to_chosen_folder_without_overwriting(open_app, tm
     zofia: Actor = open_app("B").sign_in("zofia")
     zofia.window.shell.navigate(Route("assignment", row.assignment))
     zofia.settle()
-    viewer = FakeExternalViewer()
-    QDesktopServices.setUrlHandler("file", viewer, "take")
-    try:
-        for count in (1, 2):
-            zofia.press("assignment.copy", settle=False)
-            zofia.choose_file(usb_drive)
-            zofia.wait_until(lambda count=count: len(viewer.opened) == count)
-            (usb_drive / "Loops_ 1_2" / "loops.py").write_text("print('mine')")
-    finally:
-        QDesktopServices.unsetUrlHandler("file")
-    first, second = (Path(url.toLocalFile()) for url in viewer.opened)
-    assert (first, second) == (usb_drive / "Loops_ 1_2", usb_drive / "Loops_ 1_2 (2)")
+    first, second = usb_drive / "Loops_ 1_2", usb_drive / "Loops_ 1_2 (2)"
+    for folder in (first, second):
+        zofia.choose_menu_item("workspace.more", "workspace.export")
+        zofia.choose_file(usb_drive)
+        zofia.wait_for_text(f"Exported to “{folder.name}”")
+        (first / "loops.py").write_text("print('mine')")
     assert (first / "loops.py").read_text() == "print('mine')"
     assert (second / "loops.py").read_text() == "# Your turn"
     zofia.press("nav.my_submissions")
@@ -102,13 +94,17 @@ def test_working_copy_is_saved_to_chosen_folder_without_overwriting(open_app, tm
     zofia.settle()
     zofia.press("submission.drop.choose", settle=False)
     (chooser,) = (dialog for dialog in zofia.window.findChildren(QFileDialog) if dialog.isVisible())
-    assert Path(chooser.directory().path()) == second
+    assert Path(chooser.directory().path()) == zofia.page.workspace_panel.workspace.folder.path
     chooser.reject()
-    zofia.page.submit_panel.add_files([second / "loops.py"])
+    zofia.press("workspace.submit")
     zofia.wait_for_text("Unchanged starter files: loops.py")
     assert zofia.window.focusWidget() is zofia.page.submit_panel._start_over_button
     zofia.page.submit_panel.start_over()
-    zofia.page.submit_panel.add_files([first / "loops.py"])
+    zofia.choose_menu_item("workspace.more", "workspace.import")
+    zofia.choose_file(first)
+    zofia.wait_for_text("Imported: loops.py")
+    zofia.page.submit_panel.add_files([zofia.page.workspace_panel.workspace.folder.path / "loops.py"])
+    zofia.window.activateWindow()
     zofia.wait_until(lambda: zofia.window.focusWidget() is zofia.page.submit_panel.submit_button)
     assert "Unchanged starter files" not in zofia.visible_text()
 

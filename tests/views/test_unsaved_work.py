@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from PySide6.QtCore import QPoint, QRect, Qt
-from PySide6.QtGui import QCloseEvent, QDesktopServices
+from PySide6.QtGui import QCloseEvent
 from PySide6.QtTest import QTest
 
 from lms_desktop import views
@@ -54,16 +54,6 @@ class CloseButtonClick(QCloseEvent):
         return True
 
 
-@pytest.fixture
-def opened(monkeypatch: pytest.MonkeyPatch) -> list[Path]:
-    """The files that were opened in other programs."""
-    paths: list[Path] = []
-    monkeypatch.setattr(
-        QDesktopServices, "openUrl", lambda url: paths.append(Path(url.toLocalFile())) or True
-    )
-    return paths
-
-
 def write(path: Path, text: str = "content") -> Path:
     path.parent.mkdir(exist_ok=True)
     path.write_text(text)
@@ -88,6 +78,19 @@ def publish(actor: Actor, paths: Sequence[Path] = ()) -> int:
 def navigate(actor: Actor, name: str, key: int = 0) -> None:
     actor.window.shell.navigate(Route(name, key))
     actor.settle()
+
+
+def open_from_archive(actor: Actor, folder: Path) -> int:
+    """Open planets.txt as a working copy that belongs to no workspace, and return its assignment."""
+    with zipfile.ZipFile(folder / "task.zip", "w") as archive:
+        archive.writestr("planets.txt", "content")
+    assignment = publish(actor, [folder / "task.zip"])
+    navigate(actor, "attachments", assignment)
+    listing = actor.page.file.view
+    listing.itemActivated.emit(listing.topLevelItem(0), 0)
+    actor.settle()
+    actor.press("reader.outside")
+    return assignment
 
 
 def sign_out(actor: Actor, reminder: str = "") -> None:
@@ -234,9 +237,7 @@ def test_edits_are_encrypted_offered_and_submitted(
     open_app: OpenApp, tmp_path: Path, opened: list[Path]
 ) -> None:
     zofia = open_app("A").sign_in("zofia")
-    assignment = publish(zofia, [write(tmp_path / "planets.txt")])
-    navigate(zofia, "attachments", assignment)
-    zofia.press("reader.outside")
+    assignment = open_from_archive(zofia, tmp_path)
     (sheet,) = opened
     lock = write(sheet.with_name(".~lock.planets.txt#"))
     sign_out(zofia, "Still open in another program: planets.txt")
@@ -268,8 +269,7 @@ def test_status_and_reminder_say_how_to_submit_edits(
     open_app: OpenApp, tmp_path: Path, opened: list[Path]
 ) -> None:
     zofia = open_app("A").sign_in("zofia")
-    navigate(zofia, "attachments", publish(zofia, [write(tmp_path / "planets.txt")]))
-    zofia.press("reader.outside")
+    open_from_archive(zofia, tmp_path)
     write(opened[0].with_name(".~lock.planets.txt#"))
     write(opened[0], "Mars")
     zofia.wait_until(lambda: "1 edited file" in zofia.window.shell.status.text())

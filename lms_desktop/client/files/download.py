@@ -24,7 +24,7 @@ async def save_all(stored: StoredFiles, folder: Path) -> Path:
 
     Raises the same errors as `save_file`.
     """
-    folder = await asyncio.to_thread(_create_unique_folder, folder)
+    folder = await asyncio.to_thread(create_unique_folder, folder)
     try:
         for file, relative_path in zip(
             stored.files, await asyncio.to_thread(safe_relative_paths, stored.files), strict=True
@@ -98,7 +98,8 @@ def _make_executable(path: Path) -> None:
         path.chmod(mode | (mode & 0o444) >> 2)
 
 
-def _create_unique_folder(folder: Path) -> Path:
+def create_unique_folder(folder: Path) -> Path:
+    """Create a folder, adding a number to its name if it exists. Raises FileWriteError."""
     candidate, number = folder, 1
     while True:
         try:

@@ -14,16 +14,16 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.prompts import Response, ResponseFile
 from lms_desktop.client.courses.drafts import validate_files
-from lms_desktop.client.encryption import SUBMISSION, SubmissionContent, encrypt_item
+from lms_desktop.client.encryption import SUBMISSION, SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
-from lms_desktop.client.files.blobs import FileEntry, StoredFiles, hash_mismatch_error, upload_files
+from lms_desktop.client.files.blobs import FileEntry, StoredFiles, hash_mismatch_error
 from lms_desktop.client.files.preflight import check_count, check_size
 from lms_desktop.client.latest_values import verified_values
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers, SignedAnswers, decrypt_value
 from lms_desktop.client.records import upload_blob
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
-from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.client.submissions.submit import open_own_submission, submit_contents
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import limits
@@ -32,10 +32,10 @@ from lms_desktop.school.records import RecordBlob
 from lms_desktop.school.submissions import Submission, SubmissionRow
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.errors import TrustError
-from lms_desktop.trust.item_encryption import FileKey, encrypted_size, generate_item_key
+from lms_desktop.trust.item_encryption import encrypted_size
 from lms_desktop.trust.latest_value import LatestValue
 from lms_desktop.trust.primitives import KEY_BYTES
-from lms_desktop.trust.receipts import MAX_FILES, file_commitment, generate_file_nonce
+from lms_desktop.trust.receipts import MAX_FILES
 from lms_desktop.trust.wire import Record, WireError, decode, encode
 
 ANSWERS_FILE: Final = "answers.quiz"
@@ -120,7 +120,6 @@ async def submit_answers(
         replaces: For staff: the attempt's submission, if this one is to count in its place.
         received: For staff: when the autosave reached a storage node, which the log then preserves.
     """
-    student, decryptor = save.value.author, session.decryptor
     contents = [save.key + save.value.raw]
     files = [FileEntry(ANSWERS_FILE, len(contents[0]), hashlib.sha256(contents[0]).digest())]
     for number, upload in enumerate(_uploads(save.answers.responses), 1):
@@ -129,32 +128,15 @@ async def submit_answers(
             with contextlib.suppress(NodeRequestError, CannotDecryptError):
                 contents.append(await _read_upload(session, upload))
                 files.append(replace(upload.file, name=f"{number}-{upload.file.name[-200:]}"))
-    command_id, item_key, nonce = session.new_command_id(), generate_item_key(), generate_file_nonce()
-    context = command_id.context(SUBMISSION, quiz.course, quiz.assignment)
-    manifest = await upload_files(
-        session.link, (), key=FileKey(item_key, context), trailer=b"".join(contents)
-    )
-    details = encrypt_item(
-        SubmissionContent(tuple(files), "", nonce),
-        context,
-        staff=await decryptor.staff_recipient(quiz.course, student),
-        student=await decryptor.student_recipient(student),
-        item_key=item_key,
-    )
-    command = Submission(
+    return await submit_contents(
+        session,
         quiz.assignment,
-        replaces,
-        (await session.link.hello()).machine or 0,
-        received or save.answers.time,
-        manifest,
-        sum(map(len, contents)),
-        file_commitment(nonce, files),
-        details,
-        collected_from=None if student == session.person.number else student,
+        save.value.author,
+        list(zip(files, contents, strict=True)),
+        saved_at=received or save.answers.time,
+        replaces=replaces,
         attempt=save.value.attempt,
     )
-    label = _("Submission for “{title}”").format(title=quiz.title)
-    return await session.enqueue(session.sign(session.keys, command_id, command), manifest, label)
 
 
 async def list_queued_attempts(session: Session) -> set[int]:

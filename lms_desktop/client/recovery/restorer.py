@@ -264,7 +264,14 @@ class _Restorer:
             if row.timestamp > change.details.timestamp and row.item not in self._lost.replaced.values():
                 raise NotRestorableError(_("A newer version has been saved since. It was kept."))
         release = command.content.student is not None
-        build = await prepare_save(self._session, content, address, command.replaces, release=release)
+        build = await prepare_save(
+            self._session,
+            content,
+            address,
+            command.replaces,
+            release=release,
+            linked_blobs=command.linked_blobs,
+        )
         return build(command_id)
 
     async def _rebuild_share(self, change: LostChange, command: RecordShare) -> Command:

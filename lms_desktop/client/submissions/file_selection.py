@@ -67,7 +67,7 @@ def select_files(
     existing = ExistingFiles(known, submitted, [name for entry in required for name in entry.names])
     targets = {**placements, **{entry.path: Placement(entry.name.rstrip("/")) for entry in include}}
     selection = Selection(folders={folder.path: folder for folder in folders})
-    scans = scan(paths, _exclusion_policy(required, known))
+    scans = scan(paths, exclusion_policy(required, known))
     for scanned in scans:
         options = (targets[scanned.root],) if scanned.root in targets else existing.place(scanned)
         if len(options) > 1:
@@ -78,7 +78,7 @@ def select_files(
         name for entry in scans if entry.excluded for name in _scan_names(entry, targets[entry.root], known)
     }
     if aliases.difference(known):
-        scans = scan(paths, _exclusion_policy(required, [*known, *aliases]))
+        scans = scan(paths, exclusion_policy(required, [*known, *aliases]))
     for scanned in scans:
         if scanned.is_folder and scanned.files:
             _remember_folder(selection, scanned, targets[scanned.root])
@@ -86,7 +86,7 @@ def select_files(
         root = Path(os.fsdecode(folder.path))
         if root.is_dir() and any(entry.path.is_relative_to(root) for entry in selected):
             targets[root] = Placement(os.fsdecode(folder.name))
-            (current,) = scan([root], _exclusion_policy(required, known))
+            (current,) = scan([root], exclusion_policy(required, known))
             listed = {entry.path for entry in selected} | {
                 path for entry in scans for _name, path in entry.files
             }
@@ -143,7 +143,7 @@ def _additions(current: Scan, before: ChosenFolder, listed: set[Path]) -> Scan:
     )
 
 
-def _exclusion_policy(required: Sequence[RequiredFile], known: Sequence[str]) -> ExclusionPolicy:
+def exclusion_policy(required: Sequence[RequiredFile], known: Sequence[str]) -> ExclusionPolicy:
     """Exclude generated files, unless they are required or the student has included them before."""
     specific = [entry for entry in required if entry.names != ("*",)]
     included = set(map(fold_name, known))

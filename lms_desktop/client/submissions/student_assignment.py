@@ -1,18 +1,12 @@
-"""A student's view of one assignment: due date, submissions, grade and starter files."""
+"""A student's view of one assignment: due date, submissions and grade."""
 
-import asyncio
-import contextlib
-import os
 from dataclasses import dataclass
-from pathlib import Path
 
 from lms_desktop.assessment.annotations import Annotation
-from lms_desktop.client.courses.course import get_assignment, get_course, open_assignment
+from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.overrides import get_own_permit, load_overrides
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.errors import CommandRejectedError, FileWriteError, InvalidInputError
-from lms_desktop.client.files.download import save_all
-from lms_desktop.client.files.file_names import portable_name
+from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.decryption import decrypt_own_grade, find_conflicting_version
@@ -32,7 +26,7 @@ from lms_desktop.school.submissions import (
     list_submission_versions,
 )
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.wire import Record, decode
+from lms_desktop.trust.wire import decode
 
 _SUPERSEDED_GRADE_OUTCOMES = (Outcome.UNKNOWN_GRADE, Outcome.NOT_RELEASED)
 
@@ -205,46 +199,3 @@ async def get_outbox_assignment(session: Session, item: OutboxItem) -> int | Non
     """Return the assignment ID of a queued submission, or None if it has left the outbox."""
     raw = await session.link.call(GetEnvelope(*item.key))
     return decode(Submission, Envelope.parse(raw).body).assignment if raw else None
-
-
-class WorkFolder(Record):
-    """The local folder in which a student works on an assignment, encoded with `os.fsencode`."""
-
-    path: bytes
-
-
-async def download_starter_files(session: Session, *, assignment: int, parent: Path) -> Path:
-    """Save an assignment's files in a new folder named after it. Earlier downloads are left intact.
-
-    Returns:
-        The new folder, inside `parent`.
-
-    Raises:
-        CannotDecryptError: The files fail verification.
-        NodeRequestError: No computer that stores the files is reachable.
-        FileWriteError: The folder cannot be written.
-    """
-    title = (await get_assignment(session, assignment)).content.title
-    files = await open_assignment(session, assignment=assignment)
-    folder = await save_all(files, parent / portable_name(title))
-    with contextlib.suppress(FileWriteError):  # Remembering the folder is best effort.
-        record = WorkFolder(os.fsencode(folder))
-        await asyncio.to_thread(session.drafts.save, _work_folder_key(assignment), record)
-    return folder
-
-
-async def find_work_folder(session: Session, *, assignment: int) -> Path | None:
-    """Return the folder of the student's latest starter file download, if it still exists."""
-
-    def find() -> Path | None:
-        with contextlib.suppress(FileWriteError):
-            record = session.drafts.load(_work_folder_key(assignment), WorkFolder)
-            folder = None if record is None else Path(os.fsdecode(record.path))
-            return folder if folder is not None and folder.is_dir() else None
-        return None
-
-    return await asyncio.to_thread(find)
-
-
-def _work_folder_key(assignment: int) -> str:
-    return f"copy/{assignment}"

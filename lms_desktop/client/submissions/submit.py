@@ -525,10 +525,7 @@ async def _encrypt_and_queue(
         if on_progress is not None:
             on_progress(SubmissionProgress(None, done, total))
 
-    file_list = _blob_file_list(files)
-    details = SubmissionContent(files, upload.note, nonce)
-    if file_list:
-        details = replace(details, files=(), file_list=FileListRef(len(files), len(file_list)))
+    details, file_list = _describe_files(files, upload.note, nonce)
     manifest = await upload_files(
         session.link,
         upload.files,
@@ -560,6 +557,54 @@ async def _encrypt_and_queue(
     )
     await discard_upload(session, upload=upload)
     return item
+
+
+async def submit_contents(
+    session: Session,
+    assignment: int,
+    student: int,
+    contents: Sequence[tuple[FileEntry, bytes]],
+    *,
+    saved_at: int,
+    replaces: int | None,
+    attempt: int | None = None,
+) -> OutboxItem:
+    """Queue autosaved work as a student's submission. If the user is their staff, it counts as collected.
+
+    Args:
+        saved_at: When the student saved it, in Unix ms.
+        replaces: See `Submission`, also for `attempt`.
+    """
+    row, files = await get_assignment(session, assignment), tuple(file for file, _data in contents)
+    command_id, item_key, nonce = session.new_command_id(), generate_item_key(), generate_file_nonce()
+    context = command_id.context(SUBMISSION, row.course, assignment)
+    details, file_list = _describe_files(files, "", nonce)
+    blob = b"".join([*(data for _file, data in contents), file_list])
+    manifest = await upload_files(session.link, (), key=FileKey(item_key, context), trailer=blob)
+    staff = await session.decryptor.staff_recipient(row.course, student)
+    reader = await session.decryptor.student_recipient(student)
+    command = Submission(
+        assignment,
+        replaces,
+        (await session.link.hello()).machine or 0,
+        saved_at,
+        manifest,
+        len(blob),
+        file_commitment(nonce, files),
+        encrypt_item(details, context, staff=staff, student=reader, item_key=item_key),
+        collected_from=None if student == session.person.number else student,
+        attempt=attempt,
+    )
+    return await session.enqueue(
+        session.sign(session.keys, command_id, command), manifest, _outbox_label(row.content.title)
+    )
+
+
+def _describe_files(files: tuple[FileEntry, ...], note: str, nonce: bytes) -> tuple[SubmissionContent, bytes]:
+    """Return a submission's details, and what to append to its blob."""
+    if file_list := _blob_file_list(files):
+        return SubmissionContent((), note, nonce, FileListRef(len(files), len(file_list))), file_list
+    return SubmissionContent(files, note, nonce), b""
 
 
 def _outbox_label(title: str) -> str:

@@ -3,7 +3,7 @@
     private/USER/NAME/          the plaintext files
     vault/USER/process          the app process in which the user is signed in
     vault/USER/NAME/owner       the user's X25519 public key
-    vault/USER/NAME/original    fingerprints of the files as the app wrote them
+    vault/USER/NAME/original    fingerprints of the files as the app wrote or replicated them
     vault/USER/NAME/exported    fingerprints of edits that were submitted or saved elsewhere
     vault/USER/NAME/*.enc       edited files and their unchanged siblings, encrypted to the owner
     vault/USER/NAME/earlier-*   fingerprints of the restored earlier versions of one file
@@ -22,7 +22,7 @@ import stat
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -30,6 +30,7 @@ import psutil
 
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.files import open_files
+from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.files.generated_files import GeneratedKind, classify_paths
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.session import Session
@@ -44,7 +45,7 @@ PREFIX = "edit-"
 EMPTY_LIFETIME_S = 30 * 24 * 3600
 _FOLDER_TAG = domain_tag("working-copy")
 
-_lock = threading.Lock()
+_lock = threading.RLock()
 log = logging.getLogger(__name__)
 
 
@@ -72,10 +73,12 @@ class EditedFile:
         return not (self.exported or self.generated)
 
 
-def locate(session: Session, source: bytes) -> Path:
-    """Return the user's folder for the files that `source` identifies. It may not exist yet."""
-    digest = keyed_hash(session.keys.encryption.seed, _FOLDER_TAG, source)
-    return session.private_dir / f"{PREFIX}{digest.hex()[:12]}"
+def locate(session: Session, source: bytes, title: str = "") -> Path:
+    """Return the user's folder for the files that `source` identifies. If it is new, it includes `title`."""
+    digest = keyed_hash(session.keys.encryption.seed, _FOLDER_TAG, source).hex()[:12]
+    name = f"{portable_name(title, max_bytes=30)}-{digest}" if title else digest
+    existing = next(_vaults(session.private_dir).glob(f"{PREFIX}*{digest}"), None)
+    return session.private_dir / (existing.name if existing else PREFIX + name)
 
 
 def create(session: Session, source: bytes) -> Path:
@@ -95,7 +98,7 @@ def protect(session: Session, folder: Path) -> None:
     Raises:
         FileWriteError: The disk cannot be written.
     """
-    with _lock, _disk_errors(folder):
+    with _lock, disk_errors(folder):
         session.private_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
         folder.mkdir(mode=0o700, exist_ok=True)
         write_file(_vault(folder) / "owner", session.keys.encryption.public)
@@ -112,15 +115,35 @@ def add_file(folder: Path, name: str, data: bytes) -> bool:
         FileWriteError: The disk cannot be written.
     """
     path = folder / name
-    with _lock, _disk_errors(path):
+    with _lock, disk_errors(path):
         if path.exists():
             return filesystem.read(path) != data
         _record(folder, "original", _fingerprint(name, hashlib.sha256(data).digest()))
-        partial = _vault(folder) / "partial"
-        partial.write_bytes(data)
-        path.parent.mkdir(parents=True, exist_ok=True)
-        filesystem.replace(partial, path)
+        replace_file(folder, name, data)
         return False
+
+
+def replace_file(folder: Path, name: str, data: bytes) -> None:
+    """Write a file into a working copy atomically. Raises OSError."""
+    with _lock:
+        partial = _vault(folder) / "partial"
+        with partial.open("wb") as sink:
+            sink.write(data)
+            sink.flush()
+            os.fsync(sink.fileno())  # After a power cut, an empty file would look like an edit.
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        filesystem.replace(partial, folder / name)
+
+
+def mark_stored(folder: Path, hashes: Mapping[str, bytes]) -> None:
+    """Record the SHA-256 by name of all replicated files. They no longer count as edited.
+
+    Raises:
+        FileWriteError: The disk cannot be written.
+    """
+    with _lock:
+        lines = "".join(f"{_fingerprint(name, sha256)}\n" for name, sha256 in hashes.items())
+        write_file(_vault(folder) / "original", lines.encode())
 
 
 def list_edited_files(session: Session) -> list[EditedFile]:
@@ -133,7 +156,7 @@ def list_edited_files(session: Session) -> list[EditedFile]:
         for name, path in documents.items():
             generated = is_os_metadata(name) or kinds.get(name) not in (None, GeneratedKind.CONFIG)
             with contextlib.suppress(OSError):  # it is being saved right now
-                fingerprint = _fingerprint(name, _sha256(path))
+                fingerprint = _fingerprint(name, file_sha256(path))
                 if fingerprint not in original:
                     result.append(
                         EditedFile(path, name, path.stat().st_mtime, fingerprint in exported, generated)
@@ -144,7 +167,7 @@ def list_edited_files(session: Session) -> list[EditedFile]:
 def has_changed(path: Path, sha256: bytes) -> bool:
     """Return whether a file is readable and no longer has this SHA-256."""
     try:
-        return _sha256(path) != sha256
+        return file_sha256(path) != sha256
     except OSError:
         return False
 
@@ -166,16 +189,16 @@ def mark_exported(session: Session, contents: Iterable[tuple[Path, bytes]]) -> N
 def export(session: Session, edited_files: Sequence[EditedFile], destination: Path) -> None:
     """Copy edited files into a folder without overwriting anything. Raises FileWriteError."""
     for file in edited_files:
-        with _disk_errors(file.path):
+        with disk_errors(file.path):
             data = filesystem.read(file.path)
-            write_file(_unique_path(destination / file.name), data)
+            write_file(unique_path(destination / file.name), data)
         mark_exported(session, [(file.path, hashlib.sha256(data).digest())])
 
 
 def delete(edited_files: Sequence[EditedFile]) -> None:
     """Delete edited files at their owner's request. Raises FileWriteError."""
     for file in edited_files:
-        with _disk_errors(file.path):
+        with disk_errors(file.path):
             _remove(file.path)
 
 
@@ -219,7 +242,7 @@ def restore(session: Session) -> None:
             Files from before a key reset are reported only once.
     """
     key, failure, lost_key = session.keys.encryption, None, False
-    with _lock, _disk_errors(session.private_dir):
+    with _lock, disk_errors(session.private_dir):
         for owner in list(_vaults(session.private_dir).glob("*/owner")):
             folder = session.private_dir / owner.parent.name
             _claim(folder)
@@ -284,7 +307,7 @@ def _sweep_folder(folder: Path, settle_s: float) -> None:
 
 def _is_edited(folder: Path, name: str, original: Set[str]) -> bool:
     try:
-        return _fingerprint(name, _sha256(folder / name)) not in original
+        return _fingerprint(name, file_sha256(folder / name)) not in original
     except OSError:
         return True
 
@@ -318,13 +341,13 @@ def _restore_file(encrypted: Path, folder: Path, key: EncryptionKey, original: S
         if "\0" in name or folder.resolve() not in path.resolve().parents:  # anyone can encrypt to the owner
             raise DecryptionError("The file name escapes its folder.")
         redundant = path.exists() and (
-            filecmp.cmp(path, partial, shallow=False) or _fingerprint(name, _sha256(partial)) in original
+            filecmp.cmp(path, partial, shallow=False) or _fingerprint(name, file_sha256(partial)) in original
         )
         if not redundant:
             if path.exists():
-                path = _unique_path(path.with_stem(_("{name} (earlier version)").format(name=path.stem[:50])))
+                path = unique_path(path.with_stem(_("{name} (earlier version)").format(name=path.stem[:50])))
                 renamed = Path(name).with_name(path.name).as_posix()
-                _record(folder, _earlier_versions(name), _fingerprint(renamed, _sha256(partial)))
+                _record(folder, _earlier_versions(name), _fingerprint(renamed, file_sha256(partial)))
             path.parent.mkdir(parents=True, exist_ok=True)
             _copy_metadata(encrypted.stat(), partial)
             filesystem.replace(partial, path)
@@ -382,7 +405,8 @@ def _claimed_elsewhere(folder: Path) -> bool:
         return False
 
 
-def _sha256(path: Path) -> bytes:
+def file_sha256(path: Path) -> bytes:
+    """Hash a file. Raises OSError."""
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").digest()
 
@@ -407,7 +431,8 @@ def _recorded(folder: Path, kind: str) -> set[str]:
         return set()  # every file then counts as edited
 
 
-def _unique_path(path: Path) -> Path:
+def unique_path(path: Path) -> Path:
+    """Return `path`, with a number added if it exists."""
     candidate, number = path, 1
     while candidate.exists():
         number += 1
@@ -416,7 +441,8 @@ def _unique_path(path: Path) -> Path:
 
 
 @contextlib.contextmanager
-def _disk_errors(path: Path) -> Iterator[None]:
+def disk_errors(path: Path) -> Iterator[None]:
+    """Report an OSError from writing `path` as a `FileWriteError`."""
     try:
         yield
     except OSError as error:

@@ -23,6 +23,7 @@ from lms_desktop.node.storage.segment_files import SEGMENTS_DIR, SegmentDirector
 from lms_desktop.node.storage.segment_format import SEGMENT_SIZE, SegmentCorruptError
 from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
 from lms_desktop.school.materials import material_manifests
+from lms_desktop.school.records import linked_blob_manifests
 from lms_desktop.school.submissions import encrypted_blob_manifests
 from lms_desktop.system import filesystem
 from lms_desktop.trust.genesis import Genesis
@@ -96,7 +97,11 @@ class LedgerSource:
         ).fetchone()
         if machine is None:
             raise _no_school_error(data)
-        files = [*material_manifests(db), *(manifest for manifest, _position in encrypted_blob_manifests(db))]
+        files = [
+            *material_manifests(db),
+            *linked_blob_manifests(db),
+            *(manifest for manifest, _position in encrypted_blob_manifests(db)),
+        ]
         people, courses, assignments, submissions = (
             db.execute(query).fetchone()[0] for query in _COUNT_QUERIES
         )

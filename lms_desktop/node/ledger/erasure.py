@@ -6,7 +6,8 @@ duplicate, that includes a tombstone with enough data to replay it.
 Other local copies of the command differ between machines, so they are tracked outside the replicated tables
 and deleted by `PurgeCleaner`:
 
-    erasures    (idx, manifest): entries erased from the log whose copies may remain.
+    erasures    (idx, manifest): entries erased from the log whose copies may remain, each with the
+                concatenated manifest hashes of its blobs.
                 `manifest` is the command's blob; NULL if none, or if it arrived erased.
 
 An erased entry has no signature. A node therefore applies it only once a later committed purge in its log
@@ -22,6 +23,7 @@ from lms_desktop.node.ledger.client_sessions import ClientSessions, CommandKey, 
 from lms_desktop.node.ledger.signatures import attested_times
 from lms_desktop.protocol.consensus import Entry, EntryType
 from lms_desktop.school.audit import Purge
+from lms_desktop.school.records import RECORD_KINDS, RecordSave
 from lms_desktop.school.rules import COMMAND_SPECS, is_erasable
 from lms_desktop.school.schema import Trait, without_content
 from lms_desktop.trust.envelope import (
@@ -163,7 +165,8 @@ class LogHistory:
         self._unerased.add(index)
         blob = attached_blob(envelope)
         if blob is not None:
-            self._manifests[index] = blob[0]
+            linked = decode(RecordSave, envelope.body).linked_blobs if envelope.kind in RECORD_KINDS else ()
+            self._manifests[index] = b"".join((blob[0], *linked))
         recorded = self._client_sessions.outcome_at(index)
         tombstone = None
         if (

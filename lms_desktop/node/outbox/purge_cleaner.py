@@ -100,7 +100,8 @@ class PurgeCleaner:
         referenced = self._referenced()
         if referenced is None:
             return False
-        erased = {manifest for _, manifest in rows if manifest is not None} - set(referenced)
+        hashes = b"".join(manifests or b"" for _, manifests in rows)
+        erased = {hashes[start : start + 32] for start in range(0, len(hashes), 32)} - set(referenced)
         self._reconciler.discard(erased)
         freed = await asyncio.to_thread(self._store.delete, erased, frozenset(referenced))
         if freed:

@@ -34,6 +34,7 @@ from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.materials import current_manifests, material_manifests
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.quizzes import current_quiz_manifests
+from lms_desktop.school.records import linked_blob_manifests
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait
 from lms_desktop.school.submissions import encrypted_blob_manifests
@@ -249,7 +250,9 @@ class OutboxService:
 
     def _required_blobs(self, after: int) -> RequiredBlobs:
         if self._ledger.is_storage_node(self._host.machine):
-            return RequiredBlobs(material_manifests(self._db), encrypted_blob_manifests(self._db, after))
+            # Nobody attests to linked blobs, so a missing one must not make this node count as incomplete.
+            unattested = [*material_manifests(self._db), *linked_blob_manifests(self._db, after)]
+            return RequiredBlobs(unattested, encrypted_blob_manifests(self._db, after))
         record = self._ledger.machine(self._host.machine)
         if record is None:  # still replaying the time before it joined
             return RequiredBlobs((), ())
@@ -267,6 +270,7 @@ class OutboxService:
             return None
         referenced = {
             *autosaved,
+            *linked_blob_manifests(self._db),
             *material_manifests(self._db),
             *(manifest for manifest, _ in encrypted_blob_manifests(self._db)),
         }

@@ -238,6 +238,7 @@ class AssignmentsTab(CourseTab):
             ).open(),
         }
         if item.quiz is None:
+            general[_("&Live class view")] = lambda: self.context.navigate(Route("live", number, title))
             general[_("C&opy to a course ...")] = lambda: ReuseAssignmentDialog(
                 self, self.context, item, self.page.refresh
             ).open()

@@ -42,7 +42,12 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import form_field
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import format_datetime, format_submission_timeline, now_ms
+from lms_desktop.views.widgets.formatting import (
+    format_collected,
+    format_datetime,
+    format_submission_timeline,
+    now_ms,
+)
 
 REQUEST_PREVIEW_LENGTH = 140
 RECENT_EDIT_MS = 10 * 60 * 1000
@@ -325,6 +330,8 @@ class GradingForm(QWidget):
             text = _("Version {number}, {late_text}: {times}.").format(
                 number=version.number, late_text=version.late_text, times=times
             )
+        if version.is_collected and not version.attempt:
+            text = f"{text} {format_collected(version.queued_at, self._zone, now_ms())}"
         if student.missing_files:
             missing = _("Missing: {files}.").format(files=format_requirements(student.missing_files))
             text = f"{text} {missing}"

@@ -122,7 +122,15 @@ class GradingPage(Page):
         self._duplicates_banner = DuplicateFilesBanner(context)
         content = QWidget()
         heading = vbox(self._title, self._subtitle, gap=2)
-        header = hbox(heading, self.menu.button, self._next_button, self._release_button, stretch=0)
+        self._live_button = button(
+            _("Live class view"),
+            "grading.live",
+            icon_name="people",
+            on_click=lambda: context.navigate(Route("live", route.key, route.title)),
+        )
+        header = hbox(
+            heading, self._live_button, self.menu.button, self._next_button, self._release_button, stretch=0
+        )
         content.setLayout(
             vbox(
                 header,
@@ -228,6 +236,7 @@ class GradingPage(Page):
         saves_before = self.autosaver.completed_saves
         roster = await loading
         self.menu.roster = roster
+        self._live_button.setVisible(roster.row.quiz is None)
         if roster.row.quiz is not None:
             self._score_quiz()
         roster = await self._rubric_actions.prepare(roster)

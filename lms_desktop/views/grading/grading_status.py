@@ -31,6 +31,8 @@ def grading_badge(student: GradingRow) -> tuple[str, str]:
         return _("Exempt"), ""
     if student.current_version is None:
         return (_("Unsubmitted"), "warning") if student.versions else (_("Not submitted"), "")
+    if student.current_version.is_collected and not student.current_version.attempt:
+        return _("Collected"), "accent"
     if student.is_late:
         return _("Late"), "accent"
     return (_("Files missing") if student.missing_files else _("To grade")), "accent"

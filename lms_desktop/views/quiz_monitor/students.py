@@ -88,7 +88,8 @@ class MonitorRow:
         return self.live.silent_ms if self.live and self.is_open else None
 
 
-def _duration(ms: int | None) -> str:
+def format_duration(ms: int | None) -> str:
+    """Format as whole seconds or minutes, and None as ""."""
     if ms is None:
         return ""
     return _("{n} s").format(n=ms // 1000) if ms < MINUTE else _("{n} min").format(n=ms // MINUTE)
@@ -119,14 +120,14 @@ class StudentMonitor(QWidget):
                 ),
                 Column(
                     _("Time left"),
-                    lambda row: _duration(row.remaining_ms),
+                    lambda row: format_duration(row.remaining_ms),
                     85,
                     right=True,
                     key=lambda row: row.remaining_ms or 0,
                 ),
                 Column(
                     _("Last contact"),
-                    lambda row: _duration(row.silent_ms),
+                    lambda row: format_duration(row.silent_ms),
                     105,
                     right=True,
                     key=lambda row: row.silent_ms or 0,

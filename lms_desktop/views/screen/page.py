@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QProgressBar, QStackedLayout, QWidget
 from lms_desktop.client.errors import ClientError, SignedOutError
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.session import Session
+from lms_desktop.client.workspaces.manager import WorkspaceManager
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.changes import ChangeSet
@@ -67,6 +68,7 @@ class PageContext:
     presence: Presence
     rewrapper: Rewrapper
     intervals: Intervals
+    workspaces: WorkspaceManager
 
     @property
     def zone(self) -> str:
@@ -83,11 +85,13 @@ class Page(QWidget):
         assignment_id: If set, changes to other assignments are ignored.
         shortcut_help: (keys, description) of the page's shortcuts, for the help overlay.
         needs_full_width: Whether the sidebar collapses into a menu button on this page.
+        can_project: Whether it shows no names or grades after `set_projecting(True)`.
     """
 
     reload_on: ClassVar[Changes] = Changes(0)
     shortcut_help: ClassVar[tuple[tuple[str, str], ...]] = ()
     needs_full_width: ClassVar[bool] = False
+    can_project: ClassVar[bool] = False
     course_id: int | None = None
     assignment_id: int | None = None
 
@@ -164,7 +168,10 @@ class Page(QWidget):
         """Called when one of the user's outbox items changes state."""
 
     def on_files_edited(self) -> None:
-        """Called when the user's edited working copies may have changed."""
+        """Called when the user's edited working copies or workspaces may have changed."""
+
+    def set_projecting(self, is_projecting: bool) -> None:
+        """Called when projector mode is switched, and before the first load."""
 
     def on_leave(self) -> None:
         """Called before the user navigates away."""

@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
 
 from lms_desktop.client.checkpoint import LedgerState
 from lms_desktop.client.courses.course import activate_courses
+from lms_desktop.client.errors import ClientError
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home import inbox as inbox_api
 from lms_desktop.client.home.change_filter import ChangeFilter
@@ -21,6 +22,7 @@ from lms_desktop.client.recovery import changes as lost_changes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import submit, unsubmitted, working_copies
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
+from lms_desktop.client.workspaces.manager import WorkspaceManager
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import Changed, ItemChanged, NodeStatus, StatusChanged
 from lms_desktop.school.changes import ChangeSet
@@ -32,6 +34,7 @@ from lms_desktop.views.shell.catch_up import CatchUpCover
 from lms_desktop.views.shell.exam_mode import ExamMode
 from lms_desktop.views.shell.inbox import DesktopNotifier, InboxDialog, route_for_item
 from lms_desktop.views.shell.pending_saves import PendingSaves
+from lms_desktop.views.shell.projector import ProjectorCover
 from lms_desktop.views.shell.search_palette import PaletteDialog, PaletteItem
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.shell.sidebar import NAV_ICONS, NAV_ITEMS, PAGES, Sidebar
@@ -59,7 +62,7 @@ from lms_desktop.views.widgets.common import (
     shortcut,
     vbox,
 )
-from lms_desktop.views.widgets.dialogs import SESSION_SHORTCUTS
+from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, SESSION_SHORTCUTS
 from lms_desktop.views.widgets.focus import recover_lost_focus, tab_order
 from lms_desktop.views.widgets.formatting import set_cluster_clock_offset
 from lms_desktop.views.widgets.icons import IconLabel, icon
@@ -68,6 +71,7 @@ from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.tasks import ReloadTimer, TaskScope
 from lms_desktop.views.widgets.unsynced_banner import EventBridge
 
+LOCKED_SOURCE = "locked"
 MAX_HISTORY = 50
 INBOX_WIDTH = 58
 NARROW_WIDTH = 1000  # pixels; in a narrower window the sidebar collapses into a menu button
@@ -83,6 +87,7 @@ class Shell(QWidget):
     """
 
     leave_requested = Signal(str)
+    projection_started = Signal()
 
     def __init__(
         self,
@@ -110,6 +115,7 @@ class Shell(QWidget):
             presence=Presence(self),
             rewrapper=Rewrapper(session),
             intervals=intervals,
+            workspaces=WorkspaceManager(session, self.refresh_edited_files),
         )
         self._exam = ExamMode(self, self.context, self._on_exam_changed)
         self._lost_work = LostSubmissionMonitor(session)
@@ -128,7 +134,7 @@ class Shell(QWidget):
         self._status_is_edited = False
         self._replica_count = 0
         self._has_quorum, self._is_removed, self._has_lost_entries = True, False, False
-        self._pages = QStackedWidget()
+        self._pages, self._projector = QStackedWidget(), Banner()
         self.sidebar = Sidebar(session.school, session.person.role, self.navigate)
         self._header = self._build_header(machine_name)
         body = vbox(gap=0)
@@ -136,7 +142,7 @@ class Shell(QWidget):
         self.status_banner = Banner("", "warning")
         review = button(_("Review"), "header.lost_changes", on_click=self.show_lost_changes)
         self.lost_changes = Banner("", "warning", review)
-        body.addLayout(vbox(self.status_banner, self.lost_changes, margins=(16, 8, 16, 0)))
+        body.addLayout(vbox(self._projector, self.status_banner, self.lost_changes, margins=(16, 8, 16, 0)))
         page_area = FillScrollArea(self._pages)
         self._cover = CatchUpCover(page_area)
         self._cover.lifted.connect(self._on_cover_lifted)
@@ -162,6 +168,7 @@ class Shell(QWidget):
         shortcut(self, "Alt+Left", self.go_back)
         for keys, mode in SESSION_SHORTCUTS:
             shortcut(self, keys, lambda mode=mode: self.leave_requested.emit(mode))
+        shortcut(self, PROJECTOR_KEY, self.toggle_projector)
         shortcut(self, "F5", self.refresh)
         shortcut(self, "F6", self._focus_next_pane)
         shortcut(self, "Ctrl+K", self.show_palette)
@@ -269,6 +276,26 @@ class Shell(QWidget):
             control.setVisible(route is None)
         self._fit_sidebar()
 
+    @property
+    def is_projecting(self) -> bool:
+        """Whether names and grades are hidden."""
+        return not self._projector.isHidden()
+
+    def toggle_projector(self) -> None:
+        """Hide or show names and grades."""
+        if self.page is None or self.session.person.role is Role.STUDENT:
+            return
+        text = _("Projector mode: names and grades are hidden. Press F9 to show them.")
+        self._projector.set_message("" if self.is_projecting else text)
+        for control in (self._search, self.inbox_button, self.status):
+            control.setEnabled(not self.is_projecting)
+        if self.is_projecting:
+            self.projection_started.emit()
+        if self.page.can_project:
+            self.page.set_projecting(self.is_projecting)
+        else:
+            self._show_page(self._route)
+
     def _page_tabs(self) -> QTabWidget | None:
         return self.page.findChild(QTabWidget) if self.page is not None else None
 
@@ -277,8 +304,11 @@ class Shell(QWidget):
         page_class: Callable[[PageContext, Route], Page] = getattr(
             import_module(f"lms_desktop.views.{module}"), class_name
         )
+        if self.is_projecting and not getattr(page_class, "can_project", False):
+            page_class = ProjectorCover
         flush_drafts(self)
         old, self.page = self.page, page_class(self.context, route)
+        self.page.set_projecting(self.is_projecting)
         self.page.setObjectName(f"page.{route.name}")
         self._route = route
         self._update_title()
@@ -290,7 +320,7 @@ class Shell(QWidget):
             old.close_page()
             self._pages.removeWidget(old)
             old.deleteLater()
-        self._title.set_full_text(route.title)
+        self._title.set_full_text("" if page_class is ProjectorCover else route.title)
         self._back.setVisible(bool(self._history))
         self.sidebar.set_current(route)
         self._fit_sidebar()
@@ -299,6 +329,8 @@ class Shell(QWidget):
     def _update_title(self) -> None:
         """Set the window title and the page's accessible name."""
         title = self._route.title or self.sidebar.title_for(self._route)
+        if isinstance(self.page, ProjectorCover):  # the title may name a student
+            title = _("Hidden for the projector")
         self.setWindowTitle(title)
         if self.page is not None:
             self.page.setAccessibleName(title)
@@ -394,6 +426,11 @@ class Shell(QWidget):
         before, self._edited_count = self._edited_count, sum(file.needs_reminder for file in files)
         if before != self._edited_count:
             self.refresh_status()
+        if before < self._edited_count and self.session.locked and self.context.workspaces.opened:
+            text = _("Your workspace does not sync while the app is locked.")
+            self.messages.error(ClientError(text, hint=_("Unlock it to continue.")), LOCKED_SOURCE)
+        elif before < self._edited_count:  # perhaps in a workspace that has not been opened since sign-in
+            self.tasks.start(self.context.workspaces.recover())
         return files
 
     async def _show_edited_files(self, always: bool) -> None:
@@ -460,7 +497,8 @@ class Shell(QWidget):
         unread = ngettext("Inbox, {n} unread", "Inbox, {n} unread", count).format(n=count)
         self.inbox_button.setAccessibleName(unread if count else _("Inbox"))
         self.inbox_button.setToolTip(_("{inbox} (Ctrl+I)").format(inbox=self.inbox_button.accessibleName()))
-        self._notifier.update_items(self.inbox)
+        if not self.is_projecting:
+            self._notifier.update_items(self.inbox)
         return self.inbox
 
     async def _load_status(self) -> None:
@@ -580,7 +618,7 @@ class Shell(QWidget):
 
     def show_inbox(self) -> None:
         """Open the inbox dialog."""
-        if self._exam.route is not None:
+        if self._exam.route is not None or self.is_projecting:
             return
         InboxDialog(
             self, self.messages, self.session.zone, self.inbox, self._open_item, self._load_inbox
@@ -612,7 +650,7 @@ class Shell(QWidget):
 
     def show_palette(self) -> None:
         """Open the search palette."""
-        if self._exam.route is not None:
+        if self._exam.route is not None or self.is_projecting:
             return
         pages = [
             PaletteItem(route, text, "", NAV_ICONS.get(route.name, "book"))
@@ -636,12 +674,15 @@ class Shell(QWidget):
         for conversation in self.context.tutor_chats.values():
             self.tasks.start(conversation.cancel())
         self.context.tutor_chats.clear()
+        await self.context.workspaces.suspend()
         if self.tasks.running:
             await asyncio.wait(self.tasks.running, timeout=timeout_s)
 
     def resume(self) -> None:
         """Reopen the page that `suspend` closed."""
         self._change_filter = ChangeFilter(self.session)  # it missed events while locked
+        self.context.workspaces.resume()
+        self.messages.resolved.emit(LOCKED_SOURCE)
         self._show_page(self._route)
         self.refresh_navigation()
         self.context.presence.mark_present()
@@ -649,6 +690,7 @@ class Shell(QWidget):
     def shutdown(self) -> None:
         """Stop all timers, subscriptions and tasks. Call before signing out."""
         self._unsubscribe()
+        self.context.workspaces.stop()
         self._exam.restore_window()
         self._refresh_timer.stop()
         self._checkpoint_timer.stop()

@@ -16,6 +16,7 @@ GLOBAL_SHORTCUTS = (
     ("Alt+Left", N_("Back")),
     ("F5", N_("Refresh")),
     ("F6", N_("Switch between sidebar and page")),
+    ("F9", N_("Hide names and grades (staff)")),
     (N_("Esc"), N_("Dismiss the latest message")),
     ("Ctrl+L", N_("Lock")),
     ("Ctrl+Shift+L", N_("Switch user")),

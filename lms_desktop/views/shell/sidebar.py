@@ -50,6 +50,7 @@ PAGES = {
     "attempt": ("quizzes.attempt_page", "AttemptPage"),
     "quiz_review": ("quizzes.review", "QuizReviewPage"),
     "quiz": ("quiz_monitor.page", "QuizMonitorPage"),
+    "live": ("live_class.page", "LiveClassPage"),
     "grades": ("submissions.grades", "GradesPage"),
     "my_submissions": ("submissions.history", "SubmissionHistoryPage"),
     "grading": ("grading.grading_page", "GradingPage"),

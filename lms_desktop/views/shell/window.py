@@ -328,6 +328,7 @@ class AppWindow(QWidget):
         self.copy_watcher.saved.connect(self.shell.refresh_edited_files)
         self.copy_watcher.poll()
         self.shell.leave_requested.connect(self.leave)
+        self.shell.projection_started.connect(self._dismiss_popups)
         self.shell.windowTitleChanged.connect(self._update_title)
         self.show_view(self.shell)
         if (note := version_mismatch_notice(session.link.node)) and not self._version_note_shown:
@@ -346,6 +347,7 @@ class AppWindow(QWidget):
         except FileWriteError as error:
             self.messages.error(error)
         await self._delete_plaintext_files(session)
+        await shell.context.workspaces.recover()
         await resume_submissions(shell)
         if self.shell is shell:
             shell.show_edited_files()
@@ -386,6 +388,11 @@ class AppWindow(QWidget):
         """Lock, switch user or sign out; `mode` is "lock", "switch" or "sign_out"."""
         {"lock": self.lock, "switch": self.switch_user, "sign_out": self.sign_out}[mode]()
 
+    def toggle_projector(self) -> None:
+        """Hide or show names and grades, if a staff member is signed in."""
+        if self.shell is not None:
+            self.shell.toggle_projector()
+
     def lock(self) -> None:
         """Wipe the session's keys and show the lock screen."""
         if self.session is not None and not self.session.locked:
@@ -423,6 +430,8 @@ class AppWindow(QWidget):
         self._idle_timer.stop()
         self._close_dialogs()
         if self.shell is not None:
+            if self.shell.context.workspaces.opened:
+                self.show_view(EmptyState("clock", _("Saving your workspace ...")))
             await self.shell.suspend()
         if self.session is not None:
             self._files_in_use = await self._find_files_in_use(self.session)
@@ -435,6 +444,9 @@ class AppWindow(QWidget):
         """Close all dialogs and toasts, which may show private content."""
         if self.shell is not None:
             self.shell.context.presence.mark_away()
+        self._dismiss_popups()
+
+    def _dismiss_popups(self) -> None:
         self.toasts.clear()
         for dialog in self.findChildren(QWidget):
             if dialog.isWindow() and dialog.isVisible():
@@ -514,6 +526,9 @@ class AppWindow(QWidget):
         shell = self.shell
         if shell is not None and not shell.session.locked:
             self._close_dialogs()
+            if shell.context.workspaces.opened:
+                self.show_view(EmptyState("clock", _("Saving your workspace ...")))
+                await shell.context.workspaces.flush()
             if pending := await load_reminders(shell.session):
                 self.show_view(shell)
                 self._idle_timer.restart()

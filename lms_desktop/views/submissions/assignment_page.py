@@ -12,12 +12,11 @@ from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.grading.points import format_grade, format_grading, format_points
 from lms_desktop.client.grading.returned_files import open_returned_files
+from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
     ReleasedGrade,
-    download_starter_files,
-    find_work_folder,
     load_assignment_details,
     load_assignment_preview,
     mark_assignment_seen,
@@ -33,7 +32,8 @@ from lms_desktop.views.submissions.quiz_panel import QuizPanel
 from lms_desktop.views.submissions.rubric_card import load_rubric_cards
 from lms_desktop.views.submissions.submit_panel import SubmitPanel
 from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
-from lms_desktop.views.viewer.file_actions import FileActions, show_folder
+from lms_desktop.views.submissions.workspace_panel import WorkspacePanel
+from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -50,8 +50,9 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import choose_file, choose_folder, set_default_folder
+from lms_desktop.views.widgets.dialogs import choose_file
 from lms_desktop.views.widgets.formatting import (
+    format_collected,
     format_datetime,
     format_period,
     format_size,
@@ -76,7 +77,6 @@ class AssignmentPage(Page):
         super().__init__(context)
         self._assignment = self.assignment_id = route.key
         self._details: AssignmentDetails | None = None
-        self._folder: Path | None = None  # The student's local work folder.
         self._title = label("", "display", wrap=True)
         self._subtitle = label("", "muted", wrap=True)
         self._status_pill = pill()
@@ -99,19 +99,11 @@ class AssignmentPage(Page):
         self._attachments_button = button(
             _("View attac&hments"), "assignment.pdf", icon_name="file", on_click=self._view_attachments
         )
-        self._download_button = button(
-            _("Do&wnload files ..."),
-            "assignment.copy",
-            icon_name="download",
-            on_click=self._choose_download_folder,
-        )
         self._ask_button = button(
             _("As&k a question"), "assignment.ask", icon_name="tutor", on_click=self._ask_question
         )
-        files = hbox(self._attachments_button, None), hbox(self._download_button, None)
-        self._instructions = Card(
-            label(_("Instructions"), "section"), ProseLayout(self._text), *files, gap=10
-        )
+        files = hbox(self._attachments_button, None)
+        self._instructions = Card(label(_("Instructions"), "section"), ProseLayout(self._text), files, gap=10)
         self._grade, self._versions = QWidget(), QWidget()
         for box in (self._grade, self._versions):
             box.setLayout(vbox())
@@ -119,6 +111,7 @@ class AssignmentPage(Page):
         self.submit_panel = SubmitPanel(context, self.tasks, self._assignment, self.refresh)
         self.submit_panel.selection_shown.connect(self._on_selection_shown)
         self.quiz_panel = QuizPanel(context, self.submit_panel.receipt)
+        self.workspace_panel = WorkspacePanel(self, self._assignment, self.submit_panel)
         panel = QWidget()
         panel.setMinimumWidth(MIN_PANEL_WIDTH)
         panel.setMaximumWidth(MAX_PANEL_WIDTH)
@@ -133,7 +126,12 @@ class AssignmentPage(Page):
             self._late_policy_banner,
         )
         cards = MasonryLayout(
-            self._grade, self._instructions, self._rubric, self._versions, min_width=MIN_CARD_WIDTH
+            self._grade,
+            self.workspace_panel,
+            self._instructions,
+            self._rubric,
+            self._versions,
+            min_width=MIN_CARD_WIDTH,
         )
         left = vbox(vbox(*banners, gap=8), cards, None, gap=16)
         columns = hbox(left, panel, gap=24)
@@ -149,8 +147,6 @@ class AssignmentPage(Page):
 
     async def load(self) -> None:
         """Load the assignment and mark its grade as read."""
-        if self._details is None:
-            self.tasks.start(self._restore_work_folder())
         details = await load_assignment_details(self.session, assignment=self._assignment)
         is_first_load = self._details is None
         await self._show(details)
@@ -176,13 +172,9 @@ class AssignmentPage(Page):
         self._rubric.setVisible(bool(cards))
         if details.row.quiz is not None:
             await self.quiz_panel.load(details)
+        elif self.session.person.role is Role.STUDENT:
+            await self.workspace_panel.load(details)
         self.refresh_after([details.deadline.status.due])
-
-    async def _restore_work_folder(self) -> None:
-        """Make file dialogs open in the student's work folder."""
-        self._folder = await find_work_folder(self.session, assignment=self._assignment)
-        if self._folder is not None:
-            set_default_folder(self._folder)
 
     def show_assignment(self, details: AssignmentDetails) -> None:
         """Update the page from the loaded assignment."""
@@ -221,14 +213,14 @@ class AssignmentPage(Page):
         self._rewrap_banner.refresh()
         has_files = content.files is not None
         self._text.set_text(content.text or (_("See the attachments.") if has_files else ""))
-        for file_button in (self._attachments_button, self._download_button):
-            file_button.setVisible(has_files)
+        self._attachments_button.setVisible(has_files)
         clear_layout(self._grade.layout())
         self._grade.setVisible(details.grade is not None)
         if details.grade is not None:
             self._grade.layout().addWidget(grade_card(details.grade, self.context, self.files))
         if details.row.quiz is not None:
             for widget in (
+                self.workspace_panel,
                 self.submit_panel,
                 self._versions,
                 self._conflict_banner,
@@ -299,26 +291,6 @@ class AssignmentPage(Page):
             row = self._details.row
             self.context.navigate(Route("attachments", self._assignment, row.content.title, row.course))
 
-    def _choose_download_folder(self) -> None:
-        if self._folder is not None:
-            set_default_folder(self._folder.parent)
-        title = _("Choose a download folder")
-        choose_folder(
-            self, title, lambda path: self.tasks.start(self._download_files(path), busy=self._download_button)
-        )
-
-    async def _download_files(self, parent: Path) -> None:
-        folder = await download_starter_files(self.session, assignment=self._assignment, parent=parent)
-        self._folder = folder
-        set_default_folder(folder)
-        await show_folder(folder)
-        self.messages.success(
-            _("Files saved to “{folder}”. Submit your work here when you are done.").format(
-                folder=folder.name
-            ),
-            hint=str(parent),
-        )
-
     def _ask_question(self) -> None:
         if self._details is not None:
             row = self._details.row
@@ -333,6 +305,7 @@ class AssignmentPage(Page):
     def on_files_edited(self) -> None:
         """Offer externally edited files for submission."""
         self.submit_panel.refresh_edited_files()
+        self.workspace_panel.update_status()
 
     def close_page(self) -> None:
         """Close the submission panel and cancel the page's tasks."""
@@ -346,7 +319,7 @@ class AssignmentPreviewPage(AssignmentPage):
     async def load(self) -> None:
         await self._show(await load_assignment_preview(self.session, assignment=self._assignment))
         self._notice.set_message(_("Student view. Submitting is turned off."), "accent")
-        for widget in (self.submit_panel, self.quiz_panel, self._ask_button):
+        for widget in (self.submit_panel, self.workspace_panel, self.quiz_panel, self._ask_button):
             widget.setEnabled(False)
 
 
@@ -369,6 +342,10 @@ def describe_submission(version: SubmissionRow, zone: str) -> tuple[str, str, st
             version.queued_at, version.earliest_attestation, version.timestamp, zone, now
         )
         description = f"{version.late_text}: {timeline}"
+    if version.is_collected and not version.attempt:
+        description = format_collected(version.queued_at, zone, now)
+        if version.is_current:
+            return description, _("Collected"), "warning" if version.is_late else "success"
     if not version.is_current:
         return description, _("Conflict") if version.conflicting else _("Replaced"), ""
     return (description, _("Late"), "warning") if version.is_late else (description, _("On time"), "success")

@@ -298,6 +298,8 @@ class SubmitPanel(Card):
         """Show the submission status, without disturbing a selection or upload in progress."""
         if self._details is None:
             self.tasks.start(self._restore(), key="restore", on_error=self._on_bad_file)
+        if self._details and self._details.current_version is None and details.current_version:
+            self._picker.hide()  # Staff have collected the work, or it was submitted on another computer.
         self._details = details
         self.refresh_edited_files()
         self._show_required_files(details.row.content)
@@ -712,6 +714,22 @@ class SubmitPanel(Card):
         self.context.refresh_status()
 
     # Submitting
+
+    def submit_selection(self, prepared: api.PreparedSubmission, *, needs_review: bool) -> None:
+        """Submit files at once, or show them first if something about them needs the student's attention."""
+        if self._saving or self._pending_item is not None:
+            return
+        self.show_selection(prepared)
+        if not (
+            needs_review
+            or prepared.rejected
+            or prepared.missing
+            or prepared.removed
+            or len(prepared.unmodified_starter_files)
+            == sum(bool(entry.file.size) for entry in prepared.files)
+            or any(entry.warning for entry in prepared.files)
+        ):
+            self.submit_button.click()
 
     def _submit(self) -> None:
         if self._prepared is None or self._saving:

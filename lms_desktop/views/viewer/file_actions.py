@@ -128,16 +128,16 @@ class FileActions:
         source, name = _source_and_path(portable_file_name(file), data, self._siblings())
         return await asyncio.to_thread(working_copies.locate, self._context.session, source) / name
 
-    def reopen(self, path: Path) -> None:
-        """Open an existing working copy in another program."""
-        self._tasks.start(self._reopen(path))
+    def reopen(self, path: Path, notice: str = "") -> None:
+        """Open an existing working copy in another program. `notice` is a message with a `name` field."""
+        self._tasks.start(self._reopen(path, notice))
 
-    async def _reopen(self, path: Path) -> None:
+    async def _reopen(self, path: Path, notice: str) -> None:
         try:
             data = await asyncio.to_thread(path.read_bytes)
         except OSError as error:
             raise file_read_error(path.name, error) from error
-        await self._confirm_if_unsafe(path.name, data, partial(self._launch, path, edited=True))
+        await self._confirm_if_unsafe(path.name, data, partial(self._launch, path, notice))
 
     async def _confirm_if_unsafe(self, name: str, data: bytes, action: Callable[[], Awaitable[None]]) -> None:
         if warning := _security_warning(name, data):
@@ -153,20 +153,17 @@ class FileActions:
             self._context.messages.info(_("Opening {name} ...").format(name=name))
             async for path, content in siblings.contents:
                 await asyncio.to_thread(working_copies.add_file, folder, path, content)
-        await self._launch(folder / name, edited=edited)
+        notice = _("Opening {name} in another program. Changes you save stay on this computer.")
+        await self._launch(folder / name, "" if edited else notice)
 
-    async def _launch(self, path: Path, *, edited: bool) -> None:
+    async def _launch(self, path: Path, notice: str) -> None:
         if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(path))):
             raise FileWriteError(
                 _("No program on this computer can open this type of file."),
                 location=path.name,
                 hint=_("View it here or save a copy."),
             )
-        text = (
-            _("Opening {name} with your saved changes.")
-            if edited
-            else _("Opening {name} in another program. Changes you save stay on this computer.")
-        )
+        text = notice or _("Opening {name} with your saved changes.")
         self._context.messages.info(text.format(name=path.name))
 
     def print(self, name: FileLabel, fetch: FetchBytes) -> None:
@@ -215,12 +212,14 @@ class FileActions:
         )
 
 
-async def show_folder(folder: Path) -> None:
-    """Open a folder in the file manager or, if it contains only one file of a safe type, open that file."""
-    entries = await asyncio.to_thread(lambda: list(folder.iterdir()))
-    is_single_safe_file = len(entries) == 1 and entries[0].suffix[1:].lower() in SAFE_EXTENSIONS
-    if not (is_single_safe_file and QDesktopServices.openUrl(QUrl.fromLocalFile(str(entries[0])))):
-        QDesktopServices.openUrl(QUrl.fromLocalFile(str(folder)))
+def show_folder(folder: Path) -> None:
+    """Open a folder in the file manager. Raises FileWriteError if there is none."""
+    if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(folder))):
+        raise FileWriteError(
+            _("No file manager was found."),
+            location=str(folder),
+            hint=_("Open this folder from your editor."),
+        )
 
 
 def _source_and_path(name: str, data: bytes, siblings: Siblings | None) -> tuple[bytes, str]:

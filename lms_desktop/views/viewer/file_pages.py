@@ -131,6 +131,8 @@ class FilesPage(Page):
 class MaterialPage(FilesPage):
     """Shows a material and marks it as read. `route.item` is the course ID."""
 
+    can_project = True
+
     def tutor_route(self) -> Route | None:
         """Return the route to the course's tutor."""
         return Route("ask", self.route.item, self.route.title) if self.route.item else None
@@ -158,6 +160,27 @@ class MaterialPage(FilesPage):
 
 class AssignmentFilesPage(FilesPage):
     """Shows an assignment's attachments. `route.item` is the course ID."""
+
+    can_project = True
+
+    def open_externally(self) -> None:
+        """Open a student's own version of the current file, from their workspace."""
+        file = self.chooser.currentData()
+        if self.session.person.role is Role.STUDENT and self.file.has_file and self.file.export_name == file:
+            self.tasks.start(self._open_in_workspace(file), key="workspace")
+        else:
+            super().open_externally()
+
+    async def _open_in_workspace(self, file: FileEntry) -> None:
+        workspace, _reporter = await self.context.workspaces.attend(self.route.key)
+        if workspace.row.quiz is None:
+            await workspace.open()
+            self.context.workspaces.wake(self.route.key)
+        if file.name in workspace.listing.files.keys() | workspace.listing.problems.keys():
+            notice = _("Opening {name} from your workspace. Course staff can collect what you save.")
+            self.files.reopen(workspace.folder.path / file.name, notice)
+        else:
+            super().open_externally()
 
     def tutor_route(self) -> Route | None:
         """Return the route to the course's tutor, with this assignment selected."""

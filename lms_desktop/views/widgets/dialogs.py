@@ -440,6 +440,7 @@ def choose_files(
     return dialog
 
 
+PROJECTOR_KEY = "F9"
 SESSION_SHORTCUTS = (("Ctrl+L", "lock"), ("Ctrl+Shift+L", "switch"), ("Ctrl+Shift+Q", "sign_out"))
 
 _SUSPENDED_PROPERTY = "suspended"
@@ -448,11 +449,14 @@ _SUSPENDED_PROPERTY = "suspended"
 class _Window(Protocol):
     def leave(self, mode: str) -> None: ...
 
+    def toggle_projector(self) -> None: ...
+
 
 def install_session_shortcuts(dialog: QWidget) -> None:
-    """Make the lock, switch user and sign out shortcuts work in a dialog, which blocks the window's own."""
+    """Make the session and projector shortcuts work in a dialog, which blocks the window's own."""
     for keys, action in SESSION_SHORTCUTS:
-        shortcut(dialog, keys, lambda action=action: _run_session_action(dialog, action))
+        shortcut(dialog, keys, lambda action=action: _main_window(dialog).leave(action))
+    shortcut(dialog, PROJECTOR_KEY, lambda: _main_window(dialog).toggle_projector())
 
 
 def suspend_dialog(dialog: QWidget) -> None:
@@ -466,8 +470,8 @@ def was_suspended(dialog: QWidget) -> bool:
     return bool(dialog.property(_SUSPENDED_PROPERTY))
 
 
-def _run_session_action(widget: QWidget, action: str) -> None:
+def _main_window(widget: QWidget) -> _Window:
     top = widget
     while (parent := top.parentWidget()) is not None:
         top = parent
-    cast("_Window", top).leave(action)
+    return cast("_Window", top)

@@ -89,6 +89,11 @@ def format_submission_timeline(
 KILOBYTE, MEGABYTE, GIGABYTE = 1_000, 1_000_000, 1_000_000_000
 
 
+def format_collected(saved_ms: int, zone: str, now_ms: int) -> str:
+    """Say that a submission was collected, and how old the work was."""
+    return _("Collected by staff, as saved {when}.").format(when=format_datetime(saved_ms, zone, now_ms))
+
+
 def format_size(size: int) -> str:
     """Format a byte count in rounded decimal units, such as "640 bytes", "2.8 kB" or "1.2 MB"."""
     if size < KILOBYTE:

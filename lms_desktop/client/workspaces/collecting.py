@@ -1,0 +1,90 @@
+"""Staff turn students' last replicated workspaces into submissions that are labelled as collected."""
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from lms_desktop.client.files.blobs import Progress
+from lms_desktop.client.grading.grades import GradingRoster, GradingRow
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.submit import submit_contents
+from lms_desktop.client.workspaces import storage
+from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState, merge_all
+from lms_desktop.client.workspaces.transfer import files_to_submit
+from lms_desktop.i18n import _
+from lms_desktop.protocol.local import OutboxItem
+from lms_desktop.school.deadlines import has_passed
+
+
+@dataclass(frozen=True, slots=True)
+class CollectableWork:
+    """What collecting would take from one student.
+
+    Attributes:
+        saved_at: When their app recorded the last change, in Unix ms, or 0.
+        skip_reason: Why nothing will be collected, or "".
+        note: Anything else that staff should know first.
+    """
+
+    row: GradingRow
+    files: Sequence[WorkspaceFile]
+    saved_at: int
+    skip_reason: str
+    note: str
+
+
+async def preview_collection(
+    session: Session, roster: GradingRoster, rows: Sequence[GradingRow], on_progress: Progress | None = None
+) -> list[CollectableWork]:
+    """Fetch these students' workspaces, merging work from several computers."""
+    values = await storage.read_decrypted(session, roster.row, WorkspaceState, thorough=True)
+    now, result = await session.now_ms(), []
+    for row in rows:
+        autosaves = [state for received, state in values if received.value.author == row.student]
+        history = await storage.list_checkpoints(session, roster.row, row.student)
+        states, is_complete = await storage.find_new_states(session, autosaves, history, WorkspaceState())
+        state = await asyncio.to_thread(merge_all, states)
+        files = files_to_submit(state.files, roster.row.content)
+        reason = _skip_reason(roster, row, files, state.time, now) if states else _("No saved work")
+        notes = (
+            (not reason and has_passed(row.due, now), _("Counts as late")),
+            (not is_complete, _("Newer work is on a computer that is off")),
+            (
+                any(not file.is_starter for file in set(state.files).difference(files)),
+                _("Some files are not allowed"),
+            ),
+        )
+        note = " · ".join(text for applies, text in notes if applies)
+        result.append(CollectableWork(row, files, min(state.time, now), reason, note))
+        if on_progress is not None:
+            on_progress(len(result), len(rows))
+    return result
+
+
+def _skip_reason(
+    roster: GradingRoster, row: GradingRow, files: Sequence[WorkspaceFile], saved_at: int, now: int
+) -> str:
+    if (current := row.current_version) is not None:
+        submitted = {(file.name, file.sha256) for file in roster.files.get(current.submission, ())}
+        is_same = submitted == {(file.entry.name, file.entry.sha256) for file in files}
+        would_become_late = not current.is_late and not current.is_collected and has_passed(row.due, now)
+        if is_same or saved_at <= current.queued_at or would_become_late:
+            return _("Already collected") if current.is_collected else _("Already submitted")
+    return "" if any(file.entry.size and not file.is_starter for file in files) else _("No changes yet")
+
+
+async def collect_work(session: Session, work: CollectableWork) -> OutboxItem:
+    """Queue one student's files as their submission. If they have submitted since the preview, theirs counts.
+
+    Raises:
+        ClientError: A file is unavailable or damaged.
+    """
+    row = work.row
+    contents = [
+        (replace(file.entry, executable=False), await storage.read_file(session, file)) for file in work.files
+    ]
+    return await submit_contents(
+        session, row.assignment, row.student, contents, saved_at=work.saved_at, replaces=row.submission
+    )

@@ -1,0 +1,191 @@
+"""A workspace's files on disk, which other programs may change at any moment. Everything here blocks."""
+
+import contextlib
+import os
+import stat
+import time
+from collections.abc import Callable, Collection, Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from watchdog import events
+from watchdog.observers import Observer
+
+from lms_desktop.client.errors import FileWriteError
+from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.client.files.folder_scan import scan
+from lms_desktop.client.files.generated_files import is_lock_file
+from lms_desktop.client.submissions import working_copies
+from lms_desktop.client.submissions.file_selection import exclusion_policy
+from lms_desktop.client.workspaces.state import WorkspaceFile, conflict_name
+from lms_desktop.i18n import _
+from lms_desktop.school.assignments import Assignment
+from lms_desktop.system import filesystem
+from lms_desktop.trust.receipts import FileEntry
+
+MAX_SYNCED_FILES: Final = 1_000
+_TIMESTAMP_RESOLUTION_S: Final = 3.0
+_RENAME_GRACE_S: Final = 0.3
+
+
+@dataclass(slots=True)
+class FolderListing:
+    """The result of a scan. Keys are relative POSIX paths.
+
+    Attributes:
+        files: What can be synced.
+        problems: Why each other file of the student's cannot.
+        excluded: The kind of each generated file or folder.
+    """
+
+    files: dict[str, FileEntry] = field(default_factory=dict)
+    problems: dict[str, str] = field(default_factory=dict)
+    excluded: dict[str, str] = field(default_factory=dict)
+
+
+class WorkspaceFolder:
+    """Scans and updates one folder."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self._hashes: dict[str, tuple[tuple[int, ...], bytes]] = {}
+
+    def scan(self, assignment: Assignment, known: Mapping[str, WorkspaceFile]) -> FolderListing:
+        """List and hash the files. Small ones come first, so that a huge one cannot crowd them out.
+
+        Raises:
+            InvalidInputError: The folder has too many entries to list.
+        """
+        (scanned,) = scan([self.path], exclusion_policy(assignment.required_files, ()))
+        listing, start = FolderListing(), len(self.path.name) + 1
+        listing.problems = {error.location[start:]: error.message for error in scanned.rejected}
+        listing.excluded = {
+            entry.name[start:]: _(entry.reason.value)
+            for entry in scanned.excluded
+            if entry.name[start:] not in known and not is_lock_file(entry.name)
+        }
+        statuses = {}
+        for name in {*known, *(name[start:] for name, _path in scanned.files)}:
+            with _reading(listing, name):
+                if stat.S_ISREG((status := (self.path / name).lstat()).st_mode):
+                    statuses[name] = status
+        names = sorted(statuses, key=lambda name: (name not in known, name))
+        portable = dict(zip(names, portable_paths(names), strict=True))
+        for name in names[MAX_SYNCED_FILES:]:
+            listing.problems[name] = _("Too many files. Delete some.")
+        space = assignment.max_bytes
+        for name in sorted(names[:MAX_SYNCED_FILES], key=lambda name: statuses[name].st_size):
+            status, old = statuses[name], known.get(name)
+            with _reading(listing, name):
+                if portable[name] != name:
+                    listing.problems[name] = _("This name does not work on every computer. Rename it.")
+                elif (
+                    old
+                    and old.is_starter
+                    and old.entry.size == status.st_size
+                    and old.entry.sha256 == self._hash(name, status)
+                ):
+                    listing.files[name] = old.entry
+                elif status.st_size > space:
+                    listing.problems[name] = _("Over the assignment's size limit.")
+                else:
+                    executable = bool(old and old.entry.executable)
+                    listing.files[name] = FileEntry(
+                        name, status.st_size, self._hash(name, status), executable=executable
+                    )
+                    space -= status.st_size
+        self._hashes = {name: cached for name, cached in self._hashes.items() if name in statuses}
+        return listing
+
+    def _hash(self, name: str, status: os.stat_result) -> bytes:
+        signature = status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino
+        if name in self._hashes and self._hashes[name][0] == signature:
+            return self._hashes[name][1]
+        # Like Git, distrust a recent timestamp: another save could still get the same one.
+        is_settled = abs(time.time() - status.st_mtime) > _TIMESTAMP_RESOLUTION_S
+        digest = working_copies.file_sha256(self.path / name)
+        if is_settled:
+            self._hashes[name] = signature, digest
+        return digest
+
+    def confirm_deleted(self, names: Collection[str]) -> set[str]:
+        """Return the names that are still missing after the time that an editor takes to save by renaming."""
+        time.sleep(_RENAME_GRACE_S)
+        return {name for name in names if not os.path.isfile(self.path / name)}  # noqa: PTH113
+
+    def write(self, entry: FileEntry, data: bytes, replaces: bytes | None) -> None:
+        """Write a file atomically. An existing one is kept as a conflict unless its SHA-256 is `replaces`.
+
+        Raises:
+            FileWriteError: It is locked, or the disk is full.
+        """
+        path = self.path / entry.name
+        with working_copies.disk_errors(path):
+            if not path.resolve().is_relative_to(self.path.resolve()):
+                raise FileWriteError(_("Links and shortcuts are not supported."), location=entry.name)
+            if path.is_dir():
+                path.rmdir()
+            elif path.exists() and (current := working_copies.file_sha256(path)) not in (
+                replaces,
+                entry.sha256,
+            ):
+                copy = working_copies.unique_path(self.path / conflict_name(entry.name, current))
+                filesystem.replace(path, copy)
+            working_copies.replace_file(self.path, entry.name, data)
+            if entry.executable:
+                with contextlib.suppress(OSError):  # not every file system has an executable bit
+                    path.chmod(0o700)
+
+    def remove(self, entry: FileEntry) -> None:
+        """Delete a file unless it has changed. Raises FileWriteError."""
+        path = self.path / entry.name
+        with working_copies.disk_errors(path):
+            if path.is_file() and working_copies.file_sha256(path) == entry.sha256:
+                filesystem.remove(path)
+
+    def make_folders(self, names: Collection[str]) -> None:
+        """Create empty folders, except where a file has taken the name."""
+        for name in portable_paths(list(names)):
+            with contextlib.suppress(OSError):
+                (self.path / name).mkdir(parents=True, exist_ok=True)
+
+    def watch(self, on_change: Callable[[], object]) -> Callable[[], None]:
+        """Call `on_change` from another thread after writes, and return a function that stops this.
+
+        Notifications are best effort: network drives lack them, and inotify has limits.
+        """
+        observer = Observer()
+        kinds: list[type[events.FileSystemEvent]] = [
+            events.FileCreatedEvent,
+            events.FileModifiedEvent,
+            events.FileMovedEvent,
+            events.FileDeletedEvent,
+        ]
+        with contextlib.suppress(OSError):
+            observer.schedule(_ChangeHandler(on_change), str(self.path), recursive=True, event_filter=kinds)
+            observer.start()
+        return observer.stop
+
+
+class _ChangeHandler(events.FileSystemEventHandler):
+    def __init__(self, on_change: Callable[[], object]) -> None:
+        self._on_change = on_change
+
+    def on_any_event(self, event: events.FileSystemEvent) -> None:
+        self._on_change()
+
+
+def unreadable_text() -> str:
+    """Return the reason to list for a file that is locked or being written."""
+    return _("In use by another program. Save and close it.")
+
+
+@contextlib.contextmanager
+def _reading(listing: FolderListing, name: str) -> Iterator[None]:
+    try:
+        yield
+    except (FileNotFoundError, NotADirectoryError):
+        pass
+    except OSError:
+        listing.problems[name] = unreadable_text()

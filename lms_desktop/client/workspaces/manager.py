@@ -1,0 +1,164 @@
+"""Keeps the signed-in student's workspaces syncing, whichever page is shown."""
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Callable
+from typing import Final
+
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions import working_copies
+from lms_desktop.client.workspaces.presence import PresenceReporter
+from lms_desktop.client.workspaces.workspace import DRAFT_PREFIX, LocalWorkspace, Workspace, locate_workspace
+
+POLL_INTERVAL_S: Final = 10.0
+FLUSH_TIMEOUT_S: Final = 15.0
+_DEBOUNCE_S: Final = 1.0
+_MAX_PAUSE_S: Final = 30.0
+_UPLOAD_BYTES_PER_S: Final = 20_000
+"""Paces a program that keeps rewriting a file, since each version is a new blob."""
+_log = logging.getLogger(__name__)
+
+
+class WorkspaceManager:
+    """One per session. `on_change` is called when the sync status or a raised hand has changed."""
+
+    def __init__(self, session: Session, on_change: Callable[[], None]) -> None:
+        self._session, self._on_change = session, on_change
+        self._workspaces: dict[int, Workspace] = {}
+        self._reporters: dict[int, PresenceReporter] = {}
+        self._loops: dict[int, tuple[asyncio.Task[None], asyncio.Event]] = {}
+        self._current = 0
+        self._is_stopped = False
+
+    @property
+    def opened(self) -> list[Workspace]:
+        """The workspaces whose folders are in use."""
+        return [workspace for workspace in self._workspaces.values() if workspace.is_open]
+
+    async def attend(self, assignment: int) -> tuple[Workspace, PresenceReporter]:
+        """Return an assignment's workspace, which may not be open yet, and report the student as present."""
+        workspace, self._current = await self._get(assignment), assignment
+        self.wake(assignment)
+        return workspace, self._reporters[assignment]
+
+    def wake(self, assignment: int) -> None:
+        """Sync and report soon. Call this after opening a workspace, so that it is watched at once."""
+        if assignment in self._loops:
+            self._loops[assignment][1].set()
+        elif not self._is_stopped:
+            wakeup = asyncio.Event()
+            self._loops[assignment] = asyncio.create_task(self._run(assignment, wakeup)), wakeup
+
+    async def recover(self) -> None:
+        """Open the workspaces that have changes which a crash, or a save after sign-out, left unsynced."""
+        with contextlib.suppress(ClientError):
+            for assignment in await asyncio.to_thread(self._find_unsynced):
+                with contextlib.suppress(ClientError):  # Its files stay listed as edited.
+                    await (await self._get(assignment)).open()
+                    self.wake(assignment)
+
+    async def flush(self, *, checkpoint: bool = False) -> None:
+        """Sync now. Whatever fails or takes too long stays on this computer and is listed as edited."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(FLUSH_TIMEOUT_S):
+                for workspace in self.opened:
+                    with contextlib.suppress(ClientError):
+                        await workspace.sync(checkpoint=checkpoint)
+
+    async def suspend(self) -> None:
+        """Checkpoint, report the student as away and stop. Call this before the keys are wiped."""
+        self.stop()
+        if not self._session.locked:
+            await self.flush(checkpoint=True)
+            with contextlib.suppress(ClientError, TimeoutError):
+                async with asyncio.timeout(_DEBOUNCE_S):
+                    for assignment in filter(self._is_attending, list(self._reporters)):
+                        await self._reporters[assignment].report(is_present=False)
+
+    def resume(self) -> None:
+        """Continue after `suspend`."""
+        self._is_stopped = False
+        for assignment in self._workspaces:
+            self.wake(assignment)
+
+    def stop(self) -> None:
+        """Cancel all background work."""
+        self._is_stopped = True
+        while self._loops:
+            self._loops.popitem()[1][0].cancel()
+
+    async def _get(self, assignment: int) -> Workspace:
+        row = await get_assignment(self._session, assignment)
+        if assignment not in self._workspaces:
+            self._workspaces[assignment] = Workspace(self._session, row)
+            self._reporters[assignment] = PresenceReporter(self._workspaces[assignment])
+        self._workspaces[assignment].row = row
+        return self._workspaces[assignment]
+
+    def _is_attending(self, assignment: int) -> bool:
+        return bool(
+            assignment == self._current
+            or self._workspaces[assignment].is_open
+            or self._reporters[assignment].hand
+        )
+
+    def _find_unsynced(self) -> list[int]:
+        session, assignments = self._session, []
+        edited = [file.path for file in working_copies.list_edited_files(session) if file.needs_reminder]
+        for name in session.drafts.names(DRAFT_PREFIX):
+            assignment = int(name.removeprefix(DRAFT_PREFIX))
+            if assignment not in self._workspaces or not self._workspaces[assignment].is_open:
+                saved, folder = (
+                    session.drafts.load(name, LocalWorkspace),
+                    locate_workspace(session, assignment),
+                )
+                if (saved and not saved.is_stored) or any(folder in path.parents for path in edited):
+                    assignments.append(assignment)
+        return assignments
+
+    async def _run(self, assignment: int, wakeup: asyncio.Event) -> None:
+        workspace, reporter = self._workspaces[assignment], self._reporters[assignment]
+        loop, stop_watching = asyncio.get_running_loop(), None
+        status: object = None
+
+        def notify() -> None:
+            if not wakeup.is_set() and not loop.is_closed():
+                loop.call_soon_threadsafe(wakeup.set)
+
+        try:
+            while True:
+                wakeup.clear()
+                if workspace.is_open and stop_watching is None:
+                    stop_watching = await asyncio.to_thread(workspace.folder.watch, notify)
+                uploaded = workspace.uploaded_bytes
+                await self._step(assignment)
+                if status != (
+                    status := (workspace.state.dot, workspace.unsynced, workspace.error, reporter.hand)
+                ):
+                    self._on_change()
+                if workspace.is_durable:
+                    await asyncio.sleep(
+                        min((workspace.uploaded_bytes - uploaded) / _UPLOAD_BYTES_PER_S, _MAX_PAUSE_S)
+                    )
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(POLL_INTERVAL_S):
+                        await wakeup.wait()
+                await asyncio.sleep(_DEBOUNCE_S)
+        finally:
+            if stop_watching is not None:
+                stop_watching()
+
+    async def _step(self, assignment: int) -> None:
+        workspace = self._workspaces[assignment]
+        try:
+            with contextlib.suppress(ClientError):  # shown as `Workspace.error`
+                if workspace.is_open:
+                    await workspace.sync()
+            with contextlib.suppress(ClientError):
+                if self._is_attending(assignment):
+                    await self._reporters[assignment].report()
+        except Exception:  # The loop must survive, or syncing would stop for good.
+            _log.exception("could not sync a workspace")

@@ -1,0 +1,175 @@
+"""What a student's app reports during a lesson, and the class list that staff build from it."""
+
+import asyncio
+import secrets
+from collections.abc import Collection
+from dataclasses import dataclass
+from typing import Final
+
+from msgspec.structs import replace
+
+from lms_desktop.client.latest_values import ValueWriter, put_value
+from lms_desktop.client.records import load_records, save_record
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.workspaces.storage import encrypt_value, read_decrypted
+from lms_desktop.client.workspaces.workspace import Workspace
+from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.encrypted_items import ItemPlaintext
+from lms_desktop.school.machines import list_machine_identities
+from lms_desktop.school.records import list_records
+from lms_desktop.school.schema import Timestamp
+from lms_desktop.school.workspaces import LoweredHand, WorkspaceCheckpoint
+from lms_desktop.trust.wire import Count
+
+ABSENT_AFTER_MS: Final = 60_000
+_PRESENCE_TTL_S: Final = 14 * 86_400
+_HAND_TTL_S: Final = 2 * 3_600
+
+
+class LessonPresence(ItemPlaintext):
+    """A heartbeat.
+
+    Attributes:
+        saved_at: When the last replicated change was made, in Unix ms, or 0.
+        unsynced: How many files are only on the student's computer.
+        tests: (passed, total) of the last test run.
+    """
+
+    TYPE = "lesson-presence"
+
+    machine: Count = 0
+    is_present: bool = False
+    has_started: bool = False
+    saved_at: Timestamp = 0
+    unsynced: Count = 0
+    tests: tuple[Count, Count] | None = None
+
+
+class RaisedHand(ItemPlaintext):
+    """A request for help with a random ID, or 0 once withdrawn. The queue is ordered by time of arrival."""
+
+    TYPE = "lesson-hand"
+
+    request: Count
+
+
+class PresenceReporter:
+    """Reports on one workspace. `hand` is the ID of the open request for help, or 0."""
+
+    def __init__(self, workspace: Workspace) -> None:
+        self._workspace, self._session = workspace, workspace.session
+        self._last: LessonPresence | None = None
+        self._counter = 0
+        self._lock = asyncio.Lock()
+        self.hand = 0
+        self.tests: tuple[int, int] | None = None
+
+    async def report(self, *, is_present: bool = True) -> None:
+        """Send a heartbeat, and learn whether staff have lowered the student's hand."""
+        session, workspace, student = self._session, self._workspace, self._session.person.number
+        async with self._lock:
+            if self._last is None or self.hand:
+                hands = await _read_hands(session, workspace.row, student)
+                self.hand = hands[student][0] if hands else 0
+            if self._last is None:
+                earlier = await read_decrypted(session, workspace.row, LessonPresence, student)
+                machine = (await session.link.hello()).machine or 0
+                self._last = replace(earlier[0][1] if earlier else LessonPresence(), machine=machine)
+            last = self._last
+            self._last = LessonPresence(
+                last.machine,
+                is_present,
+                last.has_started or workspace.is_open,
+                workspace.state.time if workspace.is_open and workspace.is_durable else last.saved_at,
+                len(workspace.unsynced),
+                self.tests or last.tests,
+            )
+            await self._put(self._last, _PRESENCE_TTL_S)
+
+    async def set_hand(self, is_raised: bool) -> None:
+        """Join the end of the help queue, or leave it."""
+        async with self._lock:
+            request = secrets.randbits(52) + 1 if is_raised else 0
+            await self._put(RaisedHand(request), _HAND_TTL_S)
+            self.hand = request
+
+    async def _put(self, content: ItemPlaintext, ttl_s: int) -> None:
+        session, row = self._session, self._workspace.row
+        self._counter += 1
+        writer = ValueWriter(
+            session=session,
+            topic=content.TYPE,
+            subject=row.assignment,
+            ttl_s=ttl_s,
+            takeover=await session.now_ms(),
+            counter=self._counter,
+        )
+        await put_value(session, await writer.sign(await encrypt_value(session, row, content)), wait_s=0)
+
+
+async def _read_hands(session: Session, row: AssignmentRow, student: int = 0) -> dict[int, tuple[int, int]]:
+    """Return (request, milliseconds waited) by student, the longest wait first."""
+    values = [value for value in await read_decrypted(session, row, RaisedHand, student) if value[1].request]
+    if not values:
+        return {}
+    records = await load_records(
+        session, LoweredHand, course=row.course, assignment=row.assignment, student=student or None
+    )
+    lowered = {(record.row.student, record.content.request) for record in records}
+    return {
+        received.value.author: (hand.request, received.age_ms)
+        for received, hand in sorted(values, key=lambda value: -value[0].age_ms)
+        if (received.value.author, hand.request) not in lowered
+    }
+
+
+@dataclass(frozen=True, slots=True)
+class StudentActivity:
+    """One student during a lesson. `queue_position` starts at 1, and is 0 unless their hand is raised."""
+
+    student: int
+    presence: LessonPresence
+    computer: str
+    queue_position: int
+    request: int
+    waited_ms: int
+
+
+async def load_activity(
+    session: Session, row: AssignmentRow, students: Collection[int]
+) -> dict[int, StudentActivity]:
+    """Return what each of these students is doing, for their staff. It needs no quorum."""
+    reports = dict.fromkeys(students, LessonPresence())
+    for received, presence in await read_decrypted(session, row, LessonPresence):
+        if received.value.author in reports:
+            is_present = presence.is_present and received.age_ms < ABSENT_AFTER_MS
+            reports[received.value.author] = replace(presence, is_present=is_present)
+    for saved in await session.query(
+        list_records, WorkspaceCheckpoint.TYPE, session.person.number, row.course, row.assignment
+    ):
+        if saved.student in reports and not reports[saved.student].has_started:
+            reports[saved.student] = replace(
+                reports[saved.student], has_started=True, saved_at=saved.timestamp
+            )
+    machines = tuple({presence.machine for presence in reports.values()} - {0})
+    names = {entry.machine: entry.name for entry in await session.query(list_machine_identities, machines)}
+    hands = await _read_hands(session, row)
+    waiting = (student for student in hands if student in reports and reports[student].is_present)
+    queue = {student: (position, *hands[student]) for position, student in enumerate(waiting, 1)}
+    return {
+        student: StudentActivity(
+            student, presence, names.get(presence.machine, ""), *queue.get(student, (0, 0, 0))
+        )
+        for student, presence in reports.items()
+    }
+
+
+async def lower_hand(session: Session, row: AssignmentRow, activity: StudentActivity) -> WriteResult:
+    """Take a student out of the help queue, as their staff."""
+    return await save_record(
+        session,
+        LoweredHand(activity.request),
+        course=row.course,
+        assignment=row.assignment,
+        student=activity.student,
+    )

@@ -1,0 +1,141 @@
+"""The contents of a workspace, and how two versions of it merge.
+
+A state is an observed-remove set without tombstones (Bieniusa et al., 2012). Each file carries the dot of the
+save that wrote it, and the state has a version vector. If one side has seen a dot but lacks its file, it has
+replaced or deleted that file. Every sign-in is a new replica, so a disk that was reset never reuses a dot.
+"""
+
+import hashlib
+from collections.abc import Iterable
+from functools import reduce
+from itertools import accumulate
+from pathlib import PurePosixPath
+from typing import Annotated, Final
+
+from msgspec import Meta
+from msgspec.structs import replace
+
+from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.encrypted_items import ItemPlaintext
+from lms_desktop.school.schema import Timestamp
+from lms_desktop.school.workspaces import Dot
+from lms_desktop.trust.item_encryption import encrypted_size
+from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, FileEntry
+from lms_desktop.trust.wire import Count, Hash, Record
+
+CONFLICT_MARKER: Final = ".conflict-"
+
+
+class WorkspaceFile(Record):
+    """One file and where its content is stored.
+
+    Attributes:
+        time: When it was saved, in Unix ms. It only decides which side of a conflict keeps the name.
+        manifest: Its blob, or None if it is empty.
+        key: None for an unchanged starter file, which is read from `offset` in the assignment's own blob.
+    """
+
+    entry: FileEntry
+    dot: Dot
+    time: Timestamp
+    manifest: Hash | None
+    key: Hash | None
+    offset: Count = 0
+
+    def __repr__(self) -> str:
+        return f"WorkspaceFile(dot={self.dot})"
+
+    @property
+    def is_starter(self) -> bool:
+        """Whether it is exactly as the instructor provided it."""
+        return self.key is None
+
+
+class WorkspaceState(ItemPlaintext):
+    """All files of a workspace after the save `dot`. `time` is that of the student's last change."""
+
+    TYPE = "workspace"
+
+    files: Annotated[tuple[WorkspaceFile, ...], Meta(max_length=MAX_SUBMISSION_FILES)] = ()
+    clock: Annotated[tuple[Dot, ...], Meta(max_length=20_000)] = ()
+    dot: Dot = (0, 0)
+    time: Timestamp = 0
+
+    @property
+    def by_name(self) -> dict[str, WorkspaceFile]:
+        """A new dictionary of the files by relative POSIX path."""
+        return {file.entry.name: file for file in self.files}
+
+    @property
+    def blobs(self) -> dict[bytes, int]:
+        """The stored size of each of the student's own blobs, by manifest hash."""
+        own = (file for file in self.files if not file.is_starter)
+        return {file.manifest: encrypted_size(file.entry.size) for file in own if file.manifest}
+
+    def has_seen(self, dot: Dot) -> bool:
+        """Return whether this state includes or supersedes a save."""
+        return dict(self.clock).get(dot[0], 0) >= dot[1]
+
+    def advance(
+        self, files: Iterable[WorkspaceFile], dot: Dot, time: int, seen: Iterable[Dot] = ()
+    ) -> "WorkspaceState":
+        """Return the successor that has these files, renamed if they cannot share a folder on every OS."""
+        ordered = sorted(files, key=lambda file: file.entry.name)
+        names = portable_paths([file.entry.name for file in ordered])
+        renamed = tuple(_rename(file, name, dot) for file, name in zip(ordered, names, strict=True))
+        return WorkspaceState(renamed, tuple(dict(sorted([*self.clock, *seen, dot])).items()), dot, time)
+
+
+def conflict_name(name: str, sha256: bytes) -> str:
+    """Return the name for the other version of a file. It is the same on every computer."""
+    path = PurePosixPath(name)
+    return portable_paths([str(path.with_stem(f"{path.stem}{CONFLICT_MARKER}{sha256.hex()[:6]}"))])[0]
+
+
+def _rename(file: WorkspaceFile, name: str, dot: Dot) -> WorkspaceFile:
+    return file if name == file.entry.name else replace(file, entry=replace(file.entry, name=name), dot=dot)
+
+
+def merge(ours: WorkspaceState, theirs: WorkspaceState, dot: Dot) -> WorkspaceState:
+    """Combine two states as the new save `dot`. Concurrent edits both survive, and beat deletions."""
+    our_files, their_files = ours.by_name, theirs.by_name
+    files, copies = [], []
+    for name in our_files | their_files:
+        sides = [
+            (side[name], other) for side, other in ((our_files, theirs), (their_files, ours)) if name in side
+        ]
+        versions = [file for file, other in sides if not other.has_seen(file.dot)]
+        if not versions and len(sides) == 2:
+            versions = [file for file, _other in sides]
+        if versions:
+            *older, newest = sorted(versions, key=lambda file: (not file.is_starter, file.time))
+            files.append(newest)
+            copies += [
+                _rename(file, conflict_name(name, file.entry.sha256), dot)
+                for file in older
+                if file.entry.sha256 != newest.entry.sha256 and not newest.is_starter
+            ]
+    entries = {file.entry for file in files}
+    files += [copy for copy in copies if copy.entry not in entries]
+    return ours.advance(files, dot, max(ours.time, theirs.time), theirs.clock)
+
+
+def merge_all(states: Iterable[WorkspaceState]) -> WorkspaceState:
+    """Combine states for reading only."""
+    return reduce(lambda ours, theirs: merge(ours, theirs, (0, ours.dot[1] + 1)), states, WorkspaceState())
+
+
+def starter_state(assignment: Assignment, time: int) -> WorkspaceState:
+    """Return an assignment's attachments as a state.
+
+    A file's dot depends only on its name and content. So a workspace receives each version once, and starting
+    on a second computer never conflicts with edits from the first.
+    """
+    if assignment.files is None:
+        return WorkspaceState()
+    entries, files = assignment.files.files, []
+    for entry, offset in zip(entries, accumulate((entry.size for entry in entries), initial=0), strict=False):
+        replica = int.from_bytes(hashlib.sha256(entry.sha256 + entry.name.encode()).digest()[:6])
+        files.append(WorkspaceFile(entry, (replica, 1), time, assignment.files.manifest, None, offset))
+    return WorkspaceState(tuple(files), tuple(file.dot for file in files))

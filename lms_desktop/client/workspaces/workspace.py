@@ -1,0 +1,310 @@
+"""A student's workspace for one assignment: a working copy that is replicated.
+
+Local changes are pushed continuously. Changes from other computers are merged only when the student opens,
+submits or exports the workspace, so that files do not change under an editor.
+"""
+
+import asyncio
+import contextlib
+import os
+import secrets
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.versions import get_stored_files
+from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError, NodeRequestError
+from lms_desktop.client.files.blobs import Progress, fetch_blob, upload_files
+from lms_desktop.client.files.preflight import CheckedFile
+from lms_desktop.client.latest_values import ValueWriter, put_value
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions import working_copies
+from lms_desktop.client.workspaces import storage
+from lms_desktop.client.workspaces.folder import FolderListing, WorkspaceFolder, unreadable_text
+from lms_desktop.client.workspaces.state import (
+    CONFLICT_MARKER,
+    WorkspaceFile,
+    WorkspaceState,
+    merge,
+    starter_state,
+)
+from lms_desktop.i18n import _
+from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.records import blob_file_key
+from lms_desktop.school.workspaces import Dot, WorkspaceCheckpoint
+from lms_desktop.trust.item_encryption import generate_item_key
+from lms_desktop.trust.latest_value import MAX_TTL_S, LatestValue
+from lms_desktop.trust.receipts import FileEntry
+from lms_desktop.trust.wire import Record
+
+CHECKPOINT_INTERVAL_S: Final = 600
+DRAFT_PREFIX: Final = "workspace/"
+_RELEASED_SLOT_TTL_S: Final = 86_400
+
+
+class LocalWorkspace(Record):
+    """The state that this computer's folder is based on. `is_stored`: it is durable and checkpointed."""
+
+    state: WorkspaceState
+    is_stored: bool
+
+
+def locate_workspace(session: Session, assignment: int, title: str = "") -> Path:
+    """Return a workspace's folder, which may not exist yet. Blocking."""
+    return working_copies.locate(session, f"{DRAFT_PREFIX}{assignment}".encode(), title)
+
+
+class Workspace:
+    """Syncs one folder. Methods raise `ClientError`, and leave the student's files intact if they do.
+
+    Attributes:
+        is_durable: `state` is on enough computers to survive the loss of this one.
+        is_complete: No newer work is known to be out of reach.
+        error: Why the last sync failed, or "".
+        uploaded_bytes: How much has been uploaded so far.
+    """
+
+    def __init__(
+        self, session: Session, row: AssignmentRow, clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        self.session, self.row = session, row
+        self.folder = WorkspaceFolder(locate_workspace(session, row.assignment, row.content.title))
+        self.state, self.listing = WorkspaceState(), FolderListing()
+        self.is_open = False
+        self.is_durable = self.is_complete = True
+        self.error = ""
+        self.uploaded_bytes = 0
+        self._clock = clock
+        self._lock = asyncio.Lock()
+        self._replica, self._counter = secrets.randbits(52) + 1, 0
+        self._draft = f"{DRAFT_PREFIX}{row.assignment}"
+        self._value: LatestValue | None = None
+        self._stored: dict[str, bytes] = {}  # the SHA-256 of each file in the last durable state
+        self._on_disk: set[str] = set()  # only files seen since sign-in can count as deleted
+        self._on_node: set[bytes | None] = set()
+        self._merged_slots: list[LatestValue] = []
+        self._needs_checkpoint, self._checkpoint_due = False, 0.0
+
+    @property
+    def unsynced(self) -> dict[str, str]:
+        """The reason by name for each file that would be lost with this computer."""
+        files = self.listing.files.items()
+        waiting = (name for name, entry in files if self._stored.get(name) != entry.sha256)
+        return dict.fromkeys(waiting, _("Saved on this computer only")) | self.listing.problems
+
+    @property
+    def conflicts(self) -> list[str]:
+        """The names of the copies that were kept because a file was changed in two places."""
+        return [name for name in self.state.by_name if CONFLICT_MARKER in name]
+
+    async def exists(self) -> bool:
+        """Return whether the student has started on any computer."""
+        session, student = self.session, self.session.person.number
+        return bool(
+            self.is_open
+            or await self.history()
+            or await storage.read_decrypted(session, self.row, WorkspaceState, student)
+        )
+
+    async def history(self) -> list[WorkspaceCheckpoint]:
+        """Return the versions that can be restored, newest first."""
+        return await storage.list_checkpoints(self.session, self.row, self.session.person.number)
+
+    async def open(self, on_progress: Progress | None = None) -> None:
+        """Create or update the folder from the student's work on all computers and the starter files."""
+        session = self.session
+        async with self._lock:
+            self.row = await get_assignment(session, self.row.assignment)
+            await asyncio.to_thread(working_copies.protect, session, self.folder.path)
+            if not self.is_open:
+                await asyncio.to_thread(self._load)
+                self.is_open = True
+            await self._record_changes()
+            values = await storage.read_decrypted(
+                session, self.row, WorkspaceState, session.person.number, thorough=True
+            )
+            history = await self.history()
+            states, self.is_complete = await storage.find_new_states(
+                session, (state for _received, state in values), history, self.state
+            )
+            starter, merged = starter_state(self.row.content, self.row.timestamp), self.state
+            for state in (*states, starter):
+                if not merged.clock or not all(map(merged.has_seen, state.clock)):
+                    merged = await asyncio.to_thread(merge, merged, state, self._next_dot())
+            await self._check_out(merged, on_progress)
+            for state in states:
+                self._on_node.update(state.blobs)
+            if history and any(
+                state.dot == history[0].dot and state.files == merged.files for state in states
+            ):
+                self._needs_checkpoint = False  # Merely looking must not push older versions out.
+            self._merged_slots = [
+                received.value
+                for received, state in values
+                if state.dot[0] != self._replica and merged.has_seen(state.dot)
+            ]
+            folders = get_stored_files(session, self.row.content).empty_folders
+            await asyncio.to_thread(self.folder.make_folders, folders)
+        with contextlib.suppress(ClientError):  # `error` reports it, and the student can work meanwhile
+            await self.sync()
+
+    async def sync(self, *, checkpoint: bool = False, wait_s: float = 3.0) -> None:
+        """Replicate the folder's changes, waiting up to `wait_s` for them to be durable.
+
+        Args:
+            checkpoint: Record any changes in the log even if the last checkpoint is recent.
+        """
+        async with self._lock:
+            try:
+                await self._record_changes()
+                is_pending = not self.is_durable
+                try:
+                    if is_pending:
+                        await self._replicate(wait_s)
+                finally:  # The log does not depend on the value store having space.
+                    if self._needs_checkpoint and (checkpoint or self._clock() >= self._checkpoint_due):
+                        await storage.save_checkpoint(self.session, self.row, self.state)
+                        self._needs_checkpoint, is_pending = False, True
+                        self._checkpoint_due = self._clock() + CHECKPOINT_INTERVAL_S
+                if is_pending and self.is_durable and not self._needs_checkpoint:
+                    await self._save_locally(is_stored=True)
+            except ClientError as error:
+                self.error = str(error)
+                raise
+            self.error = ""
+
+    async def restore(self, checkpoint: WorkspaceCheckpoint) -> None:
+        """Go back to an earlier version. The current one is checkpointed first, so this can be undone."""
+        earlier = await storage.read_checkpoint(self.session, checkpoint)
+        for manifest in earlier.blobs:
+            await fetch_blob(self.session.link, manifest)
+        await self.open()
+        await self.sync(checkpoint=True)
+        async with self._lock:
+            dot, now = self._next_dot(), await self.session.now_ms()
+            files = (replace(file, dot=dot, time=now) for file in earlier.files)
+            await self._check_out(self.state.advance(files, dot, now), None)
+        await self.sync()
+
+    def _next_dot(self) -> Dot:
+        self._counter += 1
+        return self._replica, self._counter
+
+    def _load(self) -> None:
+        with contextlib.suppress(FileWriteError):  # sign-in reports it, but may still be decrypting
+            working_copies.restore(self.session)
+        saved = self.session.drafts.load(self._draft, LocalWorkspace)
+        if saved and (not saved.is_stored or any(path.is_file() for path in self.folder.path.rglob("*"))):
+            self.state = saved.state.advance(saved.state.files, self._next_dot(), saved.state.time)
+            self.is_durable, self._needs_checkpoint = False, not saved.is_stored
+
+    async def _save_locally(self, *, is_stored: bool) -> None:
+        with contextlib.suppress(FileWriteError):  # An outdated base causes a needless conflict at worst.
+            await asyncio.to_thread(
+                self.session.drafts.save, self._draft, LocalWorkspace(self.state, is_stored)
+            )
+
+    async def _set_state(self, state: WorkspaceState) -> None:
+        if state is not self.state:
+            self._needs_checkpoint |= state.files != self.state.files or not self.state.clock
+            self.state, self._value, self.is_durable = state, None, False
+            await self._save_locally(is_stored=False)
+
+    async def _record_changes(self) -> None:
+        """Upload changed files to the local node. One that cannot be read keeps its previous version."""
+        files = self.state.by_name
+        self.listing = listing = await asyncio.to_thread(self.folder.scan, self.row.content, files)
+        if not listing.files:  # The folder was wiped, which must not wipe it on other computers.
+            self._on_disk.clear()
+        if missing := self._on_disk - listing.files.keys() - listing.problems.keys():
+            missing = await asyncio.to_thread(self.folder.confirm_deleted, missing)
+        by_content = {file.entry.sha256: file for file in files.values() if not file.is_starter}
+        dot, now = self._next_dot(), await self.session.now_ms()
+        for name, entry in listing.files.items():
+            is_unchanged = name in files and files[name].entry.sha256 == entry.sha256
+            file = files[name] if is_unchanged else by_content.get(entry.sha256)
+            if file is None or not (file.is_starter or file.manifest in self._on_node):
+                # The same key gives the same blob, which repairs a node that has lost it.
+                key = file.key if file and file.key else generate_item_key()
+                try:
+                    file = WorkspaceFile(entry, dot, now, await self._upload(entry, key), key)
+                except InvalidFileError:
+                    listing.problems[name] = unreadable_text()
+                    continue
+                by_content[entry.sha256] = file
+            if not is_unchanged:
+                files[name] = replace(file, entry=entry, dot=dot, time=now)
+        files = {name: file for name, file in files.items() if name not in missing}
+        self._on_disk = (self._on_disk | listing.files.keys()) - missing
+        if files != self.state.by_name:
+            await self._set_state(await asyncio.to_thread(self.state.advance, files.values(), dot, now))
+
+    async def _upload(self, entry: FileEntry, key: bytes) -> bytes | None:
+        if not entry.size:
+            return None
+        source = CheckedFile(os.fsencode(self.folder.path / entry.name), entry)
+        self.uploaded_bytes += entry.size
+        manifest = await upload_files(self.session.link, [source], key=blob_file_key(key))
+        self._on_node.add(manifest)
+        return manifest
+
+    async def _check_out(self, target: WorkspaceState, on_progress: Progress | None) -> None:
+        """Make the folder match `target`. If this is interrupted, what was written counts as local edits."""
+        before, present = self.state.by_name, self.listing.files.keys() | self.listing.problems.keys()
+        hashes = {name: file.entry.sha256 for name, file in before.items() if name in present}
+        changed = [file for file in target.files if hashes.get(file.entry.name) != file.entry.sha256]
+        for name in before.keys() - target.by_name.keys():
+            self._on_disk.discard(name)
+            await asyncio.to_thread(self.folder.remove, before[name].entry)
+        done, total = 0, sum(file.entry.size for file in changed)
+        # New names first: a conflict copy must exist before its original is replaced.
+        for file in sorted(changed, key=lambda file: file.entry.name in hashes):
+            try:
+                data = await storage.read_file(self.session, file)
+            except storage.UNAVAILABLE:
+                if file.entry.name in hashes:
+                    raise
+                self.is_complete = False
+                continue
+            await asyncio.to_thread(self.folder.write, file.entry, data, hashes.get(file.entry.name))
+            done += len(data)
+            if on_progress is not None:
+                on_progress(done, total)
+        await self._set_state(target)
+
+    def _writer(self, slot: bytes, counter: int, ttl_s: int) -> ValueWriter:
+        return ValueWriter(
+            session=self.session,
+            topic=WorkspaceState.TYPE,
+            subject=self.row.assignment,
+            ttl_s=ttl_s,
+            slot=slot,
+            counter=counter,
+        )
+
+    async def _replicate(self, wait_s: float) -> None:
+        session, state = self.session, self.state
+        if self._value is None:
+            # Every other counter is left free, for a later replica to release exactly this version.
+            writer = self._writer(self._replica.to_bytes(8), 2 * state.dot[1], MAX_TTL_S)
+            self._value = await writer.sign(
+                await storage.encrypt_value(session, self.row, state), state.blobs
+            )
+        try:
+            if not (await put_value(session, self._value, wait_s=wait_s)).durable:
+                return
+        except NodeRequestError as error:
+            if error.code != "superseded":  # by a release, which means that a successor is durable
+                raise
+        self._stored = {name: file.entry.sha256 for name, file in state.by_name.items()}
+        await asyncio.to_thread(working_copies.mark_stored, self.folder.path, self._stored)
+        self.is_durable = True
+        while self._merged_slots:
+            old = self._merged_slots.pop()
+            with contextlib.suppress(NodeRequestError):  # That computer has saved again.
+                release = await self._writer(old.slot, old.counter, _RELEASED_SLOT_TTL_S).sign(b"")
+                await put_value(session, release, wait_s=0)

@@ -1,0 +1,1 @@
+"""The staff's view of a class that is working on an assignment."""

@@ -1,0 +1,259 @@
+"""The student's workspace on the assignment page."""
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from PySide6.QtWidgets import QProgressBar
+from shiboken6 import isValid
+
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.submissions.student_assignment import AssignmentDetails
+from lms_desktop.client.workspaces import transfer
+from lms_desktop.client.workspaces.presence import PresenceReporter
+from lms_desktop.client.workspaces.workspace import Workspace
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.assignments import SubmissionType
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.submissions.submit_panel import SubmitPanel
+from lms_desktop.views.submissions.workspace_dialogs import WorkspaceFilesDialog, WorkspaceHistoryDialog
+from lms_desktop.views.viewer.file_actions import show_folder
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    attach_menu,
+    button,
+    hbox,
+    icon_button,
+    label,
+    named,
+    relabel,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import choose_folder, set_default_folder
+from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+from lms_desktop.views.widgets.layouts import FlowLayout
+
+
+class WorkspacePanel(Card):
+    """Starts, opens and submits a workspace. Widgets in the layout `tools` appear once it is started."""
+
+    def __init__(self, page: Page, assignment: int, submit_panel: SubmitPanel) -> None:
+        super().__init__(gap=10)
+        self._page, self._assignment, self._submit_panel = page, assignment, submit_panel
+        self.workspace: Workspace
+        self._reporter: PresenceReporter
+        self._is_loaded = self._exists = self._can_submit = False
+        self._task: asyncio.Task[Any] | None = None
+        self._open = button(
+            _("Start &working"),
+            "workspace.open",
+            icon_name="open",
+            on_click=lambda: self._start(self._open_folder),
+        )
+        self._submit = button(
+            _("Submit workspace"),
+            "workspace.submit",
+            kind="primary",
+            icon_name="send",
+            on_click=lambda: self._start(self._submit_files),
+        )
+        self._hand = button(
+            _("Raise hand"),
+            "workspace.hand",
+            kind="quiet",
+            icon_name="flag",
+            on_click=lambda: page.tasks.start(self._toggle_hand(), busy=self._hand),
+        )
+        more = attach_menu(
+            icon_button("more", "workspace.more", _("More workspace actions")),
+            "workspace",
+            (
+                ("files", "file", _("Files ..."), lambda: self._start(self._show_files)),
+                ("history", "history", _("Earlier versions ..."), lambda: self._start(self._show_history)),
+                (
+                    "export",
+                    "download",
+                    _("Export to a USB stick ..."),
+                    lambda: self._choose(_("Choose where to save the folder"), self._export),
+                ),
+                (
+                    "import",
+                    "upload",
+                    _("Import from a USB stick ..."),
+                    lambda: self._choose(_("Choose the exported folder"), self._import),
+                ),
+            ),
+        )
+        self._status = label(
+            _("Open a folder for this assignment. What you save there follows you to any computer."),
+            "muted",
+            wrap=True,
+        )
+        details = button(
+            _("Details"),
+            "workspace.details",
+            on_click=lambda: WorkspaceFilesDialog(page, self.workspace).open(),
+        )
+        self._warning, self._queued = Banner("", "warning", details), Banner()
+        self._bar = named(QProgressBar(textVisible=False), "workspace.progress", _("Progress"))
+        cancel = button(_("Cancel"), "workspace.cancel", on_click=lambda: self._task and self._task.cancel())
+        self._progress = wrap_layout(hbox(self._bar, cancel, stretch=0))
+        self.tools = vbox()
+        self._tools = wrap_layout(self.tools)
+        self.body.addLayout(hbox(label(_("Workspace"), "section"), None, self._hand, more))
+        for widget in (self._queued, self._status, self._warning):
+            self.body.addWidget(widget)
+        self.body.addLayout(FlowLayout(self._open, self._submit))
+        notice = _(
+            "Course staff can see that you are here and how many tests you pass, and can collect these "
+            "files. They cannot see your screen."
+        )
+        for widget in (self._tools, self._progress, label(notice, "small", wrap=True)):
+            self.body.addWidget(widget)
+        for widget in (self._progress, self._submit, self._tools):
+            widget.hide()
+
+    async def load(self, details: AssignmentDetails) -> None:
+        """Show the status, and report the student as present."""
+        self.workspace, self._reporter = await self._page.context.workspaces.attend(self._assignment)
+        self._can_submit = details.deadline.accepts_submissions
+        # The page reports presence and hands for a typed answer too, but it needs no folder.
+        takes_files = details.row.content.submission_type is SubmissionType.FILES
+        for widget in (self._open, self._status):
+            widget.setVisible(takes_files or details.row.content.files is not None)
+        if not self._is_loaded:
+            self._is_loaded = True
+            self._page.tasks.start(self._find_earlier_work())
+        self.update_status()
+
+    async def _find_earlier_work(self) -> None:
+        if self.workspace.is_open:
+            set_default_folder(self.workspace.folder.path)
+        self._exists = await self.workspace.exists()
+        self.update_status()
+
+    def update_status(self) -> None:
+        """Show the current sync status."""
+        if not self._is_loaded:
+            return
+        workspace, is_started = self.workspace, self._exists or self.workspace.is_open
+        if workspace.is_open:
+            action, status = _("Open folder"), _status_text(workspace)
+        elif is_started:
+            action, status = _("Continue &working"), _("Your saved work is ready to open on this computer.")
+        else:
+            action, status = _("Start &working"), self._status.text()
+        relabel(self._open, action)
+        relabel(self._hand, _("Lower hand") if self._reporter.hand else _("Raise hand"))
+        self._queued.set_message(
+            _("Your hand is raised. You are in the queue for help.") if self._reporter.hand else ""
+        )
+        self._status.setText(status)
+        self._warning.set_message(_warning_text(workspace), "warning")
+        self._submit.setVisible(is_started and self._can_submit)
+        self._tools.setVisible(is_started and not self.tools.isEmpty())
+
+    async def read_files(self) -> dict[str, bytes]:
+        """Return the files as they are on disk now, by relative POSIX path."""
+        files = await transfer.read_files(self.workspace)
+        self._page.context.workspaces.wake(self._assignment)
+        return files
+
+    def report_tests(self, passed: int, total: int) -> None:
+        """Show the result of a test run in the staff's live view."""
+        self._reporter.tests = passed, total
+        self._page.context.workspaces.wake(self._assignment)
+
+    def _start(self, action: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        async def run() -> None:
+            self._bar.setRange(0, 0)
+            self._progress.show()
+            try:
+                await action()
+            finally:
+                self._page.context.workspaces.wake(self._assignment)
+                if isValid(self):
+                    self._progress.hide()
+                    self.update_status()
+
+        if self._task is None or self._task.done():
+            self._task = self._page.tasks.start(run(), key="workspace")
+
+    def _show_progress(self, done: int, total: int) -> None:
+        self._bar.setRange(0, 100)
+        self._bar.setValue(100 * done // max(total, 1))
+
+    async def _open_folder(self) -> None:
+        await self.workspace.open(self._show_progress)
+        set_default_folder(self.workspace.folder.path)
+        show_folder(self.workspace.folder.path)
+
+    async def _submit_files(self) -> None:
+        workspace = self.workspace
+        prepared = await transfer.prepare_workspace_submission(workspace)
+        self._submit_panel.submit_selection(
+            prepared, needs_review=bool(workspace.conflicts) or not workspace.is_complete
+        )
+
+    async def _toggle_hand(self) -> None:
+        await self._reporter.set_hand(not self._reporter.hand)
+        self._page.context.workspaces.wake(self._assignment)
+        self.update_status()
+
+    async def _show_files(self) -> None:
+        await self.workspace.open(self._show_progress)
+        WorkspaceFilesDialog(self._page, self.workspace).open()
+
+    async def _show_history(self) -> None:
+        WorkspaceHistoryDialog(self._page, self.workspace, await self.workspace.history()).open()
+
+    def _choose(self, title: str, action: Callable[[Path], Coroutine[Any, Any, None]]) -> None:
+        set_default_folder(Path.home())
+        choose_folder(self, title, lambda path: self._start(partial(action, path)))
+
+    async def _export(self, parent: Path) -> None:
+        folder = await transfer.export_workspace(self.workspace, parent)
+        text = _("Exported to “{folder}”. Import that folder when you are back.")
+        self._page.messages.success(text.format(folder=folder.name), hint=str(parent))
+
+    async def _import(self, source: Path) -> None:
+        names, problems = await transfer.import_workspace(self.workspace, source)
+        messages = self._page.messages
+        if problems:
+            text = _("Not imported: {names}").format(names=summarize_names(list(problems)))
+            messages.warning(text, hint=next(iter(problems.values())))
+        if names:
+            messages.success(_("Imported: {names}").format(names=summarize_names(names)))
+        elif not problems:
+            messages.info(_("That folder has no changes to import."))
+
+
+def _status_text(workspace: Workspace) -> str:
+    count, saved_at = len(workspace.state.files), workspace.state.time
+    if not saved_at:
+        return _("Save your work in the folder, with any program. It syncs automatically.")
+    parts = [
+        ngettext("{n} file", "{n} files", count).format(n=count),
+        _("last saved {when}").format(when=format_datetime(saved_at, workspace.session.zone, now_ms())),
+    ]
+    if not (workspace.unsynced or workspace.error):
+        parts.append(_("synced"))
+    if excluded := workspace.listing.excluded:
+        parts.append(_("excluded: {names}").format(names=summarize_names(list(excluded))))
+    return "  ·  ".join(parts)
+
+
+def _warning_text(workspace: Workspace) -> str:
+    lines = [workspace.error]
+    if unsynced := workspace.unsynced:
+        lines.append(_("Not synced: {names}.").format(names=summarize_names(list(unsynced))))
+    if not workspace.is_complete:
+        lines.append(_("Some files are on a computer that is off. Turn it on, then open the folder again."))
+    if conflicts := workspace.conflicts:
+        text = _("A file was changed in two places. Copy what you need from {names}, then delete it.")
+        lines.append(text.format(names=summarize_names(conflicts)))
+    return "\n".join(filter(None, lines))
