@@ -325,6 +325,7 @@ class ClusterMember:
                 __version__,
                 0,
                 diverged_at,
+                self._local_status().blobs_complete_index >= self._ledger.applied,
             )
         silent_ms = observation.silent_ms if observation is not None else None
         role = "leader" if number == self.host.leader else "voter" if self._is_voter(record) else "learner"
@@ -347,6 +348,7 @@ class ClusterMember:
             record.guest_token is not None,
             record.rules_version,
             self._transport.is_rolled_back(number),
+            observation is not None and observation.has_all_files,
         )
 
     @property

@@ -223,6 +223,11 @@ class NodeStatus(Extensible):
         return self.role == "removed"
 
     @property
+    def is_offline_guest(self) -> bool:
+        """Whether any write, even a read marker, would raise the warning that a restart loses work."""
+        return self.guest and not self.quorum
+
+    @property
     def offline_message(self) -> str:
         """The translated explanation of why writes cannot sync, or "" if they can."""
         if self.is_removed:
@@ -232,11 +237,12 @@ class NodeStatus(Extensible):
             )
         if self.quorum_shortfall is None:
             return ""
-        return (
-            self.quorum_shortfall.message
-            + " "
-            + _("You can keep working. Changes are saved on this computer and will sync later.")
+        advice = (
+            _("You can keep working, but changes will be lost if this computer restarts before they sync.")
+            if self.guest
+            else _("You can keep working. Changes are saved on this computer and will sync later.")
         )
+        return f"{self.quorum_shortfall.message} {advice}"
 
     @property
     def needs_rebuild(self) -> bool:
@@ -305,6 +311,7 @@ class MachineInfo(Extensible):
         guest: It is reset at every boot.
         rules_version: The newest version of the school's rules that it supports.
         rolled_back: It is running from an earlier disk image, so its messages are ignored.
+        has_all_files: As a storage node, it stores every submission in its log.
     """
 
     machine: int
@@ -326,6 +333,7 @@ class MachineInfo(Extensible):
     guest: bool
     rules_version: int
     rolled_back: bool = False
+    has_all_files: bool = False
 
     @property
     def active(self) -> bool:

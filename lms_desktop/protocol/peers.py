@@ -283,6 +283,7 @@ class PeerObservation(Record):
         silent_ms: The time since its last message, or nil if there was none since the observer booted.
         ahead_ms: Its clock offset from the observer.
         diverged_at: The log index at which its state was seen to diverge, or 0.
+        has_all_files: As a storage node, it stores every submission in its log.
     """
 
     machine: Number
@@ -292,6 +293,7 @@ class PeerObservation(Record):
     version: ShortString
     ahead_ms: Annotated[int, Meta(ge=-MAX_TIME_MS, le=MAX_TIME_MS)]
     diverged_at: Count
+    has_all_files: bool
 
 
 class ListPeerObservations(Request[Annotated[tuple[PeerObservation, ...], Meta(max_length=10_000)]]):

@@ -37,6 +37,8 @@ def test_quorum_loss_banner_names_machines_to_start(ines: Actor) -> None:
     assert shell.status_banner.isVisible()
     assert "Turn on Lab-3 or Lab <b>7</b>," in shell.status_banner.text()
     assert "You can keep working" in shell.status_banner.text()
+    shell.show_node_status(replace(status, guest=True, quorum_shortfall=QuorumShortfall(1, ("A",))))
+    assert "lost if this computer restarts" in shell.status_banner.text()
     shell.show_node_status(status)
     assert not shell.status_banner.isVisible()
 

@@ -16,7 +16,7 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.config import Provisioning
 from lms_desktop.school.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.school.people import AccountRow
-from lms_desktop.views.machines.machines import presence_badge
+from lms_desktop.views.machines.machines import format_role, presence_badge
 from lms_desktop.views.widgets.tables import PADDING
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
@@ -94,7 +94,7 @@ def test_guest_provisioning_file_is_created_listed_and_revoked(ines: Actor, tmp_
     ines.type("provisioning.label", "Room 12")
     kind = ines.find("provisioning.kind")
     kind.setCurrentIndex(1)
-    assert not ines.find("provisioning.uses").isEnabled()
+    assert not ines.dialog("provisioning").uses.isVisible()
     ines.press("provisioning.ok", settle=False)
     file = tmp_path / "room.json"
     ines.choose_file(file)
@@ -274,6 +274,26 @@ def test_guest_file_is_reported_30_days_before_it_expires(ines: Actor, tmp_path:
     ines.wait_for_text("“Room 29” expires on")
     ines.press("dashboard.to_machines")
     assert ines.visible_text().count("expires on") == 1
+
+
+def test_provisioning_dialog_opens_over_its_window(ines: Actor) -> None:
+    ines.press("nav.machines")
+    ines.press_keys("Alt+P")
+    assert ines.dialog("provisioning").geometry().contains(ines.window.geometry().center())
+
+
+def test_spare_storage_computer_is_on_standby_once_it_has_the_files(ines: Actor) -> None:
+    ines.press("nav.machines")
+    rows = ines.page.table.rows
+    ines.wait_until(lambda: sum(row.has_all_files for row in rows.rows) == 3)
+    spare = structs.replace(rows.rows[0], role="learner")
+    assert format_role(spare) == "Storage (standby)"
+    assert format_role(structs.replace(spare, has_all_files=False)) == "Storage (copying)"
+
+
+def test_computers_page_shows_the_space_left(ines: Actor) -> None:
+    ines.press("nav.machines")
+    ines.wait_for_text("Space left for files: ")
 
 
 def test_longest_address_fits_the_computers_table(ines: Actor) -> None:

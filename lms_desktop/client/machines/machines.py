@@ -17,6 +17,7 @@ from lms_desktop.protocol.local import (
     AskTutor,
     GetEntry,
     ListMachines,
+    ListStorageSpace,
     ListTutors,
     MachineInfo,
     NodeStatus,
@@ -100,6 +101,11 @@ class MachinesOverview:
         """The machines that have not been removed."""
         return tuple(row for row in self.machines if row.active)
 
+    @property
+    def online_storage(self) -> set[int]:
+        """The IDs of the storage nodes that are online."""
+        return {row.machine for row in self.members if row.storage_node and row.online}
+
     def tutor_on(self, machine: MachineInfo) -> TutorState | None:
         """Return the state of the tutor that a machine hosts, or None if it is not a GPU host."""
         return next((tutor for tutor in self.tutors if tutor.number == machine.machine), None)
@@ -130,6 +136,17 @@ async def load_overview(session: Session, *, include_tutors: bool = True) -> Mac
         tuple(row for row in members if row.storage_node and not row.storage_confirmed and len(members) > 1),
         format_guest_warning(await session.query(list_tokens), await session.now_ms(), school.zone),
     )
+
+
+async def load_free_space(session: Session) -> dict[int, int]:
+    """Return the bytes left within the quota and on disk, by storage node. Empty if the request fails.
+
+    Storage nodes that are off are omitted, and delay the result by a few seconds.
+    """
+    try:
+        return {row.storage_node: row.free_bytes for row in await session.link.call(ListStorageSpace())}
+    except (NodeUnreachableError, NodeRequestError):
+        return {}
 
 
 def format_guest_warning(tokens: Sequence[TokenRow], now: int, zone: str) -> str:

@@ -334,14 +334,21 @@ class PeerObserver:
         silent_ms = None if seen_ms is None else max(0, self._clock.utc_ms() - seen_ms)
         report = self._gossip.reports.get(machine)
         if report is None:
-            return PeerObservation(machine, silent_ms, 0, 0, "", 0, 0)
+            return PeerObservation(machine, silent_ms, 0, 0, "", 0, 0, False)
         ahead_ms, diverged_at = (
             report.status.utc_ms - report.received_ms,
             self._gossip.suspects.get(machine, 0),
         )
         applied = self._gossip.applied_index(machine)
         return PeerObservation(
-            machine, silent_ms, applied, report.status.unsynced, report.status.version, ahead_ms, diverged_at
+            machine,
+            silent_ms,
+            applied,
+            report.status.unsynced,
+            report.status.version,
+            ahead_ms,
+            diverged_at,
+            report.status.blobs_complete_index >= report.status.applied,
         )
 
 

@@ -15,7 +15,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.machines import TokenRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, button, escape_mnemonics, hbox, label, named
+from lms_desktop.views.widgets.common import Banner, button, escape_mnemonics, hbox, label, named, vbox
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path, form_field
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.formatting import format_full_date
@@ -42,6 +42,8 @@ class ProvisioningDialog(Dialog):
         self._has_single_voter = False
         self._trust_warning = Banner("", "warning")
         self.uses = _create_spin_box("provisioning.uses", _("Maximum number of computers"), 30, 1000)
+        self._uses_field = QWidget()
+        self._uses_field.setLayout(vbox(form_field(_("&Maximum computers"), self.uses)))
         self.days = _create_spin_box("provisioning.days", _("Days until it expires"), 7, 400)
         self.add(
             label(
@@ -57,7 +59,7 @@ class ProvisioningDialog(Dialog):
             self._explanation,
             self._trust_warning,
             hbox(
-                form_field(_("&Maximum computers"), self.uses),
+                self._uses_field,
                 form_field(_("Valid for (&days)"), self.days),
                 None,
                 gap=16,
@@ -85,12 +87,12 @@ class ProvisioningDialog(Dialog):
 
     def _on_kind(self) -> None:
         guests = self.kind.currentData()
-        self.uses.setEnabled(not guests)
+        self._uses_field.setVisible(not guests)
         self.days.setValue(365 if guests else 7)
         self._explanation.setText(
             _(
-                "The file stays on each guest computer, which joins as a new computer at every start. Its "
-                "old entry expires within a day. Guest computers are never used for storage."
+                "Any number of guest computers can use the file. Each keeps it and joins as a new computer "
+                "at every start. Its old entry expires within a day. Guests are never used for storage."
             )
             if guests
             else _("Each computer uses the file once and deletes it after joining.")

@@ -56,7 +56,9 @@ def format_role(machine: MachineInfo) -> str:
     if machine.role == "voter":
         return _("Storage")
     if machine.storage_node:
-        return _("Storage (catching up)")
+        return (
+            _("Storage (copying)") if machine.online and not machine.has_all_files else _("Storage (standby)")
+        )
     if machine.guest:
         return _("Guest computer")
     return _("Workstation") if machine.active else _("Removed")
@@ -99,6 +101,7 @@ class MachinesPage(Page):
         self._overview: api.MachinesOverview | None = None
         zone = context.zone
         self._summary = label("", "muted")
+        self._free_space = label("", "muted", wrap=True)
         self._alarm = Banner("", "danger")
         self._divergence = Banner("", "danger")
         self._clock = Banner("", "warning")
@@ -266,6 +269,7 @@ class MachinesPage(Page):
                 self._storage_notice,
                 FlowLayout(self._rename, self._storage_button, self._gpu, self._remove, self._stop),
                 self.table,
+                self._free_space,
                 self._tutors,
                 8,
                 label(_("Rejected connections"), "section"),
@@ -295,7 +299,19 @@ class MachinesPage(Page):
         self._timer.start()
 
     async def load(self) -> None:
-        self.show_machines(await api.load_overview(self.session))
+        overview = await api.load_overview(self.session)
+        if self._overview is None or overview.online_storage != self._overview.online_storage:
+            self.tasks.start(self._load_free_space(), key="free_space")
+        self.show_machines(overview)
+
+    async def _load_free_space(self) -> None:
+        free = await api.load_free_space(self.session)
+        sizes = ", ".join(
+            f"{row.name} ({format_size(free[row.machine])})"
+            for row in self.table.rows.rows
+            if row.machine in free
+        )
+        self._free_space.setText(_("Space left for files: {sizes}").format(sizes=sizes) if sizes else "")
 
     def show_machines(self, overview: api.MachinesOverview) -> None:
         """Update the tables, banners and buttons."""

@@ -272,7 +272,8 @@ class Dialog(QDialog):
         screen = self.screen().availableGeometry()
         frame_height = height + self.frameGeometry().height() - self.height()
         top = max(screen.top(), min(self.y(), screen.bottom() + 1 - frame_height))
-        self.move(self.x() - (width - self.width()) // 2, top)
+        if self.isVisible():  # Qt does not centre a dialog that was moved before it is shown
+            self.move(self.x() - (width - self.width()) // 2, top)
         self.resize(width, height)
 
     def _required_width(self) -> int:

@@ -17,7 +17,9 @@ def leader(**ages_ms: int) -> PeerObserver:
     reports = {
         int(name[1:]): SimpleNamespace(
             received_ms=NOW - ago,
-            status=SimpleNamespace(utc_ms=NOW - ago, applied=10, unsynced=0, version="1"),
+            status=SimpleNamespace(
+                utc_ms=NOW - ago, applied=10, blobs_complete_index=9, unsynced=0, version="1"
+            ),
         )
         for name, ago in ages_ms.items()
     }
@@ -31,10 +33,16 @@ def leader(**ages_ms: int) -> PeerObserver:
     return PeerObserver(cast(Any, transport), gossip, cast(Any, clock))
 
 
+def test_peer_that_lacks_a_submission_is_still_copying() -> None:
+    assert not leader(m2=200).merge([])[2].has_all_files
+
+
 def test_stale_local_observation_does_not_hide_recent_remote_one() -> None:
     """Learners report to the first node only until there are other voters."""
-    remote = [PeerObservation(machine, 300, 25, 0, "1", 0, 0) for machine in (2, 3, 4)]
-    seen = leader(m2=200, m3=60_000, m5=60_000).merge([*remote, PeerObservation(6, None, 0, 0, "", 0, 0)])
+    remote = [PeerObservation(machine, 300, 25, 0, "1", 0, 0, True) for machine in (2, 3, 4)]
+    seen = leader(m2=200, m3=60_000, m5=60_000).merge(
+        [*remote, PeerObservation(6, None, 0, 0, "", 0, 0, False)]
+    )
     assert {
         machine: (observation.silent_ms, observation.applied) for machine, observation in seen.items()
     } == {
