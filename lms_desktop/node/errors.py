@@ -68,3 +68,8 @@ class RequestRejectedError(NodeError):
 
 class PeerError(RequestRejectedError):
     """A request to a peer was rejected, timed out or could not be delivered."""
+
+    @property
+    def is_unanswered(self) -> bool:
+        """Whether the request timed out or was not delivered, as opposed to being rejected."""
+        return self.code in ("timeout", "unreachable")

@@ -423,14 +423,14 @@ def current_manifests(db: Database, courses: Collection[int] | None, now_ms: int
 
     Args:
         courses: The courses to include completely, or None for all. Any other contributes its `RECENT_FILES`
-            newest items with files, and its assignments that are due after `now_ms`.
+            newest materials with files, as many assignments, and all that are due after `now_ms`.
     """
     cursor = db.execute(
         """
         SELECT r.manifest, c.course, r.due > ?
-            OR row_number() OVER (PARTITION BY c.course ORDER BY r.position DESC) <= ?
-        FROM (SELECT course, revision FROM school_materials WHERE NOT archived
-              UNION ALL SELECT course, revision FROM school_assignments WHERE NOT archived) item
+            OR row_number() OVER (PARTITION BY c.course, item.is_material ORDER BY r.position DESC) <= ?
+        FROM (SELECT course, revision, TRUE AS is_material FROM school_materials WHERE NOT archived
+              UNION ALL SELECT course, revision, FALSE FROM school_assignments WHERE NOT archived) item
         JOIN school_courses c ON c.course = item.course
         JOIN school_revisions r ON r.revision = item.revision
         WHERE r.manifest NOT NULL AND NOT c.archived ORDER BY r.position DESC

@@ -2,13 +2,15 @@
 
 import asyncio
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.courses.course import CourseDetails
-from lms_desktop.client.errors import CommandRejectedError, SignInError
+from lms_desktop.client.errors import CommandRejectedError, NodeRequestError, SignInError
+from lms_desktop.client.files import blobs
 from lms_desktop.client.home import dashboard
 from lms_desktop.client.home.search import build_index, find_matches
 from lms_desktop.client.people import people
@@ -175,5 +177,20 @@ def test_deactivated_account_cannot_sign_in_until_reactivated(classroom: Classro
             machine.link, username=username, passphrase=passphrase, user_data=machine.user_data
         )
         assert again.person.username == username
+
+    asyncio.run(run())
+
+
+def test_material_that_cannot_be_downloaded_stays_unread(classroom: Classroom, tmp_path: Path) -> None:
+    async def run() -> None:
+        staff, student = classroom.instructor, classroom.students[0]
+        created = await course.add_material(
+            staff, course=classroom.course, content=Material("Lost"), paths=[pdfs.sample(tmp_path)]
+        )
+        error = NodeRequestError("unavailable", "No computer has the file.")
+        with patch.object(blobs, "get_manifest", side_effect=error), pytest.raises(NodeRequestError):
+            await course.open_material(student, material=created.record_id)
+        assert not await student.pending()
+        assert (await course.get_material(student, created.record_id)).read is None
 
     asyncio.run(run())

@@ -18,6 +18,7 @@ from lms_desktop.client import signin
 from lms_desktop.client.courses import course
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.errors import CommandRejectedError, InvalidFileError, NodeRequestError
+from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.home.inbox import InboxKind
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
@@ -183,6 +184,21 @@ def test_unsubmit_without_quorum_is_shown_as_pending(zofia: Actor, school: DemoS
         zofia.wait_for_text("Your request to unsubmit is saved")
         zofia.wait_for_text("Version 1 remains submitted until then.")
     zofia.wait_for_text("Unsubmitted")
+
+
+def test_unavailable_file_opens_after_trying_again(zofia: Actor, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def unavailable(*_args: Any) -> bytes:
+        raise NodeRequestError("unavailable", "No computer has the file.")
+
+    session = zofia.window.session
+    first, *_ = zofia.run(course.list_courses(session))
+    material, *_ = zofia.run(course.load_course_details(session, course=first.course)).materials
+    with monkeypatch.context() as patch:
+        patch.setattr(StoredFiles, "read", unavailable)
+        zofia.page.context.navigate(Route("material", material.material, "Notes", first.course))
+        zofia.wait_for_text("No computer has the file.")
+    zofia.page.refresh()
+    zofia.wait_until(lambda: zofia.page.file.has_file)
 
 
 def test_accepted_submission_can_be_replaced_or_withdrawn_before_durable(

@@ -328,12 +328,20 @@ async def archive_material(session: Session, *, material: int, archived: bool = 
 
 
 async def open_material(session: Session, *, material: int) -> StoredFiles:
-    """Return a material's attachments and, if the user is a student, mark it as read."""
+    """Return a material's attachments and, if the user is a student, mark it as read.
+
+    Raises:
+        NodeRequestError: No online computer has the files, so the material stays unread.
+    """
     row = await get_material(session, material)
-    if session.person.role is Role.STUDENT and row.read != row.revision:
+    stored = get_stored_files(session, row.content)
+    is_unread = session.person.role is Role.STUDENT and row.read != row.revision
+    if is_unread and not (await session.status()).is_offline_guest:
+        if stored.files:
+            await stored.chunk_hashes()
         label = _("Read “{title}”").format(title=row.content.title)
         await session.send(MaterialRead(material, row.revision), label=label, wait_s=0)
-    return get_stored_files(session, row.content)
+    return stored
 
 
 async def add_assignment(

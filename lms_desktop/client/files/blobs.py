@@ -287,13 +287,18 @@ class StoredFiles:
             size -= len(block)
             yield block
 
+    async def chunk_hashes(self) -> tuple[bytes, ...]:
+        """Return the hashes of the blob's chunks, downloading its manifest if necessary."""
+        if self._hashes is None:
+            self._hashes = (await get_manifest(self._link, self._manifest)).hashes
+        return self._hashes
+
     async def _chunk(self, index: int) -> bytes:
         if self._cached_chunk[0] != index:
-            if self._hashes is None:
-                self._hashes = (await get_manifest(self._link, self._manifest)).hashes
-            if not 0 <= index < len(self._hashes):
+            hashes = await self.chunk_hashes()
+            if not 0 <= index < len(hashes):
                 raise hash_mismatch_error()
-            chunk, last = await _get_chunk(self._link, self._hashes[index]), index == len(self._hashes) - 1
+            chunk, last = await _get_chunk(self._link, hashes[index]), index == len(hashes) - 1
             if self._key is None:
                 self._cached_chunk = index, chunk
                 return chunk

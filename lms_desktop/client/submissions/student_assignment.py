@@ -125,6 +125,8 @@ async def mark_grade_seen(session: Session, *, assignment: int) -> None:
     """Mark the student's released grade as read, which clears the unread badge."""
     statuses = await session.query(get_student_status, assignment, session.person.number, ())
     if statuses and statuses[0].has_unread_grade and statuses[0].released is not None:
+        if (await session.status()).is_offline_guest:
+            return
         command = GradeSeen(statuses[0].released)
         try:
             await session.send(command, label=_("Viewed grade for “{title}”").format(title=statuses[0].title))

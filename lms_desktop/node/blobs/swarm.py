@@ -24,7 +24,7 @@ SLOT_IDLE_S = 0.5
 BITMAP_REFRESH_S = 1.0
 RETRY_DELAY_S = 0.25
 MAX_BITMAP_REQUESTS = 8
-UNAVAILABLE_HINT = translatable("Turn on a computer that has the file. It will then download automatically.")
+UNAVAILABLE_HINT = translatable("Turn on a computer that has the file, then try again.")
 
 
 class BlobUnavailableError(BlobError):

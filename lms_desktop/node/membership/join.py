@@ -150,7 +150,7 @@ async def join_cluster(
         The assigned machine ID and the peers' addresses.
 
     Raises:
-        PeerError: Every seed failed. This is the last seed's error.
+        PeerError: Every seed failed. This is the last rejection, if any seed responded.
     """
     failure: PeerError | None = None
     for seed in credentials.seeds:
@@ -158,9 +158,17 @@ async def join_cluster(
             return await _join_through(context, credentials, seed, identity, name, address)
         except PeerError as error:
             _log.info("cannot join through %s:%d: %s", seed.host, seed.files_port, error)
-            failure = error
+            if failure is None or not error.is_unanswered:
+                failure = error
     if failure is None:
         raise PeerError("unreachable", translatable("No other computer in the school is known"))
+    if failure.is_unanswered:
+        raise PeerError(
+            failure.code,
+            translatable("The school's computers could not be reached"),
+            location=", ".join(dict.fromkeys(seed.host for seed in credentials.seeds[:3])),
+            hint=translatable("Turn on the storage computers and check the network."),
+        ) from failure
     raise failure
 
 

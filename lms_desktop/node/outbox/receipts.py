@@ -11,7 +11,7 @@ from collections.abc import Collection, Sequence
 
 from lms_desktop.errors import translatable
 from lms_desktop.node.consensus.host import RaftHost
-from lms_desktop.node.errors import NodeError, PeerError
+from lms_desktop.node.errors import PeerError
 from lms_desktop.node.ledger.client_sessions import CommandKey
 from lms_desktop.node.outbox.outbox import Outbox
 from lms_desktop.node.transport.cluster_file import LocalMachine
@@ -104,12 +104,17 @@ class ReceiptService:
         """
         leader = self._host.leader
         voters = sorted(self._host.voters, key=lambda voter: (voter != leader, random.random()))
-        reason: NodeError = PeerError("no_voter", "No voters are known")
+        reason = PeerError(
+            "unreachable",
+            translatable("The receipt cannot be downloaded because no storage computer is responding"),
+            hint=translatable("Your work is still submitted. Try again later."),
+        )
         for voter in voters:
             try:
                 return await self._fetch_from(voter, key, attestations)
             except PeerError as error:
-                reason = error
+                if not error.is_unanswered:
+                    reason = error
             except (TrustError, ValueError) as error:
                 reason = PeerError("invalid_receipt", f"Machine {voter} returned an invalid receipt: {error}")
         raise reason

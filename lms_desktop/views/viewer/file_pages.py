@@ -8,6 +8,7 @@ from PySide6.QtCore import QUrl, Signal
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.file_requirements import matches_requirements
+from lms_desktop.client.errors import NodeRequestError, NodeUnreachableError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.generated_files import classify_paths, display_order_key
 from lms_desktop.client.files.integrity import name_problem
@@ -95,8 +96,12 @@ class FilesPage(Page):
             self.chooser.show_files(stored.files)
             self._save_all.setVisible(len(stored.files) > 1)
             self._stored = stored
-            if stored.files:
-                await self._show(default_file(stored.files))
+            try:
+                if stored.files:
+                    await self._show(default_file(stored.files))
+            except (NodeRequestError, NodeUnreachableError):
+                self._stored = None  # so that "Try again" downloads the file
+                raise
 
     async def _show(self, file: FileEntry) -> None:
         assert self._stored is not None
