@@ -282,6 +282,7 @@ def test_provisioning_dialog_opens_over_its_window(ines: Actor) -> None:
     assert ines.dialog("provisioning").geometry().contains(ines.window.geometry().center())
 
 
+@pytest.mark.usefixtures("cluster")
 def test_spare_storage_computer_is_on_standby_once_it_has_the_files(ines: Actor) -> None:
     ines.press("nav.machines")
     rows = ines.page.table.rows
