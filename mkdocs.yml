@@ -17,6 +17,7 @@ nav:
       - guides/student.md
       - guides/instructor.md
       - guides/gradebook.md
+      - guides/autograding.md
       - guides/writing-quizzes.md
       - guides/running-quizzes.md
       - guides/administrator.md

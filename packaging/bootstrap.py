@@ -7,7 +7,8 @@
     python3 packaging/bootstrap.py explore [ARGS]     run `test` with a random seed, in random order
 
 This script needs only the standard library. It installs missing system packages through apt, creates `.venv`
-with the versions in `constraints.txt` and downloads the tutor's encoder. Later runs skip finished steps.
+with the versions in `constraints.txt`, downloads the tutor's encoder and builds the Python sandbox.
+Later runs skip finished steps.
 The exit status is 0 on success, 1 if a check failed and 2 if the set-up failed.
 """
 
@@ -42,8 +43,8 @@ MIN_PYTHON, MAX_PYTHON = (3, 11), (3, 13)
 TORCH_CPU_WHEELS = "https://download.pytorch.org/whl/cpu/torch/"
 MEGABYTE = 1_000_000
 # Approximate sizes by extra; "" is the application. On Linux, PyPI's torch includes CUDA.
-DOWNLOAD_MB = {"": 365, "dev": 30, "tutor": 35, "gpu": 3_000, "served": 10}
-DISK_MB = {"": 1_900, "dev": 200, "tutor": 150, "gpu": 6_000, "served": 50}
+DOWNLOAD_MB = {"": 395, "dev": 30, "tutor": 35, "gpu": 3_000, "served": 10}
+DISK_MB = {"": 2_100, "dev": 200, "tutor": 150, "gpu": 6_000, "served": 50}
 FULL_TIER_PACKAGES = {
     # Real windows on a virtual display
     "xvfb": "/usr/bin/Xvfb",
@@ -252,6 +253,11 @@ def require_encoder() -> None:
         )
 
 
+def prepare_sandbox() -> None:
+    """Build the Python sandbox unless it exists. After a failure, the app tries again when it is needed."""
+    run("python", "-P", "-m", "lms_desktop", "autograde", "--prepare")
+
+
 def pip_install(*arguments: str) -> None:
     """Run pip in `.venv`, showing a progress line. Raises SetupError."""
     command = [str(venv_python()), "-m", "pip", "install", "--disable-pip-version-check", "--no-input"]
@@ -356,6 +362,7 @@ def demo(arguments: list[str]) -> int:
             "reachable, or set HF_ENDPOINT to a mirror.",
             flush=True,
         )
+    prepare_sandbox()
     return run("python", "-P", "-m", "lms_desktop", "demo", *arguments)
 
 
@@ -363,6 +370,7 @@ def test(arguments: list[str], *, full_tier: bool) -> int:
     """Run every check, even after one has failed, and list the failures at the end."""
     set_up(frozenset({"dev", "gpu", "served"} if full_tier else {"dev"}), full_tier=full_tier)
     require_encoder()
+    prepare_sandbox()
     if full_tier:
         print("The full tier also downloads Wine, Windows wheels and a language model (about 1 GB) once.")
     checks = {name: start_check(*command) for name, command in CHECKS.items()}

@@ -74,6 +74,8 @@ def build_frozen() -> Path:
     import licences
 
     FINGERPRINT_FILE.unlink(missing_ok=True)
+    if subprocess.run([sys.executable, "-m", "lms_desktop", "autograde", "--prepare"], cwd=ROOT).returncode:
+        raise SetupError("The Python sandbox could not be prepared. See the output above.")
     command = [sys.executable, "-m", "PyInstaller", "--noconfirm", "--log-level", "ERROR"]
     command += ["--distpath", str(BUNDLE.parent), "--workpath", str(WORK), str(SPEC)]
     environment = {**os.environ, "PYTHONHASHSEED": "0", "SOURCE_DATE_EPOCH": str(source_date())}

@@ -16,6 +16,9 @@ ROOT = Path(__file__).resolve().parents[1]
 UNUSED_DEPENDENCIES = frozenset({"fsspec", "hf-xet"})
 """Declared by huggingface_hub, but not needed for downloads over HTTP."""
 
+SANDBOX_BUILD_DEPENDENCIES = frozenset({"componentize-py", "pytest"})
+"""Needed only to build the sandbox's image, which installers include ready-made."""
+
 STANDARD_LIBRARY_UNUSED = (
     "curses",
     "idlelib",
@@ -81,7 +84,9 @@ def requirements(
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
     markers = {**(target_markers or {}), "extra": ""}
     names: set[str] = set()
-    pending = [Requirement(line) for line in (*project["dependencies"], *additional)]
+    declared = map(Requirement, project["dependencies"])
+    pending = [required for required in declared if required.name not in SANDBOX_BUILD_DEPENDENCIES]
+    pending += map(Requirement, additional)
     while pending:
         requirement = pending.pop()
         name = canonicalize_name(requirement.name)

@@ -45,11 +45,11 @@ def is_elf(path: Path) -> bool:
 
 
 def binaries(folder: Path) -> list[Path]:
-    """Return all ELF files under a folder, excluding symlinks."""
+    """Return all ELF files under a folder, excluding symlinks and the sandbox's image."""
     return [
         path
         for path in sorted(folder.rglob("*"))
-        if path.is_file() and not path.is_symlink() and is_elf(path)
+        if path.is_file() and not path.is_symlink() and path.suffix != ".cwasm" and is_elf(path)
     ]
 
 

@@ -50,12 +50,15 @@ class Component:
 
 _TESSERACT = Component("tesseract-ocr", "5.5", "Apache-2.0", (contents.ROOT / "LICENSE",))
 """The library in tesserocr's wheels, and its model in `resources/tutor`."""
+_SANDBOX = Component("componentize-py", "0.25.1", "Apache-2.0, PSF-2.0", (contents.ROOT / "LICENSE",))
+"""The runtime and the CPython in the sandbox's image, which also contains `_SANDBOX_PACKAGES`."""
+_SANDBOX_PACKAGES = ("pytest",)
 
 
 def gather(bundle: Path, work: Path) -> None:
     """Add licence information to a bundle. `work` is PyInstaller's work folder."""
-    installed = map(importlib.metadata.distribution, sorted(contents.requirements()))
-    components = [_python(), _encoder(), _TESSERACT, *map(distribution, installed), *_system(work)]
+    installed = map(importlib.metadata.distribution, sorted(contents.requirements(None, _SANDBOX_PACKAGES)))
+    components = [_python(), _encoder(), _TESSERACT, _SANDBOX, *map(distribution, installed), *_system(work)]
     write(bundle, components)
 
 

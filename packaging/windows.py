@@ -27,6 +27,7 @@ from packaging.utils import canonicalize_name
 from wine import Wine, windows_path
 
 from lms_desktop import __version__
+from lms_desktop.sandbox.image import image_path
 from lms_desktop.tutor.model_catalog import MINILM_FOLDER
 
 HOME = ROOT / "build" / "windows"
@@ -148,7 +149,10 @@ def sign(file: Path, certificate: Path) -> None:
 
 def prepare(python_dir: Path | None) -> Path:
     """Return a cached folder with Python for Windows and the pinned wheels, creating it if necessary."""
-    fingerprint = hashlib.sha256(f"{EMBEDDED} {python_dir}".encode() + WHEELS.read_bytes()).hexdigest()
+    sandbox = image_path().parent
+    fingerprint = hashlib.sha256(
+        f"{EMBEDDED} {python_dir} {sandbox.name}".encode() + WHEELS.read_bytes()
+    ).hexdigest()
     marker = PYTHON / "made-of"
     if marker.exists() and marker.read_text("ascii") == fingerprint:
         return PYTHON
@@ -166,6 +170,11 @@ def prepare(python_dir: Path | None) -> Path:
     checked = ("--require-hashes", "-r", str(WHEELS))
     pip("install", *platform_options(version), "--no-compile", "--target", str(PACKAGES), *checked)
     shutil.copytree(MINILM_FOLDER, PYTHON / MINILM_FOLDER.relative_to(sys.prefix))
+    # Windows compiles the same snapshot as Linux, so that both agree on string hashes and the order of sets.
+    run(sys.executable, "-m", "lms_desktop", "autograde", "--prepare")
+    shutil.copytree(
+        sandbox, PYTHON / sandbox.relative_to(sys.prefix), ignore=shutil.ignore_patterns("*linux*")
+    )
     marker.write_text(fingerprint, "ascii")
     return PYTHON
 

@@ -30,6 +30,7 @@ ONLY_IMPORTED_BY = {
     "PySide6": QT,
     "shiboken6": QT,
     "qasync": QT,
+    "wasmtime": {"sandbox/engine.py", "sandbox/server.py"},  # only in subprocesses
     "xllamacpp": {"tutor/llm/llama_server.py"},
     "torch": MODELS,
     "transformers": MODELS,

@@ -20,6 +20,7 @@ SUBCOMMANDS = {
     "tutor": N_("manage the tutor's language models, or try it on a folder"),
     "admin": N_("back up, restore or recover the school"),
     "doctor": N_("diagnose problems with this computer or the network"),
+    "autograde": N_("test folders of Python submissions, without a school"),
     "verify": N_("verify a receipt or grade report offline"),
 }
 """The public subcommands and their summaries. Each is a module in this package with its own parser."""
@@ -83,6 +84,11 @@ def _dispatch(arguments: list[str]) -> int:
             from lms_desktop.cli import doctor
 
             return doctor.main(rest)
+        case ["autograde", *rest]:
+            set_language_from_environment()
+            from lms_desktop.cli import autograde
+
+            return autograde.main(rest)
         case ["verify", *rest]:
             set_language_from_environment()
             from lms_desktop.cli import verify
@@ -129,6 +135,14 @@ def _dispatch_internal(arguments: list[str]) -> int | None:
             from lms_desktop.documents.preview import server
 
             return server.main(*rest)
+        case ["sandbox", image]:
+            from lms_desktop.sandbox import server as sandbox_server
+
+            return sandbox_server.main(image)
+        case ["sandbox-build"]:
+            from lms_desktop.sandbox import engine
+
+            return engine.build_main()
         case ["derive"]:
             from lms_desktop.trust import kdf_subprocess
 

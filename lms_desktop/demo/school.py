@@ -25,6 +25,7 @@ from lms_desktop.demo.gradebook import seed_gradebook
 from lms_desktop.demo.item_bank import seed_item_bank
 from lms_desktop.demo.lab_group import ASSISTANT, seed_lab_group
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode, close_nodes, create_demo_nodes
+from lms_desktop.demo.programming import seed_programming
 from lms_desktop.demo.quizzes import seed_quizzes
 from lms_desktop.demo.rubric import grade_sample
 from lms_desktop.i18n import _
@@ -79,7 +80,7 @@ class DemoSchool:
         )
         self.people: list[DemoPerson] = []
         self.with_quizzes = True
-        """Whether `seed` publishes a quiz with results, and an exam that is ready to start."""
+        """Whether `seed` publishes a quiz with results, an exam and an autograded Python assignment."""
         self.index_timeout_s = 60.0
         """How long `seed` waits for the tutor's index before it skips the sample conversation."""
 
@@ -175,6 +176,9 @@ class DemoSchool:
             await cohorts.link_cohort(instructor, course=seeded[1][0], cohort=cohort)
             if self.with_quizzes:
                 await seed_quizzes(instructor, students[1:], seeded[1][0], due_in_days(6, "17:00"))
+                await seed_programming(
+                    instructor, students[1:], seeded[1][0], due_in_days(8, "17:00"), submit_file
+                )
             await joining
             on_progress(_("Indexing materials and adding sample discussions"))
             await seed_discussions(instructor, students, *seeded[1], self.index_timeout_s)

@@ -5,6 +5,7 @@ from lms_desktop.school import (  # noqa: F401
     announcements,
     assignments,
     audit,
+    code_tests,
     cohorts,
     comment_bank,
     courses,

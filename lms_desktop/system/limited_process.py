@@ -109,6 +109,14 @@ class LimitedProcess:
     def is_alive(self) -> bool:
         return self._process.poll() is None
 
+    @property
+    def pid(self) -> int:
+        return self._process.pid
+
+    def wait(self) -> None:
+        """Block until the subprocess has exited."""
+        self._process.wait()
+
     def call(self, request: bytes) -> bytes:
         """Send a request and block until the response arrives. Not thread-safe.
 

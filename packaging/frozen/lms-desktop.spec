@@ -18,6 +18,7 @@ from PyInstaller.utils.hooks import collect_submodules, copy_metadata
 
 sys.path.insert(0, str(contents.ROOT))
 from lms_desktop import __version__ as version
+from lms_desktop.sandbox.image import image_path
 from lms_desktop.tutor.model_catalog import MINILM_FOLDER  # under `sys.prefix`, also when frozen
 
 os.environ["ORT_DISABLE_TELEMETRY"] = "1"  # PyInstaller imports the packages that it collects
@@ -52,6 +53,8 @@ def linked(source):
 
 analysis.scripts = [hook for hook in analysis.scripts if hook[0] not in contents.EXCLUDED_HOOKS]
 files = contents.without_orphans([*analysis.binaries, *analysis.datas], linked)
+# Added last, because the analysis would mistake this ELF file for a library.
+files.append((image_path().relative_to(sys.prefix).as_posix(), str(image_path()), "DATA"))
 modules = PYZ(analysis.pure)
 
 

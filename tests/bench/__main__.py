@@ -21,6 +21,7 @@ from tests.bench.against import PAIRS, PAIRS_QUICK, MeasurementError, compare, f
 
 NAMES = (
     "app",
+    "autograde",
     "backup",
     "bulk",
     "catchup",

@@ -47,6 +47,8 @@ if sys.argv[1] == "tutor":
     from lms_desktop.tutor.model_catalog import MINILM_FOLDER
     MINILM_FOLDER.mkdir(parents=True, exist_ok=True)
     sys.exit("HUB_IS_DOWN" in os.environ)
+if sys.argv[1:] == ["autograde", "--prepare"]:
+    sys.exit("no sandbox")
 if "--terminate-parent" in sys.argv:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("cleaned up"))
     os.kill(os.getppid(), signal.SIGTERM)
@@ -231,6 +233,7 @@ def test_demo_starts_without_the_hub_and_reruns_only_missing_steps(
     assert re.search(r"Installing Python packages .* \d+ MB", offline.stdout)
     assert "To add it later" in offline.stdout
     assert "ran ['demo']" in offline.stdout
+    assert "no sandbox" in offline.stderr
 
     monkeypatch.delenv("HUB_IS_DOWN")
     online = run(project, "demo")

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import hashlib
+import json
 import os
 import re
 import shutil
@@ -24,6 +25,7 @@ from lms_desktop.client.files.pdf_conversion import convert_to_pdf
 from lms_desktop.config import Provisioning
 from tests.packaging import tutor_sample
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
+from tests.support.programs import EXPECTED_REPORT, write_class
 
 ROOT = Path(__file__).parents[2]
 BUILD = ROOT / "packaging" / "build.py"
@@ -315,6 +317,25 @@ def root(packages: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[O
         pytest.skip(reason)
     with overlay_root(tmp_path_factory.mktemp("root"), packages) as root:
         yield root
+
+
+def test_installed_program_autogrades_as_an_ordinary_user(root: OverlayRoot, packages: Path) -> None:
+    install(root, "1.deb")
+    write_class(packages / "class")
+    root.run("cp", "-r", f"{PACKAGES}/class", "/tmp/class")
+    root.run("chown", "-R", "nobody", "/tmp/class")
+    as_nobody = (
+        "setpriv",
+        "--reuid=65534",
+        "--regid=65534",
+        "--clear-groups",
+        "env",
+        "-i",
+        "-C",
+        "/tmp/class",
+    )
+    root.run(*as_nobody, "/usr/bin/lms-desktop", "autograde", "tests", "submissions", "--json", "out")
+    assert json.loads(root.run("cat", "/tmp/class/out")) == EXPECTED_REPORT
 
 
 def test_install_upgrade_remove_and_purge(root: OverlayRoot) -> None:

@@ -64,6 +64,7 @@ from tests.screens.files import file_screens, graded_file_screens
 from tests.screens.grading import grading_screens
 from tests.screens.item_bank import item_bank_screens
 from tests.screens.materials import material_screens
+from tests.screens.programming import programming_screens
 from tests.screens.quiz_results import quiz_result_screens
 from tests.screens.student import (
     catching_up_screen,
@@ -359,6 +360,7 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     await grading_screens(camera, window)
     await graded_file_screens(camera, window)
     await rubric_screens(camera, school, window)
+    await programming_screens(camera, school, window)
     rows = grading.list.rows.rows
     grading.list.select(next(row.student for row in rows if row.released))
     await wait_for_render(window)

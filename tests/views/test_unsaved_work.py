@@ -45,6 +45,7 @@ WITHOUT_AUTOSAVE = {
     "DuplicateFilesDialog": "chooses what to view",
     "InvitationsDialog": "print options",
     "ModelsDialog": "a search field",
+    "RunDialog": "input for a running program",
     "_EraseDialog": "its subclasses save the reason",
 }
 

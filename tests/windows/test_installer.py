@@ -28,6 +28,7 @@ from lms_desktop.school.assignments import get_assignment
 from tests.e2e.gui_driver import x_server
 from tests.e2e.lab import COURSE, Classroom, create_classroom, eventually
 from tests.packaging import tutor_sample
+from tests.support.programs import EXPECTED_REPORT, write_class
 from tests.windows.computer import ROOT, Computer, Screen, windows_path
 
 Installers = tuple[Path, Path]
@@ -299,6 +300,19 @@ def test_tutor_add_on_generates_answers(
     assert "They bleach" in result["quotes"][0]["quote"]
     status, log = computer.msiexec(f"/x {windows_path(program)} PURGE=1")
     assert status == 0, log
+
+
+def test_installed_program_autogrades(
+    release_files: list[Path], computer: Computer, options: str, tmp_path: Path
+) -> None:
+    status, log = computer.msiexec(f"/i {windows_path(release_files[0])} {options}")
+    assert status == 0, log
+    write_class(tmp_path)
+    tests, submissions, report = (windows_path(tmp_path / name) for name in ("tests", "submissions", "out"))
+    program = r"C:\Program Files\LMS Desktop\lms-desktop.exe"
+    result = computer.run(program, "autograde", tests, submissions, "--json", report)
+    assert result.returncode == 0, result.stdout
+    assert json.loads((tmp_path / "out").read_bytes()) == EXPECTED_REPORT
 
 
 async def title(classroom: Classroom) -> str:

@@ -462,3 +462,9 @@ def ask(
     request = TutorRequest(session, course, assignment, conversation, text.strip(), confirmed)
     request.attached_text = attached_text
     return request
+
+
+def question_draft_names(course: int, assignment: int | None) -> tuple[str, str]:
+    """Return the names of the local drafts of an unsent question and of its attachment."""
+    name = f"ask/{course}/{assignment or 0}"
+    return name, f"{name}/attachment"

@@ -30,6 +30,7 @@ from lms_desktop.school.submissions import SubmissionRow
 from lms_desktop.views.annotations.annotated_view import AnnotatedView
 from lms_desktop.views.annotations.editor import AnnotationEditor
 from lms_desktop.views.grading.autosave import GradeAutosaver, grade_content
+from lms_desktop.views.grading.code_actions import CodeActions
 from lms_desktop.views.grading.comment_bank import CommentBankDialog, EditCommentDialog
 from lms_desktop.views.grading.duplicate_files import DuplicateFilesBanner
 from lms_desktop.views.grading.file_returner import FileReturner
@@ -206,6 +207,7 @@ class GradingPage(Page):
             lambda: self._roster.rows if self._roster else (),
         )
         self._rubric_actions = RubricActions(self, self.form, self.menu.button.menu())
+        self._code_actions = CodeActions(self, self.file, self.menu.button.menu(), self._save_form)
         self.form.rubric.scope_changed.connect(self.refresh)
         self.form.resubmit_button.clicked.connect(lambda: toggle_resubmission(self, self.form))
         self.form.edited.connect(self._on_edit)
@@ -252,6 +254,7 @@ class GradingPage(Page):
         is_first_load = self._roster is None
         self._roster = roster
         self.form.set_roster(roster)
+        self._code_actions.set_roster(roster)
         self._title.setText(roster.row.content.title)
         submitted = sum(bool(student.versions) for student in roster.rows)
         ungraded = sum(needs_grading(student, self.form.rubric.pinned_criterion) for student in roster.rows)

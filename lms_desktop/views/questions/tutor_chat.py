@@ -255,9 +255,9 @@ class TutorChatPage(Page):
         await self._load_state()
         if not self.is_loaded:
             # A question in flight is still saved as a draft. Hide it so that it is not sent twice.
-            name = f"ask/{self._course}/{self._assignment or 0}"
+            name, attachment = api.question_draft_names(self._course, self._assignment)
             self._draft.open(name, restore=not self._chat.is_running)
-            self.attachment.draft.open(f"{name}/attachment")
+            self.attachment.draft.open(attachment)
             self.composer.setFocus()
 
     def on_changes(self, changes: ChangeSet) -> None:

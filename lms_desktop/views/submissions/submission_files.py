@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from lms_desktop.assessment.annotations import number_annotations
+from lms_desktop.client.autograding.running import read_stored_program
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.submissions.student_assignment import load_released_annotations
 from lms_desktop.client.submissions.submit import open_own_submission
@@ -10,6 +11,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions import SubmissionRow
 from lms_desktop.views.annotations.annotated_view import AnnotatedView
+from lms_desktop.views.programming.code_buttons import CodeButtons
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.viewer.file_pages import FilesPage
 from lms_desktop.views.widgets.common import menu_button
@@ -32,6 +34,8 @@ class SubmissionFilesPage(FilesPage):
         self._export = menu_button("annotations", _("&Export"), self.annotated.export_entries(self.files))
         self._export.hide()
         self.file.add_tool(self._export)
+        self._code = CodeButtons(self, self.assignment_id, lambda: read_stored_program(self._stored))
+        self.file.add_tool(self._code)
         self.annotated.layer_changed.connect(
             lambda: self._export.setEnabled(self.annotated.layer is not None)
         )
@@ -41,6 +45,8 @@ class SubmissionFilesPage(FilesPage):
         work = await open_own_submission(self.session, version=self._version)
         self.note.setText(_("Your note: {note}").format(note=work.note))
         self.note.setVisible(bool(work.note))
+        self._code.set_file_names([file.name for file in work.files])
+        self._code.refresh()
         return work
 
     async def load(self) -> None:

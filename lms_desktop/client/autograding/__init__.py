@@ -1,0 +1,1 @@
+"""Programming assignments: storing tests, running programs and turning results into grades."""

@@ -1,0 +1,90 @@
+"""Uses the sandbox from the app's event loop."""
+
+import asyncio
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Self, TypeVar
+
+from lms_desktop.assessment.code_tests import CodeTestSuite
+from lms_desktop.client.errors import InvalidInputError, as_input_error
+from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.i18n import _
+from lms_desktop.sandbox.autograder import Autograder, CaseResult
+from lms_desktop.sandbox.folders import check_program_size
+from lms_desktop.sandbox.messages import RunEvent, RunOutcome
+from lms_desktop.sandbox.process import INTERACTIVE_LIMITS, ProgramFiles, Sandbox
+
+T = TypeVar("T")
+
+
+class ProgramRunner:
+    """A context manager that owns a sandbox and its thread. Leaving it stops the program and all callbacks.
+
+    Methods raise `InvalidInputError` if the sandbox is unavailable.
+    """
+
+    def __init__(self, suite: CodeTestSuite, on_preparing: Callable[[str], object]) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._thread = ThreadPoolExecutor(1, "sandbox")
+        self._sandbox: Sandbox = Sandbox(self._on_loop(on_preparing))
+        self._autograder = Autograder(
+            self._sandbox, suite.cases, script=suite.script, ignore_prompts=suite.ignore_prompts
+        )
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_error: object) -> None:
+        self._sandbox.stop.set()
+        self._thread.submit(self._sandbox.close)
+        self._thread.shutdown(wait=False)
+
+    async def test(self, files: ProgramFiles) -> list[CaseResult]:
+        """Run the suite's tests."""
+        return await self._call(lambda: self._autograder.grade(files))
+
+    async def run(
+        self, files: ProgramFiles, script: str, on_events: Callable[[list[RunEvent]], object]
+    ) -> RunOutcome:
+        """Run a program interactively. Answer each "read" event with `send`."""
+        notify = self._on_loop(on_events)
+        result = await self._call(
+            lambda: self._sandbox.run(
+                files, script, mode="interactive", limits=INTERACTIVE_LIMITS, on_events=notify
+            )
+        )
+        return result.outcome
+
+    def send(self, line: str) -> None:
+        """Send a line with its line ending, or "" to end the input."""
+        self._sandbox.lines.put(line)
+
+    async def _call(self, work: Callable[[], T]) -> T:
+        with as_input_error():
+            return await self._loop.run_in_executor(self._thread, work)
+
+    def _on_loop(self, callback: Callable[[T], object]) -> Callable[[T], object]:
+        def deliver(value: T) -> None:
+            if not self._sandbox.stop.is_set():
+                callback(value)
+
+        return lambda value: self._loop.call_soon_threadsafe(deliver, value)
+
+
+def is_python(name: str) -> bool:
+    """Return whether a file name is that of a Python program."""
+    return name.lower().endswith(".py")
+
+
+def check_program(sizes: dict[str, int]) -> None:
+    """Raise `InvalidInputError` unless files with these names and sizes in bytes can be run."""
+    if not any(map(is_python, sizes)):
+        raise InvalidInputError(_("There is no Python file to run."), hint=_("Its name must end in .py."))
+    with as_input_error():
+        check_program_size(sum(sizes.values()))
+
+
+async def read_stored_program(stored: StoredFiles) -> ProgramFiles:
+    """Read a submission's files. Raises like `check_program` and `StoredFiles.read`."""
+    check_program({file.name: file.size for file in stored.files})
+    return {file.name: await stored.read(file) for file in stored.files}

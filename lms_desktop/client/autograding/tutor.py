@@ -1,0 +1,31 @@
+"""Turns a failed test into a question for the tutor."""
+
+from lms_desktop.assessment.code_tests import CaseKind
+from lms_desktop.client.drafts import TextDraft, run_draft_io
+from lms_desktop.client.questions.tutor import question_draft_names
+from lms_desktop.client.session import Session
+from lms_desktop.documents.text.encoding import decode_text
+from lms_desktop.i18n import _
+from lms_desktop.sandbox.autograder import CaseResult
+from lms_desktop.trust.tutor_messages import MAX_ATTACHED_TEXT_LENGTH
+
+
+async def draft_question(
+    session: Session, result: CaseResult, source: bytes, *, course: int, assignment: int
+) -> None:
+    """Attach a failure and the program to the student's unsent question. Nothing is sent."""
+    parts = []
+    if result.case.kind is CaseKind.OUTPUT:
+        texts = {
+            _("Input"): result.case.text,
+            _("Expected output"): result.case.expected,
+            _("Actual output"): result.output,
+        }
+        parts = [f"{title}:\n{text.rstrip()[:400]}" for title, text in texts.items()]
+    failure = "\n\n".join(["", *parts, result.message[-1_200:]])
+    code = (decode_text(source) or "")[: MAX_ATTACHED_TEXT_LENGTH - len(failure)]
+    question, attachment = question_draft_names(course, assignment)
+    await run_draft_io(session.drafts.save, attachment, TextDraft((code + failure).strip()))
+    if await run_draft_io(session.drafts.load, question, TextDraft) is None:
+        text = _("Why does my program fail the test “{name}”?").format(name=result.name[:200])
+        await run_draft_io(session.drafts.save, question, TextDraft(text))

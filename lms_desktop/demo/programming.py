@@ -1,0 +1,77 @@
+"""The demo's Python assignment, with tests and submissions that are ready to autograde."""
+
+import tempfile
+from collections.abc import Awaitable, Callable, Sequence
+from pathlib import Path
+
+from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
+from lms_desktop.client.autograding.suites import save_suite
+from lms_desktop.client.courses.course import add_assignment
+from lms_desktop.client.session import Session
+from lms_desktop.school.assignments import Assignment
+
+TITLE = "Linear search in Python"
+INSTRUCTIONS = (
+    "Complete the function `search` in `main.py`. It returns the index of the first item that equals the "
+    "target, or -1 if there is none.\n\nRun the tests to check your program before you submit."
+)
+_PROGRAM = '''def search(items, target):
+    """Return the index of target in items, or -1."""
+{}
+    return -1
+
+
+if __name__ == "__main__":
+    numbers = [int(word) for word in input("Numbers: ").split()]
+    target = int(input("Target: "))
+    print("Searching", len(numbers), "numbers")
+    print("Index:", search(numbers, target))
+'''
+_LOOP = "    for index in range({}):\n        if items[index] == target:\n            return index"
+STARTER = _PROGRAM.format("    # Write your loop here.")
+SOLUTION = _PROGRAM.format(_LOOP.format("len(items)"))
+SUBMISSIONS = (_PROGRAM.format(_LOOP.format("len(items) - 1")), SOLUTION, f"import numpy\n\n{SOLUTION}")
+_UNIT_TESTS = """from main import search
+
+
+def test_empty_list():
+    assert search([], 1) == -1
+
+
+def test_single_item():
+    assert search([7], 7) == 0
+"""
+SAMPLE_SUITE = CodeTestSuite(
+    (
+        CodeTest(CaseKind.OUTPUT, "First item", "4 8 15\n4", "Searching 3 numbers\nIndex: 0", 200),
+        CodeTest(CaseKind.OUTPUT, "Last item", "4 8 15\n15", "Searching 3 numbers\nIndex: 2", 200),
+        CodeTest(CaseKind.OUTPUT, "Not found", "4 8 15\n9", "Searching 3 numbers\nIndex: -1", 200),
+        CodeTest(CaseKind.UNIT, "test_search.py", _UNIT_TESTS, points=400, hidden=True),
+        CodeTest(CaseKind.SOLUTION, "main.py", SOLUTION, points=0, hidden=True),
+    )
+)
+
+
+async def seed_programming(
+    instructor: Session,
+    students: Sequence[Session],
+    course: int,
+    due: int,
+    submit: Callable[[Session, int, Path], Awaitable[None]],
+) -> int:
+    """Publish the assignment, let up to three students submit, and return its ID."""
+    with tempfile.TemporaryDirectory() as folder:
+        content = Assignment(TITLE, INSTRUCTIONS, None, due, instructor.zone, 1_000)
+        sent = await add_assignment(
+            instructor, course=course, content=content, paths=[_write(folder, STARTER)]
+        )
+        await save_suite(instructor, SAMPLE_SUITE, course=course, assignment=sent.record_id)
+        for student, source in zip(students, SUBMISSIONS, strict=False):
+            await submit(student, sent.record_id, _write(folder, source))
+    return sent.record_id
+
+
+def _write(folder: str, source: str) -> Path:
+    path = Path(folder, "main.py")
+    path.write_text(source, "utf-8")
+    return path

@@ -1,0 +1,1 @@
+"""Runs and tests untrusted Python programs in CPython on WebAssembly. It knows nothing of the school."""

@@ -1,0 +1,66 @@
+"""The wasmtime settings, and the subprocess that builds an image with them."""
+
+import importlib
+import importlib.util
+import json
+import os
+import shutil
+import sys
+from pathlib import Path
+
+from wasmtime import Config, Engine
+from wasmtime.component import Component
+
+from lms_desktop.resources import resource
+
+GUEST_PACKAGES = ("pytest", "_pytest", "py", "pluggy", "iniconfig", "packaging", "pygments")
+_NEEDED_LEXERS = {"__init__.py", "_mapping.py", "diff.py", "python.py"}
+
+
+def create_engine(target: str = "") -> Engine:
+    """Return an engine that counts instructions. With a target triple, it compiles for any such CPU."""
+    config = Config()
+    config.consume_fuel = True
+    config.max_wasm_stack = 2 << 20  # the maximum; the default ends cached recursion before depth 300
+    if target:
+        config.target = target
+    return Engine(config)
+
+
+def build_main() -> int:
+    """Read [snapshot, output] from stdin, and write the snapshot or the image TARGET.cwasm to `output`."""
+    snapshot, output = map(Path, json.load(sys.stdin.buffer))
+    try:
+        if output.name == snapshot.name:
+            _take_snapshot(output)
+        else:
+            output.write_bytes(Component.from_file(create_engine(output.stem), str(snapshot)).serialize())
+        with output.open("r+b") as file:
+            os.fsync(file.fileno())
+    except Exception as error:
+        print(error)
+        return 1
+    print("done", end="")
+    return 0
+
+
+def _take_snapshot(output: Path) -> None:
+    sources = output.with_name("sources")
+    sources.mkdir()
+    shutil.copy(resource("sandbox", "snapshot.py"), sources)
+    for name in GUEST_PACKAGES:
+        spec = importlib.util.find_spec(name)
+        if spec is None or spec.origin is None:
+            raise ModuleNotFoundError(f"{name} is not installed")
+        if spec.submodule_search_locations:
+            shutil.copytree(Path(spec.origin).parent, sources / name, ignore=_unneeded)
+        else:
+            shutil.copy(spec.origin, sources)
+    os.environ.pop("VIRTUAL_ENV", None)  # componentize-py would add all of its packages
+    sys.argv[1:] = ["-d", str(resource("sandbox", "world.wit")), "-w", "sandbox", "componentize"]
+    sys.argv += ["-p", str(sources), "snapshot", "-o", str(output)]
+    importlib.import_module("componentize_py").script()
+
+
+def _unneeded(folder: str, names: list[str]) -> set[str]:
+    return set(names) - _NEEDED_LEXERS if Path(folder).name == "lexers" else {"__pycache__"}

@@ -1,0 +1,105 @@
+"""Locates the sandbox's compiled Python image, and builds it when running from source."""
+
+import hashlib
+import platform
+import sys
+import tempfile
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from lms_desktop.errors import UserFacingError
+from lms_desktop.i18n import _
+from lms_desktop.resources import resource
+from lms_desktop.system.limited_process import (
+    ProcessCancelledError,
+    ResourceLimitError,
+    ResourceLimits,
+    run_limited,
+)
+
+TOOLCHAIN = ("componentize-py==0.25.1", "wasmtime==51.0.0")
+"""As pinned in pyproject.toml. An image loads only in the wasmtime that compiled it."""
+IMAGE_FOLDER = Path(sys.prefix, "share", "lms-desktop", "sandbox")
+"""The image is machine code, so it lives with the program and never in a user's folder."""
+_BUILD_LIMITS = ResourceLimits(seconds=900, memory=4 << 30, poll_s=0.5)
+
+
+class SandboxUnavailableError(UserFacingError):
+    """The sandbox could not be prepared or started. It says nothing about a student's program."""
+
+
+def host_target() -> str:
+    """Return this computer's target triple."""
+    if platform.system() == "Windows":
+        return "x86_64-pc-windows-msvc"
+    system = "apple-darwin" if platform.system() == "Darwin" else "unknown-linux-gnu"
+    return f"{platform.machine().replace('arm64', 'aarch64')}-{system}"
+
+
+def image_path() -> Path:
+    """Return where the image belongs. Its folder also holds the portable snapshot."""
+    sources = [resource("sandbox", name).read_text("utf-8") for name in ("snapshot.py", "world.wit")]
+    version = hashlib.sha256("".join((*TOOLCHAIN, *sources)).encode()).hexdigest()[:12]
+    return IMAGE_FOLDER / version / f"{host_target()}.cwasm"
+
+
+def prepare_image(
+    on_progress: Callable[[str], object] = lambda _text: None,
+    stop: threading.Event | None = None,
+) -> Path:
+    """Return the image, first building it if necessary. That blocks for about a minute and needs no network.
+
+    Raises:
+        SandboxUnavailableError: The build failed, or an installed program lacks its image.
+        ProcessCancelledError: `stop` was set.
+    """
+    image = image_path()
+    if image.exists():
+        return image
+    if getattr(sys, "frozen", False):
+        raise SandboxUnavailableError(
+            _("The Python sandbox is missing."), hint=_("Install LMS Desktop again.")
+        )
+    try:
+        _build(image, on_progress, stop)
+    except (OSError, ResourceLimitError) as error:
+        raise SandboxUnavailableError(
+            _("The Python sandbox could not be prepared."),
+            location=str(error),
+            hint=_("Check that {folder} is writable and has 200 MB free.").format(folder=IMAGE_FOLDER),
+        ) from error
+    return image
+
+
+def _build(image: Path, on_progress: Callable[[str], object], stop: threading.Event | None) -> None:
+    from filelock import FileLock, Timeout
+
+    from lms_desktop.system import filesystem
+
+    message = _("Preparing Python, step {step} of 2. This happens once and takes about a minute.")
+    on_progress(message.format(step=1))
+    image.parent.mkdir(parents=True, exist_ok=True)
+    snapshot = image.with_name("python.wasm")
+
+    def build(output: Path) -> None:
+        if output.exists():
+            return
+        with tempfile.TemporaryDirectory(dir=image.parent, ignore_cleanup_errors=True) as folder:
+            draft = Path(folder, output.name)
+            request = msgspec.json.encode([str(snapshot), str(draft)])
+            report = run_limited("sandbox-build", request, _BUILD_LIMITS, stop)
+            if not report.endswith(b"done"):
+                raise OSError(report.decode(errors="replace")[-500:])
+            filesystem.replace(draft, output)
+
+    while not (stop and stop.is_set()):
+        with suppress(Timeout), FileLock(image.with_name("build.lock"), timeout=0.5):
+            build(snapshot)
+            on_progress(message.format(step=2))
+            build(image)
+            return
+    raise ProcessCancelledError

@@ -1,0 +1,89 @@
+"""What the app and the sandbox subprocess exchange. Every event comes from untrusted code."""
+
+from enum import StrEnum
+from typing import Annotated, Literal
+
+from msgspec import Meta, Struct
+
+RunMode = Literal["interactive", "script", "discover", "pytest"]
+Coordinate = Annotated[float, Meta(ge=-1e7, le=1e7)]
+
+
+class RunOutcome(StrEnum):
+    """How a run ended."""
+
+    OK = "ok"
+    ERROR = "error"
+    TIMEOUT = "timeout"
+    MEMORY = "memory"
+    OUTPUT_LIMIT = "output_limit"
+    DISK_LIMIT = "disk_limit"
+    UNSUPPORTED = "unsupported"
+    NEEDS_INPUT = "input"
+    STACK_OVERFLOW = "stack"
+
+
+class RunLimits(Struct, frozen=True):
+    """The limits of one run. Sizes are in bytes.
+
+    Attributes:
+        fuel: WebAssembly instructions. Unlike a clock, they give the same result on a slow computer.
+        wall_s: A backstop for waiting and I/O, which use no fuel. Waiting for the user does not count.
+        disk: How much the program's folder may grow. Likewise `files`.
+    """
+
+    fuel: int = 10**10
+    wall_s: float = 30
+    memory: int = 128 << 20
+    output: int = 64 << 10
+    disk: int = 16 << 20
+    files: int = 500
+
+
+class StartRun(Struct, tag=True):
+    """Runs `script` in `folder`/work with `folder`/stdin as input, skipping the tests in `finished`."""
+
+    folder: str
+    mode: RunMode
+    script: str
+    finished: tuple[str, ...]
+    limits: RunLimits
+
+
+class PollRun(Struct, tag=True):
+    """Asks for new events. `line` answers a "read" event; an empty one ends the input."""
+
+    line: str | None = None
+
+
+class RunEvent(Struct, array_like=True, frozen=True):
+    """Output ("stdout", "stderr", "prompt"), or a call to the host from `resources/sandbox`."""
+
+    kind: str
+    text: str
+
+
+class RunUpdate(Struct):
+    """The events since the previous update. `outcome` is None while the program runs."""
+
+    events: list[RunEvent]
+    outcome: RunOutcome | None = None
+
+
+class TurtleShape(Struct):
+    """A Tk canvas item. `points` alternate x and y (downwards). `width` is a text's font size."""
+
+    kind: Literal["line", "polygon", "text"]
+    points: Annotated[list[Coordinate], Meta(min_length=2)]
+    width: Annotated[float, Meta(ge=-2_000, le=2_000)]
+    fill: str = ""
+    outline: str = ""
+    text: Annotated[str, Meta(max_length=2_000)] = ""
+    anchor: str = "sw"
+
+
+class TurtleDrawing(Struct):
+    """The JSON text of a "drawing" event."""
+
+    background: str
+    shapes: list[TurtleShape]

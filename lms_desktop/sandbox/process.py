@@ -1,0 +1,234 @@
+"""Runs programs in the sandbox subprocess, and enforces the limits that WebAssembly lacks: time and disk."""
+
+import os
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from pathlib import Path, PureWindowsPath
+from queue import Empty, SimpleQueue
+
+import msgspec
+import psutil
+
+from lms_desktop.i18n import N_, _
+from lms_desktop.sandbox.image import SandboxUnavailableError, prepare_image
+from lms_desktop.sandbox.messages import (
+    PollRun,
+    RunEvent,
+    RunLimits,
+    RunMode,
+    RunOutcome,
+    RunUpdate,
+    StartRun,
+)
+from lms_desktop.system import filesystem
+from lms_desktop.system.limited_process import (
+    LimitedProcess,
+    ProcessCancelledError,
+    ResourceLimitError,
+    ResourceLimits,
+)
+
+ProgramFiles = Mapping[str, bytes]
+"""Contents by relative POSIX path."""
+
+MAX_PROGRAM_BYTES = 32 << 20
+TEST_LIMITS = RunLimits()
+INTERACTIVE_LIMITS = RunLimits(fuel=10**11, wall_s=300, output=256 << 10)
+_PROCESS_LIMITS = ResourceLimits(seconds=20, memory=1 << 30, poll_s=0.04)
+_FOLDER_PREFIX = "lms-sandbox-"
+_MAX_REWRITES = 8
+_DESCRIPTIONS = {
+    RunOutcome.OK: N_("The program finished."),
+    RunOutcome.ERROR: N_("The program stopped with an error."),
+    RunOutcome.TIMEOUT: N_("The program ran for too long. Look for a loop that never ends."),
+    RunOutcome.MEMORY: N_("The program used too much memory."),
+    RunOutcome.OUTPUT_LIMIT: N_("The program printed too much. Look for a loop that never ends."),
+    RunOutcome.DISK_LIMIT: N_("The program wrote too much to files."),
+    RunOutcome.UNSUPPORTED: N_("The program needs something that is not available here. It may be correct."),
+    RunOutcome.NEEDS_INPUT: N_("The program kept asking for input after the input had ended."),
+    RunOutcome.STACK_OVERFLOW: N_("The recursion is too deep. Check that it reaches its base case."),
+}
+
+
+def describe_outcome(outcome: RunOutcome) -> str:
+    """Return a localised explanation for a student."""
+    return _(_DESCRIPTIONS[outcome])
+
+
+@dataclass(slots=True)
+class RunResult:
+    """How a run ended, and its events in order, except drawings."""
+
+    outcome: RunOutcome = RunOutcome.ERROR
+    events: list[RunEvent] = field(default_factory=list)
+
+    def text(self, *kinds: str) -> str:
+        """Join the events of these kinds."""
+        return "".join(event.text for event in self.events if event.kind in kinds)
+
+
+class Sandbox:
+    """Runs programs one at a time, replacing its subprocess when one has to be killed. Call `close`.
+
+    Methods block. Other threads may use only `stop` and `lines`.
+
+    Attributes:
+        stop: Set it to cancel the current run and all later ones.
+        lines: Input for an interactive run, with line endings. An empty string ends the input.
+    """
+
+    def __init__(self, on_preparing: Callable[[str], object] = lambda _text: None) -> None:
+        self.stop = threading.Event()
+        self.lines: SimpleQueue[str] = SimpleQueue()
+        self._on_preparing = on_preparing
+        self._process: LimitedProcess | None = None
+
+    def close(self) -> None:
+        """Kill the subprocess."""
+        if self._process is not None:
+            self._process.close()
+            self._process.wait()  # until then it can still create files
+            self._process = None
+
+    def run(
+        self,
+        files: ProgramFiles,
+        script: str,
+        *,
+        mode: RunMode = "script",
+        stdin: str = "",
+        finished: tuple[str, ...] = (),
+        limits: RunLimits = TEST_LIMITS,
+        on_events: Callable[[list[RunEvent]], object] = lambda _events: None,
+    ) -> RunResult:
+        """Run `script` in a new interpreter, on a temporary copy of `files`.
+
+        Raises:
+            SandboxUnavailableError: This computer cannot run programs.
+            ProcessCancelledError: `stop` was set.
+        """
+        process, result = self._start(), RunResult()
+
+        def receive(events: list[RunEvent]) -> None:
+            result.events += (event for event in events if event.kind != "drawing")
+            on_events(events)
+
+        try:
+            with _scratch_folder(files, stdin) as folder:
+                try:
+                    start = StartRun(str(folder), mode, script, finished, limits)
+                    result.outcome = self._supervise(process, start, receive)
+                except BaseException:
+                    self.close()
+                    raise
+        except (OSError, ValueError, ResourceLimitError) as error:  # possibly the computer's fault
+            result.outcome = RunOutcome.UNSUPPORTED
+            receive([RunEvent("stderr", str(error))])
+        return result
+
+    def _start(self) -> LimitedProcess:
+        if self._process is None or not self._process.is_alive:
+            image = prepare_image(self._on_preparing, self.stop)
+            _remove_abandoned_folders()
+            try:
+                self._process = LimitedProcess("sandbox", _PROCESS_LIMITS, str(image))
+                self._process.call(b"")
+            except (OSError, ResourceLimitError) as error:
+                raise SandboxUnavailableError(
+                    _("The Python sandbox could not start."),
+                    location=str(image),
+                    hint=_("Close other programs and try again. If that fails, install LMS Desktop again."),
+                ) from error
+        return self._process
+
+    def _supervise(
+        self, process: LimitedProcess, start: StartRun, receive: Callable[[list[RunEvent]], None]
+    ) -> RunOutcome:
+        limits, deadline = start.limits, time.monotonic() + start.limits.wall_s
+        initial_size, initial_count = _folder_usage(start.folder)
+        # A file that is deleted while open still takes space, so count the subprocess's writes too.
+        write_limit = _bytes_written(process.pid) + _MAX_REWRITES * limits.disk
+        request: StartRun | PollRun = start
+        while not self.stop.is_set():
+            response = process.call(msgspec.msgpack.encode(request))
+            update, request = msgspec.msgpack.decode(response, type=RunUpdate), PollRun()
+            receive(update.events)
+            write_limit += len(response)
+            size, count = _folder_usage(start.folder)
+            is_full = size - initial_size > limits.disk or count - initial_count > limits.files
+            if is_full or _bytes_written(process.pid) > write_limit:
+                self.close()
+                return RunOutcome.DISK_LIMIT
+            if update.outcome:
+                return update.outcome
+            if (remaining := deadline - time.monotonic()) < 0:
+                self.close()
+                return RunOutcome.TIMEOUT
+            if any(event.kind == "read" for event in update.events):
+                request = PollRun(self._next_line())
+                deadline = time.monotonic() + remaining
+        raise ProcessCancelledError
+
+    def _next_line(self) -> str:
+        while not self.stop.is_set():
+            with suppress(Empty):
+                return self.lines.get(timeout=0.1)
+        raise ProcessCancelledError
+
+
+@contextmanager
+def _scratch_folder(files: ProgramFiles, stdin: str) -> Iterator[Path]:
+    folder = Path(tempfile.mkdtemp(prefix=f"{_FOLDER_PREFIX}{os.getpid()}-"))
+    try:
+        (folder / "stdin").write_bytes(stdin.encode())
+        for name in ("work", "tmp"):
+            (folder / name).mkdir()
+        for name, data in files.items():
+            parsed = PureWindowsPath(name)  # splits at either kind of slash
+            if parsed.anchor or any(not part.strip(". ") for part in parsed.parts):
+                raise ValueError(_("“{name}” is not a valid file name.").format(name=name))
+            path = folder / "work" / name
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(data)
+        yield folder
+    finally:
+        _remove(folder)
+
+
+def _remove(folder: Path) -> None:
+    with suppress(RecursionError):  # very deeply nested folders
+        filesystem.remove_folder(folder, ignore_errors=True)
+
+
+def _remove_abandoned_folders() -> None:
+    """Delete the plaintext that an app left behind when it was killed during a run."""
+    for folder in Path(tempfile.gettempdir()).glob(f"{_FOLDER_PREFIX}*"):
+        with suppress(ValueError, OverflowError):
+            if not psutil.pid_exists(int(folder.name.split("-")[2])):
+                _remove(folder)
+
+
+def _folder_usage(root: str) -> tuple[int, int]:
+    """Return the bytes and entries under a folder, without following links."""
+    size, count, pending = 0, 0, [root]
+    while pending:
+        with suppress(OSError), os.scandir(pending.pop()) as entries:
+            for entry in entries:
+                count += 1
+                if entry.is_dir(follow_symlinks=False):
+                    pending.append(entry.path)
+                else:
+                    size += os.lstat(entry).st_size  # on Windows, the listed size of an open file is stale
+    return size, count
+
+
+def _bytes_written(pid: int) -> int:
+    try:
+        counters = psutil.Process(pid).io_counters()
+    except (psutil.Error, OSError, AttributeError, ValueError):  # not every system counts them
+        return 0
+    return int(getattr(counters, "write_chars", counters.write_bytes))

@@ -1,0 +1,157 @@
+"""The sandbox subprocess. It holds no keys, and gives each run a new interpreter and one folder.
+
+Do not set RLIMIT_AS here: each wasmtime store reserves 4 GiB of address space.
+"""
+
+import codecs
+import errno
+import os
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from queue import SimpleQueue
+
+import msgspec
+from wasmtime import Store, WasiConfig
+from wasmtime.component import Component, Linker
+
+from lms_desktop.resources import resource
+from lms_desktop.sandbox.engine import create_engine
+from lms_desktop.sandbox.messages import PollRun, RunEvent, RunOutcome, RunUpdate, StartRun
+from lms_desktop.system.pipe_server import serve_requests
+
+UPDATE_INTERVAL_S = 0.05
+_STACK_BYTES = 16 << 20
+_STARTUP_FUEL = 10**10
+_MAX_REPORT_CHARS = 4 << 20
+_EVENT_OVERHEAD = 100
+
+
+class _RunStoppedError(Exception):
+    """Raised in a host call to trap the guest, which cannot catch it."""
+
+
+class _GuestRun:
+    """Collects the events of one run, within its limits."""
+
+    def __init__(self, request: StartRun) -> None:
+        self.request = request
+        self.events: SimpleQueue[RunEvent] = SimpleQueue()
+        self.lines: SimpleQueue[str] = SimpleQueue()
+        self.outcome: RunOutcome | None = None
+        self.done = threading.Event()
+        self._output_left = request.limits.output
+        self._reports_left = _MAX_REPORT_CHARS
+
+    def stream(self, kind: str) -> Callable[[bytes], int | None]:
+        decoder = codecs.getincrementaldecoder("utf-8")("replace")
+
+        def write(data: bytes) -> int | None:
+            if self._output_left > 0 and data:
+                self.events.put(RunEvent(kind, decoder.decode(data[: self._output_left])))
+            self._output_left -= len(data)
+            if self._output_left >= 0:
+                return None
+            self.outcome = RunOutcome.OUTPUT_LIMIT
+            return -errno.EIO
+
+        return write
+
+    def call(self, kind: str, text: str) -> str:
+        is_interactive = self.request.mode == "interactive"
+        match kind:
+            case "source" if text in ("pytest_reporter", "turtle_canvas"):
+                return resource("sandbox", f"{text}.py").read_text("utf-8")
+            case "read" if is_interactive:
+                self.events.put(RunEvent(kind, ""))
+                return self.lines.get()
+            case "prompt":
+                self.stream(kind)(text.encode())
+            case "stop":
+                self.outcome = self.outcome or RunOutcome(text)
+            case "drawing" if is_interactive and len(text) <= _MAX_REPORT_CHARS:
+                self.events.put(RunEvent(kind, text))
+            case "collected" | "started" | "result" | "missing":
+                self._reports_left -= len(text) + _EVENT_OVERHEAD
+                if self._reports_left < 0:
+                    self.outcome = RunOutcome.OUTPUT_LIMIT
+                else:
+                    self.events.put(RunEvent(kind, text))
+        if self.outcome:
+            raise _RunStoppedError
+        return ""
+
+
+class SandboxServer:
+    """Runs one program at a time on a thread, and answers polls meanwhile."""
+
+    _run: _GuestRun
+
+    def __init__(self, image: str) -> None:
+        self._engine = create_engine()
+        if os.name == "nt":  # Wine refuses the file mapping, and only Unix uses it for copy-on-write
+            self._python = Component.deserialize(self._engine, Path(image).read_bytes())
+        else:
+            self._python = Component.deserialize_file(self._engine, image)
+        self._linker = Linker(self._engine)
+        self._linker.add_wasip2()
+        with self._linker.root() as root:
+            root.add_func("call", lambda _store, kind, text: self._run.call(kind, text))
+        with Store(self._engine) as store:
+            store.set_wasi(WasiConfig())
+            source = resource("sandbox", "runner.py").read_text("utf-8")
+            self._runner = self._call(store, "compile", _STARTUP_FUEL, source)
+
+    def handle(self, message: bytes) -> bytes:
+        """Answer a `StartRun` or `PollRun` with a `RunUpdate`. An empty message checks for readiness."""
+        if not message:
+            return b"ready"
+        request = msgspec.msgpack.decode(message, type=StartRun | PollRun)
+        if isinstance(request, StartRun):
+            self._run = _GuestRun(request)
+            threading.Thread(target=self._execute, args=(self._run,), daemon=True).start()
+        elif request.line is not None:
+            self._run.lines.put(request.line)
+        is_done = self._run.done.wait(UPDATE_INTERVAL_S)
+        events = [self._run.events.get() for _event in range(self._run.events.qsize())]
+        return msgspec.msgpack.encode(RunUpdate(events, self._run.outcome if is_done else None))
+
+    def _call(self, store: Store, name: str, fuel: int, *arguments: str) -> str:
+        store.set_fuel(_STARTUP_FUEL)  # the cost of instantiating depends on the operating system
+        function = self._linker.instantiate(store, self._python).get_func(store, name)
+        assert function is not None
+        store.set_fuel(fuel)
+        return str(function(store, *arguments))
+
+    def _execute(self, run: _GuestRun) -> None:
+        request, outcome = run.request, RunOutcome.ERROR
+        with Store(self._engine) as store:
+            wasi = WasiConfig()  # grants no network, environment or other folders
+            wasi.stdin_file = Path(request.folder, "stdin")
+            wasi.stdout_custom, wasi.stderr_custom = run.stream("stdout"), run.stream("stderr")
+            for name in ("work", "tmp"):
+                wasi.preopen_dir(str(Path(request.folder, name)), f"/{name}")
+            store.set_wasi(wasi)
+            store.set_limits(memory_size=request.limits.memory)
+            arguments = msgspec.json.encode([request.mode, request.script, request.finished]).decode()
+            try:
+                answer = self._call(store, "run", request.limits.fuel, self._runner, arguments)
+                with suppress(ValueError):
+                    outcome = RunOutcome(answer)
+            except Exception as trap:
+                if not store.get_fuel():
+                    outcome = RunOutcome.TIMEOUT
+                elif "stack exhausted" in str(trap):
+                    outcome = RunOutcome.STACK_OVERFLOW
+        run.outcome = run.outcome or outcome
+        run.done.set()
+
+
+def main(image: str) -> int:
+    """Serve until stdin closes."""
+    threading.stack_size(_STACK_BYTES)  # the main thread's stack is smaller than the guest's on Windows
+    thread = threading.Thread(target=lambda: serve_requests(SandboxServer(image).handle))
+    thread.start()
+    thread.join()
+    return 1

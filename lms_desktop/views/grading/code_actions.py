@@ -1,0 +1,68 @@
+"""The grading page's actions for Python submissions."""
+
+from collections.abc import Callable
+from functools import partial
+
+from PySide6.QtWidgets import QMenu
+
+from lms_desktop.assessment.code_tests import CodeTestSuite
+from lms_desktop.client.autograding.running import is_python, read_stored_program
+from lms_desktop.client.autograding.suites import load_suite
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.grades import GradingRoster
+from lms_desktop.i18n import _
+from lms_desktop.views.programming.autograde_dialog import AutogradeDialog
+from lms_desktop.views.programming.run_dialog import RunDialog
+from lms_desktop.views.programming.suite_editor import edit_suite
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.viewer.file_view import FileView
+from lms_desktop.views.widgets.common import button
+from lms_desktop.views.widgets.icons import icon
+
+
+class CodeActions:
+    """Adds Run to the viewer, and the test editor and Autograde to the page's menu."""
+
+    _roster: GradingRoster
+
+    def __init__(self, page: Page, viewer: FileView, menu: QMenu, save_form: Callable[[], None]) -> None:
+        self._page, self._viewer, self._save_form = page, viewer, save_form
+        start = partial(page.tasks.start, key="code")
+        self._edit = menu.addAction(
+            icon("check-circle"), _("P&ython tests ..."), lambda: start(edit_suite(page, self._roster.row))
+        )
+        self._edit.setObjectName("grading.more.tests")
+        self._grade = menu.addAction(icon("play"), _("Autograde"), lambda: start(self._autograde()))
+        self._grade.setObjectName("grading.more.autograde")
+        self._run_button = button(
+            _("Run"), "grading.run", icon_name="play", on_click=lambda: start(self._run())
+        )
+        viewer.add_tool(self._run_button)
+        viewer.file_changed.connect(self._on_file_changed)
+        self._run_button.hide()
+
+    def set_roster(self, roster: GradingRoster) -> None:
+        """Offer the actions that suit the assignment and the user's role."""
+        self._roster = roster
+        self._edit.setVisible(roster.row.quiz is None and roster.course.is_staff)
+        self._grade.setVisible(roster.row.quiz is None)
+
+    def _on_file_changed(self) -> None:
+        stored = self._viewer.stored_files
+        self._run_button.setVisible(stored is not None and any(is_python(file.name) for file in stored.files))
+
+    async def _load_suite(self) -> CodeTestSuite:
+        row = self._roster.row
+        return await load_suite(self._page.session, course=row.course, assignment=row.assignment)
+
+    async def _run(self) -> None:
+        read = partial(read_stored_program, self._viewer.stored_files)
+        RunDialog(self._page, self._page.messages, read, await self._load_suite()).open()
+
+    async def _autograde(self) -> None:
+        self._save_form()
+        suite = await self._load_suite()
+        if not suite.has_tests:
+            hint = _("An instructor can add them under “Python tests”.")
+            raise InvalidInputError(_("This assignment has no tests."), hint=hint)
+        AutogradeDialog(self._page, self._roster, suite).open()

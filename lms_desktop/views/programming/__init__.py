@@ -1,0 +1,1 @@
+"""Running Python programs, and writing and running their tests."""

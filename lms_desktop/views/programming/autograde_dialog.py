@@ -1,0 +1,111 @@
+"""Autogrades a class, and shows each student's results."""
+
+from PySide6.QtWidgets import QProgressBar
+
+from lms_desktop.assessment.code_tests import CodeTestSuite
+from lms_desktop.assessment.rubrics import Rubric
+from lms_desktop.client.autograding import drafts
+from lms_desktop.client.autograding.drafts import AutogradeLine, AutogradeState
+from lms_desktop.client.autograding.running import ProgramRunner
+from lms_desktop.client.autograding.suites import update_rubric
+from lms_desktop.client.grading.grades import GradingRoster
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.i18n import N_, _
+from lms_desktop.sandbox.autograder import score
+from lms_desktop.views.programming.results import CaseResultsView
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.widgets.common import Banner, button, named, relabel
+from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.tables import Column, Table
+
+_STATES = {
+    AutogradeState.SAVED: (N_("Scored"), "success"),
+    AutogradeState.MANUAL: (N_("Grade manually"), "warning"),
+    AutogradeState.KEPT: (N_("Earlier score kept"), "accent"),
+    AutogradeState.NOT_SAVED: (N_("Not saved"), "danger"),
+}
+
+
+class AutogradeDialog(Dialog):
+    """Starts at once. Closing it stops the work and keeps the drafts saved so far."""
+
+    def __init__(self, page: Page, roster: GradingRoster, suite: CodeTestSuite) -> None:
+        super().__init__(page, "autograde", _("Autograde"), _("Done"), page.messages, width=1100)
+        self._session = page.session
+        self._rubric = Rubric()
+        self._lines: list[AutogradeLine] = []
+        self._status = Banner(_("Running ..."))
+        self._progress = named(QProgressBar(textVisible=False), "autograde.progress", _("Progress"))
+        columns: list[Column[AutogradeLine]] = [
+            Column(_("Student"), lambda line: line.row.name, width=240, strong=True),
+            Column(_("Result"), lambda line: line.problem or drafts.format_pass_count(line.results)),
+            Column(
+                _("Points"),
+                lambda line: format_points(score(line.results) if line.results else None),
+                width=80,
+            ),
+            Column(
+                _("Status"),
+                lambda line: _(_STATES[line.state][0]),
+                width=180,
+                tone=lambda line: _STATES[line.state][1],
+            ),
+        ]
+        self._table = Table(
+            "autograde.students",
+            _("Students"),
+            columns,
+            identity=lambda line: line.row.student,
+            sortable=False,
+        )
+        self._table.setFixedHeight(220)
+        results = CaseResultsView("autograde")
+        results.setMinimumHeight(250)
+        self._table.row_selected.connect(lambda line: results.set_results(line.results if line else ()))
+        self.add(self._status, self._progress, self._table, results)
+        self._replace = button(_("Re&place earlier scores"), "autograde.replace")
+        self._replace.clicked.connect(lambda: self.tasks.start(self._overwrite(), busy=self._replace))
+        self.footer.insertWidget(0, self._replace)
+        self._replace.hide()
+        relabel(self.cancel_button, _("Stop"))
+        self.tasks.start(self._grade(roster, suite), busy=self.submit_button, on_error=self._on_error)
+
+    async def _grade(self, roster: GradingRoster, suite: CodeTestSuite) -> None:
+        self._rubric = await update_rubric(
+            self._session, suite, course=roster.row.course, assignment=roster.row.assignment
+        )
+        rows = [row for row in roster.rows if row.current_version is not None and not row.exempt]
+        self._progress.setMaximum(len(rows))
+        with ProgramRunner(suite, self._status.set_message) as runner:
+            for row in rows:
+                self._status.set_message(_("Testing the submission of {name} ...").format(name=row.name))
+                self._lines.append(await drafts.autograde_student(self._session, runner, row, self._rubric))
+                self._progress.setValue(len(self._lines))
+                self._table.set_rows(self._lines)
+                if len(self._lines) == 1:
+                    self._table.select(row.student)
+        self._finish()
+
+    async def _overwrite(self) -> None:
+        for index, line in enumerate(self._lines):
+            if line.state is AutogradeState.KEPT:
+                self._lines[index] = await drafts.save_results(
+                    self._session, line, self._rubric, overwrite=True
+                )
+                self._table.set_rows(self._lines)
+        self._finish()
+
+    def _finish(self) -> None:
+        states = [line.state for line in self._lines]
+        saved = states.count(AutogradeState.SAVED)
+        text = _("Submissions scored: {saved} of {total}. New scores are drafts until you release them.")
+        tone = "success" if states and saved == len(states) else "warning"
+        self._status.set_message(text.format(saved=saved, total=len(states)), tone)
+        self._replace.setVisible(AutogradeState.KEPT in states)
+        self._progress.hide()
+        self.cancel_button.hide()
+
+    def _on_error(self, error: Exception) -> bool:
+        self._finish()
+        self._status.set_message("")
+        return self.show_error(error)

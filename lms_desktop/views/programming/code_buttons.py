@@ -1,0 +1,76 @@
+"""A student's Run and Run tests buttons."""
+
+from PySide6.QtCore import Signal
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.assessment.code_tests import CodeTestSuite
+from lms_desktop.client.autograding.running import check_program, is_python
+from lms_desktop.client.autograding.suites import load_suite
+from lms_desktop.client.autograding.tutor import draft_question
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.i18n import _
+from lms_desktop.sandbox.process import ProgramFiles
+from lms_desktop.views.programming.results import RunTestsDialog
+from lms_desktop.views.programming.run_dialog import ProgramReader, RunDialog
+from lms_desktop.views.screen.page import Page, Route
+from lms_desktop.views.widgets.common import button, hbox
+
+
+class CodeButtons(QWidget):
+    """Runs the files that `read_files` returns. `tested` carries the numbers of passed and of all tests."""
+
+    tested = Signal(int, int)
+
+    def __init__(self, page: Page, assignment: int, read_files: ProgramReader) -> None:
+        super().__init__()
+        self._page, self._assignment, self._read_files = page, assignment, read_files
+        self._suite = CodeTestSuite()
+        self._run_button = button(_("Run"), "code.run", icon_name="play", on_click=self._run)
+        self._test_button = button(_("Run tests"), "code.test", icon_name="check-circle", on_click=self._test)
+        self.setLayout(hbox(self._run_button, self._test_button))
+        self._run_button.hide()
+        self._test_button.hide()
+
+    def set_file_names(self, names: list[str]) -> None:
+        """Offer Run if any of these files is a Python program."""
+        self._run_button.setVisible(any(map(is_python, names)))
+
+    def refresh(self) -> None:
+        """Load the tests in the background, and offer Run tests if there are any."""
+        self._page.tasks.start(self._load(), key="tests")
+
+    async def _load(self) -> None:
+        session = self._page.session
+        course = (await get_assignment(session, self._assignment)).course
+        self._suite = await load_suite(session, course=course, assignment=self._assignment)
+        self._test_button.setVisible(self._suite.has_tests)
+
+    async def _read(self) -> ProgramFiles:
+        files = await self._read_files()
+        check_program({name: len(data) for name, data in files.items()})
+        return files
+
+    def _run(self) -> None:
+        RunDialog(self._page, self._page.messages, self._read, self._suite).open()
+
+    def _test(self) -> None:
+        dialog = RunTestsDialog(self._page, self._page.messages, self._read, self._suite)
+        ask = button(_("&Ask the tutor"), "tests.ask", icon_name="tutor")
+        ask.setEnabled(False)
+        ask.clicked.connect(lambda: dialog.tasks.start(self._ask(dialog), key="ask"))
+        dialog.results.table.row_selected.connect(lambda row: ask.setEnabled(bool(row and not row.passed)))
+        dialog.footer.insertWidget(0, ask)
+        dialog.tested.connect(self.tested)
+        dialog.open()
+
+    async def _ask(self, dialog: RunTestsDialog) -> None:
+        if (result := dialog.results.table.selected_row()) is None:
+            return
+        session, files = self._page.session, await self._read()
+        script = min(
+            filter(is_python, files), key=lambda name: not f"/{name}".endswith(f"/{self._suite.script}")
+        )
+        row = await get_assignment(session, self._assignment)
+        await draft_question(session, result, files[script], course=row.course, assignment=self._assignment)
+        dialog.accept()
+        self._page.context.navigate(Route("ask", row.course, row.content.title, self._assignment))

@@ -1,0 +1,146 @@
+"""Test results, with the expected and the actual output side by side."""
+
+from collections.abc import Sequence
+from difflib import SequenceMatcher
+
+from PySide6.QtCore import Signal
+from PySide6.QtGui import QTextCursor
+from PySide6.QtWidgets import QProgressBar, QWidget
+
+from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite, normalize_output
+from lms_desktop.client.autograding.drafts import format_pass_count
+from lms_desktop.client.autograding.running import ProgramRunner
+from lms_desktop.i18n import N_, _
+from lms_desktop.sandbox.autograder import CaseResult, CaseStatus
+from lms_desktop.views.programming.console import OutputView
+from lms_desktop.views.programming.run_dialog import ProgramReader
+from lms_desktop.views.widgets.common import Banner, hbox, named, relabel, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import Dialog, form_field
+from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.tables import Column, Table
+
+_LABELS = {
+    CaseStatus.PASSED: N_("Passed"),
+    CaseStatus.FAILED: N_("Failed"),
+    CaseStatus.ERROR: N_("Error"),
+    CaseStatus.TIMEOUT: N_("Time limit"),
+    CaseStatus.MEMORY: N_("Memory limit"),
+    CaseStatus.OUTPUT_LIMIT: N_("Output limit"),
+    CaseStatus.UNSUPPORTED: N_("Unsupported"),
+}
+_TONES = {CaseStatus.PASSED: "success", CaseStatus.UNSUPPORTED: "warning"}
+_DIFF_LINES = 300
+_CONTEXT_LINES = 5
+
+
+class CaseResultsView(QWidget):
+    """A list of results, and the details of the selected one."""
+
+    def __init__(self, area: str) -> None:
+        super().__init__()
+        columns: list[Column[CaseResult]] = [
+            Column(_("Test"), lambda row: row.name.split("::", 1)[-1], tip=lambda row: row.name),
+            Column(
+                _("Result"),
+                lambda row: _(_LABELS[row.status]),
+                width=130,
+                tone=lambda row: _TONES.get(row.status, "danger"),
+            ),
+        ]
+        self.table = Table(
+            f"{area}.results", _("Test results"), columns, identity=lambda row: row.name, sortable=False
+        )
+        self.table.setFixedWidth(340)
+        self.table.row_selected.connect(self._show)
+        self._input = OutputView(f"{area}.input", _("Input"))
+        self._expected = OutputView(f"{area}.expected", _("Expected output"))
+        self._actual = OutputView(f"{area}.actual", _("Actual output"))
+        self._message = OutputView(f"{area}.message", _("Details"))
+        self._views = (self._input, self._expected, self._actual, self._message)
+        *fields, self._details = (form_field(view.accessibleName(), view) for view in self._views)
+        fields[0].setMaximumWidth(160)
+        self._comparison = wrap_layout(hbox(*fields))
+        self.setLayout(hbox(self.table, vbox(self._comparison, self._details), gap=16, stretch=1))
+        self._show(None)
+
+    def set_results(self, results: Sequence[CaseResult]) -> None:
+        """Show results and select the first failure."""
+        self.table.set_rows(results)
+        if results:
+            self.table.select(min(results, key=lambda result: result.passed).name)
+        self._show(self.table.selected_row())
+
+    def _show(self, result: CaseResult | None) -> None:
+        for view in self._views:
+            view.clear()
+        is_unit = result is not None and result.case.kind is CaseKind.UNIT
+        self._comparison.setVisible(not is_unit)
+        self._details.setVisible(is_unit or bool(result and result.message))
+        if result is not None:
+            self._message.write(result.message or _(_LABELS[result.status]))
+            if not is_unit:
+                self._input.write(result.case.text)
+                expected = normalize_output(result.case.expected)
+                self._show_diff(expected, expected if result.passed else normalize_output(result.output))
+        for view in self._views:
+            view.moveCursor(QTextCursor.MoveOperation.Start)
+
+    def _show_diff(self, expected: list[str], actual: list[str]) -> None:
+        """Mark the lines that differ, starting shortly before the first one."""
+        pairs = enumerate(zip([*expected, None], [*actual, None], strict=False))
+        start = max(next((index for index, (left, right) in pairs if left != right), 0) - _CONTEXT_LINES, 0)
+        end = start + _DIFF_LINES
+        expected, actual = (
+            ["…"] * bool(start) + lines[start:end] + ["…"] * (len(lines) > end)
+            for lines in (expected, actual)
+        )
+        for tag, left, left_end, right, right_end in SequenceMatcher(None, expected, actual).get_opcodes():
+            for view, lines, tone in (
+                (self._expected, expected[left:left_end], "success_soft"),
+                (self._actual, actual[right:right_end], "danger_soft"),
+            ):
+                mark, background = (" ", "") if tag == "equal" else ("≠", tone)
+                view.write("".join(f"{mark} {line}\n" for line in lines), background=background)
+
+
+class RunTestsDialog(Dialog):
+    """Runs a suite on one program at once. `tested` carries the numbers of passed and of all tests."""
+
+    tested = Signal(int, int)
+
+    def __init__(
+        self, parent: QWidget, messages: Notifier, read: ProgramReader, suite: CodeTestSuite
+    ) -> None:
+        super().__init__(parent, "tests", _("Test results"), _("&Run again"), messages, width=1100)
+        self._read, self._suite = read, suite
+        self._status = Banner()
+        self._progress = named(QProgressBar(maximum=0, textVisible=False), "tests.progress", _("Progress"))
+        self.results = CaseResultsView("tests")
+        self.results.setMinimumHeight(360)
+        self.add(self._status, self._progress, self.results)
+        relabel(self.cancel_button, _("Close"))
+        self.submit()
+
+    def submit(self) -> None:
+        """Run the tests again."""
+        self.error_banner.set_message("")
+        self._status.set_message(_("Running ..."))
+        self._progress.show()
+        self.results.set_results(())
+        self.tasks.start(self._test(), key="run", on_error=self._on_error)
+
+    async def _test(self) -> None:
+        with ProgramRunner(self._suite, self._status.set_message) as runner:
+            results = await runner.test(await self._read())
+        passed = sum(result.passed for result in results)
+        self._progress.hide()
+        self._status.set_message(
+            format_pass_count(results), "success" if passed == len(results) else "warning"
+        )
+        self.results.set_results(results)
+        self.tested.emit(passed, len(results))
+
+    def _on_error(self, error: Exception) -> bool:
+        self._progress.hide()
+        self._status.set_message("")
+        return self.show_error(error)

@@ -1,0 +1,97 @@
+"""Every test gets a result, whatever a submission does."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.assessment.code_tests import CaseKind, CodeTest
+from lms_desktop.cli.main import main
+from lms_desktop.sandbox.autograder import Autograder, score
+from lms_desktop.sandbox.messages import RunLimits
+from lms_desktop.sandbox.process import Sandbox
+from tests.support.programs import EXPECTED_REPORT, write_class
+
+UNIT_TESTS = """
+import unittest, pytest
+from main import double
+
+@pytest.mark.parametrize("n", [1, 2])
+def test_double(n, tmp_path, capsys):
+    assert double(n) == 2 * n
+
+class Cases(unittest.TestCase):
+    def test_more(self):
+        for n in (3, 4):
+            with self.subTest(n):
+                self.assertEqual(double(n), 2 * n)
+"""
+NAMES = [f"test_a.py::{name}" for name in ("test_double[1]", "test_double[2]", "Cases::test_more")]
+
+
+def test_unit_tests_each_get_a_result(sandbox: Sandbox, subtests: pytest.Subtests) -> None:
+    case = CodeTest(CaseKind.UNIT, "test_a.py", UNIT_TESTS, points=300)
+    autograder = Autograder(sandbox, [case], limits=RunLimits(fuel=2 * 10**9))
+    for source, statuses, points in (
+        ("def double(n): return n != 3 and 2 * n", "passed passed failed", 200),
+        ("def double(n):\n while n == 2: pass\n return 2 * n", "passed timeout passed", 200),
+        ("def double(n):\n while n == 1: print('x' * 999)\n return 2 * n", "output_limit passed passed", 200),
+        (
+            "def double(n, x=[]):\n while n == 1: x += [bytes(10**6)]\n return 2 * n",
+            "memory passed passed",
+            200,
+        ),
+        ("exit()", "error error error", 0),
+        ("def double(", "error error error", 0),
+        ("import pytest\ndef double(n): pytest.skip()", "failed failed failed", 0),
+        ("import numpy", "unsupported unsupported unsupported", None),
+    ):
+        with subtests.test(source):
+            results = autograder.grade({"main.py": source.encode(), "test_a.py": b"", "conftest.py": b"1/0"})
+            assert [result.status for result in results] == statuses.split(), [r.message for r in results]
+            assert ([result.name for result in results], score(results)) == (NAMES, points)
+
+
+def test_unit_tests_can_mock_input_and_read_unclosed_files(sandbox: Sandbox) -> None:
+    source = (
+        "from unittest.mock import patch\nwith patch('builtins.input', lambda: 'x'): import main\n"
+        "assert main.f.name == 'log'\ndef test_log(): assert open('log').read() == 'x'"
+    )
+    autograder = Autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)])
+    [result] = autograder.grade({"main.py": b"f = open('log', 'w'); f.write(input())"})
+    assert result.passed, result.message
+    assert [(r.name, r.status) for r in autograder.grade({})] == [("test_a.py::test_log", "error")]
+
+
+def test_a_visible_case_sees_no_answers_or_hidden_files(sandbox: Sandbox) -> None:
+    cases = [
+        CodeTest(CaseKind.OUTPUT, "list", expected="data main.py"),
+        CodeTest(CaseKind.SUPPORT, "data"),
+        CodeTest(CaseKind.SUPPORT, "secret", hidden=True),
+        CodeTest(CaseKind.SOLUTION, "model.py"),
+    ]
+    files = {"project/main.py": b"import os; print(*sorted(os.listdir()))"}
+    assert score(Autograder(sandbox, cases).grade(files)) == 100
+
+
+def test_command_line_reports_every_folder(tmp_path: Path) -> None:
+    write_class(tmp_path)
+    report = tmp_path / "out.json"
+    command = ["autograde", str(tmp_path / "tests"), str(tmp_path / "submissions"), "--json", str(report)]
+    assert main(command) == 0
+    assert json.loads(report.read_bytes()) == EXPECTED_REPORT
+    (tmp_path / "tests/test_main.py").unlink()
+    with (tmp_path / "submissions/wrong/video").open("wb") as video:
+        video.truncate(40 << 20)
+    assert main([*command, "--keep-prompts"]) == 0
+    statuses = json.loads(report.read_bytes())
+    assert (statuses["right"], statuses["wrong"]) == ({"two": "failed"}, {"two": "unsupported"})
+
+
+def test_command_line_explains_bad_folders(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["autograde", str(tmp_path / "absent"), str(tmp_path)]) == 2
+    assert main(["autograde", str(tmp_path), str(tmp_path)]) == 2
+    (tmp_path / "a.in").touch()
+    assert main(["autograde", str(tmp_path), str(tmp_path)]) == 2
+    errors = capsys.readouterr().err
+    assert all(text in errors for text in ("absent", "no tests", "a.out"))

@@ -1,0 +1,126 @@
+"""Programs behave as in a desktop Python, within limits and without access to the computer."""
+
+import socket
+import tempfile
+import tomllib
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from lms_desktop.sandbox import image
+from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunOutcome, TurtleDrawing
+from lms_desktop.sandbox.process import RunResult, Sandbox
+from lms_desktop.system.limited_process import ProcessCancelledError
+
+
+def execute(sandbox: Sandbox, source: str, **options: Any) -> RunResult:
+    return sandbox.run({"main.py": source.encode()}, "main.py", **options)
+
+
+def test_everyday_programs_work(sandbox: Sandbox, subtests: pytest.Subtests) -> None:
+    for source, expected in {
+        "import statistics, sqlite3; print(statistics.mean([1, 3]))": "2\n",
+        "from functools import cache\n@cache\ndef f(n): return n and f(n - 1) + 1\nprint(f(900))": "900\n",
+        "import os, time; os.system('cls'); print(time.process_time() >= 0)": "True\n",
+        "import time; t = time.time(); time.sleep(100); print(time.time() - t >= 100)": "True\n",
+        "f = open(1, 'w'); f.write('never closed')": "never closed",
+        "open('a', 'w').write('é€'); print(open('a').read(), end=''); exit()": "é€",
+        "import os; print(os.listdir())": "['main.py']\n",
+        "try:\n while True: print(input('?'))\nexcept EOFError: print('end')": "é\nend\n",
+        "print(open(0).read())": "é\n",
+    }.items():
+        with subtests.test(source):
+            result = execute(sandbox, source, stdin="é")
+            assert (result.text("stdout", "stderr"), result.outcome) == (expected, RunOutcome.OK)
+    files = {"main.py": b"import calendar", "calendar.py": b"print('mine')"}
+    assert sandbox.run(files, "main.py").text("stdout") == "mine\n"
+
+
+def test_mistakes_end_the_run_and_keep_earlier_output(sandbox: Sandbox, subtests: pytest.Subtests) -> None:
+    limits = RunLimits(fuel=15 * 10**8, output=5_000, disk=1 << 20, files=20, memory=96 << 20)
+    for source, outcome in {
+        "while True: pass": RunOutcome.TIMEOUT,
+        "while True: print('x' * 99)": RunOutcome.OUTPUT_LIMIT,
+        "x = [0] * 10**10": RunOutcome.MEMORY,
+        "x = []\nwhile True: x.append('x' * 10**6)": RunOutcome.MEMORY,
+        "def f(): f()\nf()": RunOutcome.ERROR,
+        "while True:\n try: input()\n except: pass": RunOutcome.NEEDS_INPUT,
+        "open('a', 'w').write('x' * 2**21)": RunOutcome.DISK_LIMIT,
+        "for n in range(30): open(str(n), 'w')": RunOutcome.DISK_LIMIT,
+        "import maths": RunOutcome.ERROR,
+        "import numpy": RunOutcome.UNSUPPORTED,
+        "import seaborn": RunOutcome.UNSUPPORTED,
+        "import turtle, tkinter": RunOutcome.UNSUPPORTED,
+        "import threading; threading.Thread().start()": RunOutcome.UNSUPPORTED,
+        "import asyncio; asyncio.run(asyncio.sleep(0))": RunOutcome.UNSUPPORTED,
+        "import random; random.sample(range(10**10), 1)": RunOutcome.UNSUPPORTED,
+    }.items():
+        with subtests.test(source):
+            result = execute(sandbox, f"print('start')\n{source}", limits=limits)
+            assert result.outcome is outcome, result.text("stderr")
+            assert result.text("stdout").startswith("start\n")
+
+
+def test_waiting_is_limited_by_the_wall_clock(sandbox: Sandbox) -> None:
+    waiting = execute(
+        sandbox, "import time; time.sleep(99)", mode="interactive", limits=RunLimits(wall_s=0.2)
+    )
+    assert waiting.outcome is RunOutcome.TIMEOUT
+    assert execute(sandbox, "").outcome is RunOutcome.OK
+
+
+def test_files_environment_and_network_are_out_of_reach(
+    sandbox: Sandbox, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SECRET", "1")
+    (secret := tmp_path / "secret").touch()
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        for source in (
+            f"open({secret.as_posix()!r})",
+            "open('../stdin')",
+            "import os; os.environ['SECRET']",
+            f"import socket; socket.socket().connect({server.getsockname()})",
+        ):
+            assert execute(sandbox, source).outcome is not RunOutcome.OK, source
+    for name in (str(secret), "../escaped"):
+        assert sandbox.run({name: b"x", "main.py": b""}, "main.py").outcome is RunOutcome.UNSUPPORTED
+    assert secret.read_bytes() == b""
+
+
+def test_cancelling_leaves_no_files(
+    sandbox: Sandbox, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    (tmp_path / "lms-sandbox-99999999-abandoned").mkdir()
+    with pytest.raises(ProcessCancelledError):
+        execute(sandbox, "input()", mode="interactive", on_events=lambda _events: sandbox.stop.set())
+    assert not list(tmp_path.glob("lms-sandbox-*"))
+
+
+def test_turtle_draws_what_the_user_typed(sandbox: Sandbox) -> None:
+    events: list[RunEvent] = []
+    sandbox.lines.put("70\n")
+    source = (
+        "from turtle import *\nsetup(500, 400); title('A'); bgcolor('navy'); color('red'); speed(1)\n"
+        "fd(int(input())); t = Turtle(); t.begin_fill(); t.circle(9); t.end_fill(); t.dot(); t.stamp()\n"
+        "t.write('Hi', True); onkey(print, 'a'); listen(); exitonclick()"
+    )
+    result = execute(sandbox, source, mode="interactive", on_events=events.extend)
+    assert result.outcome is RunOutcome.OK, result.text("stderr")
+    drawing = msgspec.json.decode(events[-1].text, type=TurtleDrawing)
+    assert drawing.background == "navy"
+    assert ("red", [0, 0, 70, 0]) in [(shape.fill, shape.points) for shape in drawing.shapes]
+
+
+def test_an_unwritable_installation_is_explained(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "file").touch()
+    monkeypatch.setattr(image, "IMAGE_FOLDER", tmp_path / "file")
+    with pytest.raises(image.SandboxUnavailableError, match="writable"):
+        image.prepare_image()
+
+
+def test_the_image_version_follows_the_pinned_toolchain() -> None:
+    project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text("utf-8"))["project"]
+    assert set(image.TOOLCHAIN) <= set(project["dependencies"])

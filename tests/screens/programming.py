@@ -1,0 +1,50 @@
+"""Screenshots of the test editor, the Run dialog and the autograder."""
+
+from functools import partial
+from typing import Any
+
+from lms_desktop.client.courses.course import archive_assignment, get_assignment
+from lms_desktop.client.grading.grades import load_grading_roster
+from lms_desktop.demo.programming import SAMPLE_SUITE, SUBMISSIONS, seed_programming
+from lms_desktop.demo.school import DemoSchool, submit_file
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.views.programming.autograde_dialog import AutogradeDialog
+from lms_desktop.views.programming.results import RunTestsDialog
+from lms_desktop.views.programming.run_dialog import RunDialog
+from lms_desktop.views.programming.suite_editor import SuiteDialog
+from lms_desktop.views.shell.window import AppWindow
+from tests.views.camera import Camera
+from tests.views.school import current_page, open_session
+
+STAR = """import turtle
+
+turtle.color("dark orange", "gold")
+turtle.begin_fill()
+for side in range(5):
+    turtle.forward(200)
+    turtle.right(144)
+turtle.end_fill()
+print("Drew", sides, "sides")
+"""
+
+
+async def program(source: str) -> dict[str, bytes]:
+    return {"main.py": source.encode()}
+
+
+async def programming_screens(camera: Camera, school: DemoSchool, window: AppWindow) -> None:
+    """Capture them over a grading page, which must be open."""
+    page: Any = current_page(window)
+    course = (await get_assignment(page.session, page.assignment_id)).course
+    students = [await open_session(school, name) for name in ("mia", "yusuf", "zofia")]
+    assignment = await seed_programming(page.session, students, course, NO_DUE_DATE, submit_file)
+    roster = await load_grading_roster(page.session, assignment=assignment)
+    capture, suite = camera.capture_dialog, SAMPLE_SUITE
+    await capture("python-tests", window, SuiteDialog(page, roster.row, suite))
+    await capture("python-run", window, RunDialog(page, page.messages, partial(program, STAR), suite))
+    read = partial(program, SUBMISSIONS[0])
+    await capture("python-results", window, RunTestsDialog(page, page.messages, read, suite.for_students()))
+    await capture("python-autograde", window, AutogradeDialog(page, roster, suite))
+    await archive_assignment(page.session, assignment=assignment)
+    for student in students:
+        student.sign_out()

@@ -1,0 +1,147 @@
+"""Writing tests, running programs and autograding, in real windows."""
+
+import pytest
+from PySide6.QtCore import Qt, QUrl
+from PySide6.QtTest import QTest
+
+from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
+from lms_desktop.client.autograding.suites import CRITERION_IDS, check_suite, load_suite, save_suite
+from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
+from lms_desktop.client.grading.grades import load_grading_roster
+from lms_desktop.client.grading.rubrics import save_criterion_scores
+from lms_desktop.client.records import load_copyable_records, load_records
+from lms_desktop.demo.programming import SAMPLE_SUITE, seed_programming
+from lms_desktop.demo.school import submit_file
+from lms_desktop.school.code_tests import StaffCodeTests, VisibleCodeTests
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.views.screen.page import Route
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+from tests.views.test_grading_page import GradingScenario, grader, intervals, scenario, school
+
+__all__ = ["grader", "intervals", "scenario", "school"]
+
+
+@pytest.fixture
+def assignment(scenario: GradingScenario, run) -> int:
+    room = scenario.classroom
+    return run(seed_programming(room.instructor, room.students, room.course, NO_DUE_DATE, submit_file))
+
+
+def open_page(actor: Actor, route: Route) -> None:
+    actor.page.context.navigate(route)
+    actor.settle()
+
+
+def test_tests_are_autosaved_validated_and_added_to_the_rubric(grader: Actor, tmp_path) -> None:
+    grader.choose_menu_item("grading.more", "grading.more.tests")
+    grader.type("suite.text", "2")
+    grader.type("suite.expected", "4")
+    grader.press("suite.validate")
+    grader.wait_for_text("Add a model solution")
+    grader.choose_menu_item("suite.add", "suite.add.output")
+    grader.press("suite.remove")
+    assert find_label_problems(grader.dialog("suite")) == []
+    grader.dialog("suite").close()
+    grader.choose_menu_item("grading.more", "grading.more.tests")
+    grader.wait_for_text("unsaved changes were restored")
+    (tmp_path / "main.py").write_text("print(2 * int(input()))")
+    grader.choose_menu_item("suite.add", "suite.add.files")
+    grader.choose_file(tmp_path / "main.py")
+    grader.wait_for_text("File contents")
+    grader.press("suite.validate")
+    grader.wait_for_text("1 of 1 test passed")
+    grader.press("tests.cancel")
+    grader.press("suite.ok")
+    grader.wait_until_closed("suite")
+    grader.wait_for_text("Visible tests")
+
+
+@pytest.mark.parametrize(
+    "case",
+    [
+        CodeTest(CaseKind.OUTPUT, "taken"),
+        CodeTest(CaseKind.UNIT, "main.py"),
+        CodeTest(CaseKind.SUPPORT, "main.py"),
+        CodeTest(CaseKind.SUPPORT, "../data"),
+        CodeTest(CaseKind.OUTPUT, "large", "x" * 600_000),
+    ],
+)
+def test_unusable_tests_are_rejected(case: CodeTest) -> None:
+    with pytest.raises(InvalidInputError):
+        check_suite(CodeTestSuite((CodeTest(CaseKind.OUTPUT, "taken"), case)))
+
+
+def test_students_get_only_visible_tests_and_copies_get_all(scenario, assignment: int, run) -> None:
+    room = scenario.classroom
+    mia, where = room.students[0], {"course": room.course, "assignment": assignment}
+    assert run(load_suite(mia, **where)).cases == SAMPLE_SUITE.cases[:3]
+    assert run(load_records(mia, StaffCodeTests, **where)) == []
+    with pytest.raises(CommandRejectedError):
+        run(save_suite(mia, CodeTestSuite(), **where))
+    assert run(load_suite(scenario.colleague, **where)) == SAMPLE_SUITE
+    copied = {type(record.content) for record in run(load_copyable_records(room.instructor, **where))}
+    assert {StaffCodeTests, VisibleCodeTests} <= copied
+
+
+def test_autograding_fills_drafts_and_keeps_manual_scores(grader: Actor, assignment: int) -> None:
+    session = grader.page.session
+
+    def roster():
+        grader.settle()
+        return grader.run(load_grading_roster(session, assignment=assignment))
+
+    def points() -> list[int | None]:
+        return [row.latest_grade.points for row in roster().rows if row.versions]
+
+    before = roster()
+    scores = dict.fromkeys(CRITERION_IDS.values(), (50, ""))
+    grader.run(
+        save_criterion_scores(
+            session, assignment=assignment, row=before.rows[0], rubric=before.rubric, scores=scores
+        )
+    )
+    open_page(grader, Route("grading", assignment))
+    grader.choose_menu_item("grading.more", "grading.more.autograde")
+    grader.wait_for_text("Submissions scored: 1 of 3")
+    assert points() == [100, 1000, None]
+    grader.press("autograde.replace")
+    grader.wait_for_text("Submissions scored: 2 of 3")
+    assert points() == [600, 1000, None]
+    assert not any(row.released for row in roster().rows)
+
+
+def test_run_takes_input_links_tracebacks_and_stops(grader: Actor, assignment: int) -> None:
+    open_page(grader, Route("grading", assignment))
+    grader.press("grading.run", settle=False)
+    for line in ("1 2", "two"):
+        grader.wait_for_text("waiting for input")
+        grader.type("run.input", line)
+        QTest.keyClick(grader.find("run.input"), Qt.Key.Key_Return)
+    grader.wait_for_text("stopped with an error")
+    output = grader.find("run.output")
+    assert output.toPlainText().startswith("Numbers: 1 2\nTarget: two\nTraceback")
+    assert 'href="frame:0"' in output.toHtml()
+    output.anchorClicked.emit(QUrl("frame:0"))
+    grader.settle()
+    assert "Target: " in grader.find("run.source.text").textCursor().selectedText()
+    grader.press("run.ok", settle=False)
+    grader.wait_for_text("waiting for input")
+    grader.press("run.stop", settle=False)
+    grader.wait_for_text("You stopped the program")
+
+
+def test_student_sees_a_diff_and_takes_it_to_the_tutor(open_app, scenario, assignment: int, run) -> None:
+    roster = run(load_grading_roster(scenario.classroom.instructor, assignment=assignment))
+    version = roster.rows[0].current_version
+    mia = open_app("A").sign_in("mia")
+    open_page(mia, Route("version", version.submission, "", version))
+    mia.press("code.test")
+    mia.wait_for_text("2 of 3 tests passed")
+    assert mia.find("tests.expected").toPlainText() == "  Searching 3 numbers\n≠ Index: 2\n"
+    assert mia.find("tests.actual").toPlainText() == "  Searching 3 numbers\n≠ Index: -1\n"
+    mia.press("tests.ask")
+    attached = mia.find("ask.attachment").toPlainText()
+    assert "def search" in attached
+    assert "Index: -1" in attached
+    assert "Last item" in mia.page.composer.toPlainText()
