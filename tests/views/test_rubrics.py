@@ -4,8 +4,12 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.client.courses import drafts
 from lms_desktop.client.grading import rubrics
+from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.home.inbox import InboxKind, load_inbox
+from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.views.screen.page import Route
 from tests.support.rubrics import RUBRIC, SPELLING, STRONG, WEAK, apply_items
 from tests.views.accessibility import find_label_problems
@@ -71,6 +75,23 @@ def test_new_rubric_is_validated_autosaved_and_exported(grader: Actor, tmp_path:
     assert grader.page.form.points.text() == "7.5"
     press(grader, "G Tab")
     assert grader.page.form.feedback.hasFocus()
+
+
+def test_rubric_written_for_a_draft_is_published_with_it(grader: Actor, scenario: GradingScenario) -> None:
+    session, course = scenario.classroom.instructor, scenario.classroom.course
+    content = Assignment("Essay", "", None, NO_DUE_DATE, session.zone, 500)
+    grader.run(drafts.save_draft(session, course=course, content=content))
+    (draft,) = grader.run(drafts.list_drafts(session, course=course))
+    grader.page.context.navigate(Route("course", course, "Course"))
+    menu = grader.find(f"course.draft.{draft.number}.more").menu()
+    menu.aboutToShow.emit()
+    next(action for action in menu.actions() if action.text() == "Ru&bric ...").trigger()
+    for field, text in {"title": "Method", "1.text": "Sound", "1.points": "5"}.items():
+        grader.type(f"rubric.1.{field}", text)
+    grader.press("rubric.ok")
+    grader.wait_until_closed("rubric")
+    published = grader.run(drafts.publish(session, course=course, content=content, draft=draft))
+    assert grader.run(load_rubric(session, course=course, assignment=published.record_id)).points == 500
 
 
 def test_keys_grade_and_an_edit_rescores_after_a_preview(omar: Actor, scenario: GradingScenario) -> None:

@@ -16,7 +16,7 @@ from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import Assignment, AssignmentRow
+from lms_desktop.school.assignments import Assignment, AssignmentRow, GradingType
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses import CourseRow, GroupRow, MemberRow
 from lms_desktop.school.deadlines import NO_DUE_DATE, DeadlineSource, has_passed
@@ -43,6 +43,7 @@ from lms_desktop.views.courses.materials import MaterialsTab
 from lms_desktop.views.courses.publishing import DraftsCard
 from lms_desktop.views.courses.roster import DueDateDialog, ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
+from lms_desktop.views.grading.rubric_editor import edit_rubric
 from lms_desktop.views.people.cohorts import CourseCohortsDialog
 from lms_desktop.views.people.invitations import ReinviteDialog, show_invitations
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -237,6 +238,10 @@ class AssignmentsTab(CourseTab):
                 self, self.context, Assignment, number
             ).open(),
         }
+        if item.quiz is None and item.content.grading is GradingType.POINTS:
+            general[_("Ru&bric ...")] = lambda: self.page.tasks.start(
+                edit_rubric(self.page, item), key="rubric"
+            )
         if item.quiz is None:
             general[_("&Live class view")] = lambda: self.context.navigate(Route("live", number, title))
             general[_("C&opy to a course ...")] = lambda: ReuseAssignmentDialog(

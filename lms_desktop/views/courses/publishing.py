@@ -18,7 +18,7 @@ from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
 from lms_desktop.school.announcements import AnnouncementRow
-from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.assignments import Assignment, AssignmentRow, GradingType
 from lms_desktop.school.materials import MaterialRow
 from lms_desktop.views.courses.base import (
     CourseTab,
@@ -30,6 +30,7 @@ from lms_desktop.views.courses.base import (
     more_menu,
     with_menu,
 )
+from lms_desktop.views.grading.rubric_editor import edit_rubric
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, Card, button, clear_layout, hbox, label, list_row, pill
@@ -267,6 +268,10 @@ class DraftsCard(Card):
         )
         publish = partial(api.publish, tab.session, course=tab.course, content=draft.content, draft=draft)
         actions: MenuActions = {_("&Edit ..."): lambda: self._on_edit(draft)}
+        if isinstance(draft.content, Assignment) and draft.content.grading is GradingType.POINTS:
+            actions[_("Ru&bric ...")] = lambda: tab.page.tasks.start(
+                edit_rubric(tab.page, draft), key="rubric"
+            )
         if api.get_solved_assignment(draft.content):
             actions[_("&Release solutions ...")] = lambda: self._release(draft)
         else:

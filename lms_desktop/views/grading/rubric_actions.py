@@ -69,7 +69,7 @@ class RubricActions:
 
     def _edit_rubric(self) -> None:
         if self._roster is not None:
-            RubricDialog(self._page, self._page.context, self._roster).open()
+            RubricDialog(self._page, self._page.context, self._roster, self._roster.rubric).open()
 
     def _edit_regrades(self) -> None:
         if self._roster is not None:

@@ -12,8 +12,9 @@ from PySide6.QtCore import QTimer, Signal
 from PySide6.QtWidgets import QLineEdit, QProgressBar, QWidget
 
 from lms_desktop.assessment.rubrics import MAX_CRITERIA, MAX_ITEMS, MAX_TEXT_LENGTH, CriterionKind, Rubric
+from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import GradingRoster, save_rescored_drafts
+from lms_desktop.client.grading.grades import GradingRoster, load_grading_roster, save_rescored_drafts
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubric_text import (
@@ -26,8 +27,9 @@ from lms_desktop.client.grading.rubric_text import (
 )
 from lms_desktop.client.grading.rubrics import RescoreLine, preview_rescore, save_rubric
 from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.school.assignments import Assignment, AssignmentRow
 from lms_desktop.views.screen.autosave import FormAutosave
-from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -166,16 +168,28 @@ def _blank_criterion() -> CriterionText:
 
 
 class RubricDialog(Dialog):
-    """Edits the rubric of the roster's assignment, and rescores its drafts."""
+    """Edits the rubric of a draft or published assignment, and rescores its draft grades."""
 
-    def __init__(self, parent: QWidget, context: PageContext, roster: GradingRoster) -> None:
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        target: GradingRoster | Draft[Assignment],
+        rubric: Rubric | None,
+    ) -> None:
         super().__init__(
             parent, "rubric", _("Rubric"), _("&Save rubric"), context.messages, risk="visible", width=780
         )
         self._session = context.session
-        self._roster = roster
-        self._base = roster.rubric
-        self.editor = CriteriaEditor(format_rubric(roster.rubric) if roster.rubric else [_blank_criterion()])
+        self._roster = None if isinstance(target, Draft) else target
+        self._course, self._base = target.row.course, rubric
+        if isinstance(target, Draft):
+            self._assignment, self._maximum = target.row.stable_id, target.content.points
+            notice = _("Shown to students once you publish. It is not private, so leave out the answers.")
+        else:
+            self._assignment, self._maximum = target.row.assignment, target.row.content.points
+            notice = _("Students can see the rubric as soon as you save it.")
+        self.editor = CriteriaEditor(format_rubric(rubric) if rubric else [_blank_criterion()])
         self._summary = Banner()
         self._effects: Table[RescoreLine] = Table(
             "rubric.effects",
@@ -195,7 +209,7 @@ class RubricDialog(Dialog):
         )
         self._progress = named(QProgressBar(), "rubric.progress", _("Rescoring"))
         self.add(
-            label(_("Students can see the rubric as soon as you save it."), "muted", wrap=True),
+            label(notice, "muted", wrap=True),
             self.editor,
             None,
         )
@@ -207,14 +221,14 @@ class RubricDialog(Dialog):
         self.editor.draft_changed.connect(self._preview)
         self._preview()
         self.on_submit = self._save
-        FormAutosave(self, context, str(roster.row.assignment))
+        FormAutosave(self, context, str(target.row.stable_id))
 
     def _preview(self) -> None:
         try:
             rubric = parse_rubric(self.editor.criteria)
         except InvalidInputError:
             return  # still being typed; saving reports it
-        lines, maximum = preview_rescore(self._roster, rubric), self._roster.row.content.points
+        lines, maximum = preview_rescore(self._roster, rubric) if self._roster else [], self._maximum
         text = _("Total: {total} points.")
         if not rubric.criteria:
             text = _("Saving removes the rubric. Existing grades keep their points.")
@@ -263,26 +277,37 @@ class RubricDialog(Dialog):
         self.messages.success(_("Exported {name}").format(name=written.name), hint=str(written.parent))
 
     async def _save(self) -> None:
-        rubric, row = parse_rubric(self.editor.criteria), self._roster.row
+        rubric, course, assignment = parse_rubric(self.editor.criteria), self._course, self._assignment
         seen, self._base = (
             self._base,
-            await load_rubric(self._session, course=row.course, assignment=row.assignment),
+            await load_rubric(self._session, course=course, assignment=assignment),
         )
         if self._base not in (seen, rubric):
             raise InvalidInputError(
                 _("Someone else changed this rubric while you were editing."),
                 hint=_("Save again to replace their version, or discard your changes to keep it."),
             )
-        sent = await save_rubric(self._session, course=row.course, assignment=row.assignment, rubric=rubric)
+        sent = await save_rubric(self._session, course=course, assignment=assignment, rubric=rubric)
         if sent.is_pending:
             self.messages.info(
                 _("Saved on this computer. It will sync when the school network is available.")
             )
             return
-        await save_rescored_drafts(self._session, assignment=row.assignment, on_progress=self._show_progress)
+        if self._roster is not None:
+            await save_rescored_drafts(self._session, assignment=assignment, on_progress=self._show_progress)
         self.messages.success(_("Rubric saved"))
 
     def _show_progress(self, done: int, total: int) -> None:
         self._progress.setRange(0, total)
         self._progress.setValue(done)
         self._progress.show()
+
+
+async def edit_rubric(page: Page, item: AssignmentRow | Draft[Assignment]) -> None:
+    """Load an assignment's rubric and any grades, and open the editor."""
+    if isinstance(item, Draft):
+        rubric = await load_rubric(page.session, course=item.row.course, assignment=item.row.stable_id)
+        RubricDialog(page, page.context, item, rubric).open()
+    else:
+        roster = await load_grading_roster(page.session, assignment=item.assignment)
+        RubricDialog(page, page.context, roster, roster.rubric).open()
