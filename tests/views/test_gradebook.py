@@ -140,8 +140,10 @@ def test_final_override_reaches_the_signed_report(omar, tmp_path: Path, capsys) 
     omar.press("gradebook.release")
     omar.press("release_column.ok")
     omar.wait_until(lambda: mia(omar).percent == 9000)
-    omar.page.save_reports(tmp_path)
+    omar.page.save_reports(tmp_path, then_print=True)
     omar.press("grade_reports.ok")
+    assert omar.dialog("print").maxPage() == len(list(tmp_path.glob("*/* - *.pdf"))) > 1
+    omar.dialog("print").reject()
     omar.wait_for_text("reports saved")
     (report,) = tmp_path.glob("*/mia - *.pdf")
     arguments = [str(report), "--data", str(omar.school.nodes[0].data)]

@@ -2,7 +2,8 @@
 
 import asyncio
 import hashlib
-from collections.abc import Callable
+import io
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from lms_desktop.client.errors import CannotDecryptError
@@ -73,3 +74,14 @@ async def save_reports(
             )
         on_progress(done)
     return [line.name for line in book.lines if line.unreadable]
+
+
+def merge_reports(paths: Iterable[Path]) -> bytes:
+    """Join saved reports into one unsigned PDF for a single print job. Blocks."""
+    from pypdf import PdfWriter  # slow to import
+
+    writer, output = PdfWriter(), io.BytesIO()
+    for path in paths:
+        writer.append(path)
+    writer.write(output)
+    return output.getvalue()

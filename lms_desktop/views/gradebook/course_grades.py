@@ -21,12 +21,12 @@ from lms_desktop.client.gradebook.reports import create_report, report_name
 from lms_desktop.i18n import _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.gradebook.dialogs import print_reports, report_menu
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     Card,
     ElidedLabel,
     ScrollPage,
-    button,
     clear_layout,
     divider,
     hbox,
@@ -52,9 +52,7 @@ class CourseGradesPage(Page):
         self.course_id = self._course = route.key
         self._student: int = route.item or self.session.person.number
         self._title, self._subtitle = ElidedLabel("", "title"), ElidedLabel("", "muted")
-        self._report = button(
-            _("Signed &report ..."), "course_grades.report", icon_name="print", on_click=self._choose_report
-        )
+        self._report = report_menu("course_grades.report", _("Signed &report"), self._choose_report)
         self.table: Table[ExplainedItem] = Table(
             "course_grades.items",
             _("Grades"),
@@ -115,17 +113,19 @@ class CourseGradesPage(Page):
         else:
             self.context.navigate(Route("assignment", assignment.assignment, self._book.title))
 
-    def _choose_report(self) -> None:
+    def _choose_report(self, *, then_print: bool) -> None:
         choose_save_path(
             self,
             _("Save signed report"),
             report_name(self._book.lines[0]),
-            lambda path: self.tasks.start(self.save_report(path), busy=self._report),
+            lambda path: self.tasks.start(self.save_report(path, then_print=then_print), busy=self._report),
         )
 
-    async def save_report(self, path: Path) -> None:
+    async def save_report(self, path: Path, *, then_print: bool = False) -> None:
         """Sign what the page shows and write it as a PDF."""
         await asyncio.to_thread(
             write_file, path, await create_report(self.session, self._book, self._book.lines[0])
         )
         self.messages.success(_("Exported {name}").format(name=path.name), hint=str(path.parent))
+        if then_print:
+            await print_reports(self, [path])

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import statistics
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 
 from PySide6.QtWidgets import QProgressBar, QWidget
@@ -16,16 +18,16 @@ from lms_desktop.client.gradebook.book import Gradebook, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, mark_text, release_manual_grades, save_edits
 from lms_desktop.client.gradebook.explanation import format_percent
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.gradebook.reports import save_reports
+from lms_desktop.client.gradebook.reports import merge_reports, report_name, save_reports
 from lms_desktop.client.gradebook.settings import delete_manual_column, save_manual_column
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.gradebook import ManualColumn
 from lms_desktop.views.screen.autosave import FormAutosave
-from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
-from lms_desktop.views.widgets.common import Banner, label, named, set_visible
+from lms_desktop.views.widgets.common import Banner, label, menu_button, named, set_visible
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.tables import Column, Table
@@ -224,14 +226,42 @@ class GradeStatisticsDialog(Dialog):
         self._summary.setText(text.format(n=len(percents), total=len(book.lines), **texts))
 
 
+def report_menu(name: str, text: str, choose: Callable[..., None]) -> QWidget:
+    """Create a menu that calls `choose(then_print=...)`. Printing also saves: only files can be verified."""
+    return menu_button(
+        name,
+        text,
+        [
+            ("print", "print", _("Save and &print ..."), partial(choose, then_print=True)),
+            ("save", "download", _("&Save as PDF ..."), partial(choose, then_print=False)),
+        ],
+    )
+
+
+async def print_reports(page: Page, paths: list[Path]) -> None:
+    """Open the print dialog for saved reports."""
+    from lms_desktop.views.viewer.printing import print_pdf  # not needed for the first screen
+
+    data = await asyncio.to_thread(merge_reports, paths)
+    await print_pdf(page, data, _("Grade report"), tasks=page.tasks, messages=page.messages)
+
+
 class GradeReportsDialog(Dialog):
     """Writes a signed report for every student, with progress. Cancel stops it."""
 
-    def __init__(self, parent: QWidget, context: PageContext, course: int, folder: Path) -> None:
+    def __init__(self, parent: Page, course: int, folder: Path, *, then_print: bool) -> None:
+        context = parent.context
         super().__init__(
-            parent, "grade_reports", _("Save signed reports"), _("&Sign and save"), context.messages
+            parent,
+            "grade_reports",
+            _("Save signed reports"),
+            _("&Sign and print") if then_print else _("&Sign and save"),
+            context.messages,
         )
         self._session, self._course, self._folder = context.session, course, folder
+        self._saved: list[Path] = []
+        if then_print:
+            self.accepted.connect(partial(self._print, parent))
         text = _(
             "One PDF per student, with their released grades and total, will be saved in {folder}. "
             "Earlier reports there are replaced."
@@ -240,12 +270,17 @@ class GradeReportsDialog(Dialog):
         self._bar = _add_progress_bar(self)
         self.on_submit = self._save
 
+    def _print(self, page: Page) -> None:
+        if self._saved:
+            page.tasks.start(print_reports(page, self._saved))
+
     async def _save(self) -> None:
         self._bar.show()
         book = await load_gradebook(self._session, course=self._course)
         self._bar.setMaximum(len(book.lines))
         skipped = await save_reports(self._session, book, self._folder, self._bar.setValue)
-        count = len(book.lines) - len(skipped)
+        self._saved = [self._folder / report_name(line) for line in book.lines if not line.unreadable]
+        count = len(self._saved)
         text = ngettext("{n} report saved", "{n} reports saved", count).format(n=count)
         if skipped:
             hint = _("Skipped because some grades cannot be opened: {names}.")

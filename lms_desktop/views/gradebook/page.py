@@ -139,11 +139,7 @@ class GradebookPage(Page):
             accessible_name=_("Grading scheme"),
             on_click=lambda: SchemeDialog(self, context, self.table.rows.book).open(),
         )
-        self._reports = button(
-            _("Re&ports ..."),
-            "gradebook.reports",
-            on_click=lambda: choose_folder(self, _("Save signed reports"), self.save_reports),
-        )
+        self._reports = dialogs.report_menu("gradebook.reports", _("Re&ports"), self._choose_report_folder)
         self._export_menu = menu_button(
             "gradebook.export",
             _("&Export"),
@@ -322,11 +318,14 @@ class GradebookPage(Page):
         await export_gradebook(await self._complete_book(), path, layout)
         self.messages.success(_("Exported {name}").format(name=path.name), hint=str(path.parent))
 
-    def save_reports(self, folder: Path) -> None:
+    def _choose_report_folder(self, *, then_print: bool) -> None:
+        choose_folder(self, _("Save signed reports"), partial(self.save_reports, then_print=then_print))
+
+    def save_reports(self, folder: Path, *, then_print: bool = False) -> None:
         """Offer to write every student's signed report into a subfolder named after the course."""
         book = self.table.rows.book
         dialogs.GradeReportsDialog(
-            self, self.context, self._course, folder / portable_name(book.title)
+            self, self._course, folder / portable_name(book.title), then_print=then_print
         ).open()
 
     def _open_student(self, line: GradebookLine) -> None:
