@@ -123,11 +123,21 @@ def test_one_criterion_across_students_without_names(omar: Actor, scenario: Grad
     omar.press("grading.one_criterion")
     assert [row.name for row in omar.page.list.rows.rows] == ["Student 1", "Student 2", "Student 3"]
     assert "Mia" not in omar.visible_text(omar.page)
+    omar.wait_until(lambda: "mia" not in omar.page.file.export_name.name.lower())
+    assert omar.page.chooser.format_name("Mia_essay.pdf") == "…_essay.pdf"
     press(omar, "] 0 Z 2")
     omar.wait_for_text("0 to grade")
     wait_for_commit(omar, scenario, lambda rows: all(row.saved_grade for row in rows[:2]))
     style = RUBRIC.criteria[1]
     assert [row.saved_grade.rubric.score(style) for row in committed_rows(omar, scenario)[:2]] == [800, 500]
+
+
+@pytest.mark.parametrize(
+    ("name", "shown"),
+    [("ZOË-mlarsen2.docx", "…-…2.docx"), ("EssayLi/list.py", "…/list.py"), ("13001 py.py", "… ….py")],
+)
+def test_hidden_names_are_masked_in_file_names(name: str, shown: str) -> None:
+    assert rubrics.redact_file_name(frozenset({"zoe", "larsen", "li", "py", "13001"}), name) == shown
 
 
 def test_colleague_on_the_same_criterion_is_shown_and_feedback_is_kept(

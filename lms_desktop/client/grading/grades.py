@@ -164,6 +164,7 @@ class GradingRoster:
     Attributes:
         files: File lists by submission ID, for submissions that are or have been current.
         generated: The names of tool-generated files, by submission ID.
+        hidden_names: After `hide_names`, the normalised words of all names and usernames.
     """
 
     row: AssignmentRow
@@ -173,6 +174,7 @@ class GradingRoster:
     generated: Mapping[int, Collection[str]] = field(default_factory=dict)
     rubric: Rubric | None = None
     regrades: Regrades = field(default_factory=Regrades)
+    hidden_names: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,8 @@
 """Editing an assignment's rubric, scoring criteria automatically and grading without names."""
 
 import hashlib
+import re
+import unicodedata
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from dataclasses import replace as replace_fields
@@ -27,6 +29,10 @@ from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.rubrics import AssignmentRubric
 from lms_desktop.trust.wire import WireError, decode, encode
+
+_WORD = re.compile(r"[^\W\d_]+|\d{4,}")
+_CAMEL_CASE = re.compile(r"(?<=[a-z])(?=[A-Z])")
+_MIN_SUBSTRING_BYTES = 4  # shorter names occur inside ordinary words
 
 
 def check_rubric(rubric: Rubric) -> None:
@@ -122,4 +128,29 @@ def hide_names(roster: GradingRoster) -> GradingRoster:
     numbered = (
         replace(row, name=_("Student {number}").format(number=number)) for number, row in enumerate(rows, 1)
     )
-    return replace_fields(roster, rows=tuple(numbered))
+    words = frozenset(
+        word for row in rows for word in _WORD.findall(_fold(f"{row.name} {row.username}")) if len(word) > 1
+    )
+    return replace_fields(roster, rows=tuple(numbered), hidden_names=words)
+
+
+def redact_file_name(hidden_names: frozenset[str], name: str) -> str:
+    """Replace the words of a path that contain one of `GradingRoster.hidden_names`, keeping its extension."""
+    if not hidden_names:
+        return name
+
+    def redact(match: re.Match[str]) -> str:
+        word = _fold(match[0])
+        is_name = not hidden_names.isdisjoint(map(_fold, _CAMEL_CASE.split(match[0]))) or any(
+            hidden in word and len(hidden.encode()) >= _MIN_SUBSTRING_BYTES for hidden in hidden_names
+        )
+        return "…" if is_name else match[0]
+
+    stem = re.sub(r"\.[a-z0-9]{1,5}$", "", name)
+    return _WORD.sub(redact, unicodedata.normalize("NFC", stem)) + name[len(stem) :]
+
+
+def _fold(text: str) -> str:
+    return "".join(
+        char for char in unicodedata.normalize("NFKD", text.casefold()) if not unicodedata.combining(char)
+    )

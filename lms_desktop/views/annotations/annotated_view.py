@@ -133,7 +133,7 @@ class AnnotatedView(QWidget):
         shown = {self.selected.id: self.selected} if self.selected else {}
         shown |= {annotation.id: annotation for annotation in self.annotations}
         numbered, path = number_annotations(shown.values()), self.file.path
-        self.list.set_annotations(numbered, path)
+        self.list.set_annotations(numbered, path, self.file.format_name)
         if self.layer is not None:
             in_file = [entry for entry in numbered if entry[1].path == path]
             self.layer.set_annotations(in_file, self.selected.id if self.selected else 0)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from PySide6.QtCore import QEvent, QObject, QRect, QSignalBlocker, Qt, Signal
 from PySide6.QtGui import QKeyEvent, QKeySequence, QTextCursor
@@ -101,7 +101,12 @@ class AnnotationList(QListWidget):
         for signal in (self.clicked, self.activated):
             signal.connect(lambda index: self.chosen.emit(self._annotations[index.row()]))
 
-    def set_annotations(self, numbered: Sequence[tuple[int, Annotation]], open_path: tuple[str, ...]) -> None:
+    def set_annotations(
+        self,
+        numbered: Sequence[tuple[int, Annotation]],
+        open_path: tuple[str, ...],
+        format_name: Callable[[str], str],
+    ) -> None:
         """List the annotations, with one entry per page for all pen strokes that have no comment."""
         entries: dict[object, tuple[int, Annotation]] = {}
         for number, annotation in numbered:
@@ -111,7 +116,10 @@ class AnnotationList(QListWidget):
             )
         self._annotations = [annotation for _number, annotation in entries.values()]
         show_files = any(annotation.path != open_path for annotation in self._annotations)
-        texts = [_describe(*entry, show_file=show_files) for entry in entries.values()]
+        texts = [
+            _describe(number, annotation, format_name(annotation.path[-1]) if show_files else "")
+            for number, annotation in entries.values()
+        ]
         if texts != [self.item(row).text() for row in range(self.count())]:
             current = self.currentRow()
             self.clear()
@@ -119,7 +127,7 @@ class AnnotationList(QListWidget):
             self.setCurrentRow(current)
 
 
-def _describe(number: int, annotation: Annotation, *, show_file: bool) -> str:
+def _describe(number: int, annotation: Annotation, file_name: str) -> str:
     first, last = (line + 1 for line in annotation.lines)
     if annotation.kind is not AnnotationKind.LINES:
         place = _("Page {page}").format(page=annotation.page + 1)
@@ -127,7 +135,7 @@ def _describe(number: int, annotation: Annotation, *, show_file: bool) -> str:
         place = _("Line {line}").format(line=first)
     else:
         place = _("Lines {first} to {last}").format(first=first, last=last)
-    heading = " · ".join((*(annotation.path[-1:] if show_file else ()), place, annotation.author_name))
+    heading = " · ".join(filter(None, (file_name, place, annotation.author_name)))
     if number:
         return f"{heading}\n{number}. {annotation.text}"
     return "\n".join((heading, _("Drawing") if annotation.kind is AnnotationKind.INK else _("Highlight")))

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 
 from PySide6.QtWidgets import QWidget
 
@@ -14,6 +15,7 @@ from lms_desktop.client.grading.grades import (
     GradingRow,
     open_submission,
 )
+from lms_desktop.client.grading.rubrics import redact_file_name
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.file_view import FileView
@@ -33,6 +35,7 @@ class DuplicateFilesBanner(Banner):
         compare = button(_("Com&pare ..."), "grading.compare", on_click=self._compare)
         super().__init__("", "accent", compare)
         self._context = context
+        self._format_name: Callable[[str], str] = str
         self._index: DuplicateIndex | None = None
         self._student: GradingRow | None = None
         self._duplicates: tuple[DuplicateFile, ...] = ()
@@ -40,6 +43,7 @@ class DuplicateFilesBanner(Banner):
     def set_roster(self, roster: GradingRoster, student: GradingRow | None) -> None:
         """Rebuild the duplicate index and show the result for `student`."""
         self._index = DuplicateIndex(roster)
+        self._format_name = partial(redact_file_name, roster.hidden_names)
         self.show_student(student)
 
     def show_student(self, student: GradingRow | None) -> None:
@@ -52,20 +56,28 @@ class DuplicateFilesBanner(Banner):
             list(dict.fromkeys(other.name for duplicate in duplicates for other, _file in duplicate.others))
         )
         text = _("Also submitted by {names}: {files}").format(
-            names=names, files=summarize_names([duplicate.own.name for duplicate in duplicates])
+            names=names,
+            files=summarize_names([self._format_name(duplicate.own.name) for duplicate in duplicates]),
         )
         self.set_message(text if duplicates else "", "accent")
 
     def _compare(self) -> None:
         if self._student is not None and self._duplicates:
-            DuplicateFilesDialog(self, self._context, self._student, self._duplicates).open()
+            DuplicateFilesDialog(
+                self, self._context, self._student, self._duplicates, self._format_name
+            ).open()
 
 
 class DuplicateFilesDialog(Dialog):
     """Shows identical files side by side with their submission times, leaving judgement to the grader."""
 
     def __init__(
-        self, parent: QWidget, context: PageContext, student: GradingRow, duplicates: Sequence[DuplicateFile]
+        self,
+        parent: QWidget,
+        context: PageContext,
+        student: GradingRow,
+        duplicates: Sequence[DuplicateFile],
+        format_name: Callable[[str], str],
     ) -> None:
         window_size = parent.window().size()
         width = window_size.width() - WINDOW_MARGIN_X
@@ -76,10 +88,11 @@ class DuplicateFilesDialog(Dialog):
         self._duplicates = duplicates
         self.file = DropDown("same.file", _("File"))
         self.other_student = DropDown("same.student", _("Student"))
-        self.file.addItems([duplicate.own.name for duplicate in duplicates])
+        self.file.addItems([format_name(duplicate.own.name) for duplicate in duplicates])
         self._titles = (label("", "strong", wrap=True), label("", "strong", wrap=True))
         self.views = (FileView("same.own", self.tasks), FileView("same.theirs", self.tasks))
         for view in self.views:
+            view.format_name = format_name
             view.setMinimumHeight(max(window_size.height() - WINDOW_MARGIN_Y, 200))
             self.finished.connect(lambda _result, view=view: view.close_file())
         sides = (vbox(*side) for side in zip(self._titles, self.views, strict=True))
@@ -107,6 +120,6 @@ class DuplicateFilesDialog(Dialog):
         for (student, file), title, view in zip(pair, self._titles, self.views, strict=True):
             assert student.current_version is not None
             when = format_exact_time(student.current_version.timestamp, self._context.zone)
-            title.setText(f"{student.name}: {file.name}, {when}")
+            title.setText(f"{student.name}: {view.format_name(file.name)}, {when}")
             submission = await open_submission(self._context.session, version=student.current_version)
             await view.show_file(file.name, await submission.read(file))

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable
 from contextlib import suppress
+from functools import partial
 from pathlib import PurePosixPath
 
 from msgspec.structs import replace
@@ -21,6 +22,7 @@ from lms_desktop.client.grading.bulk_download import student_folder_name
 from lms_desktop.client.grading.comment_bank import Comment, apply_points_adjustment
 from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow
+from lms_desktop.client.grading.rubrics import redact_file_name
 from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.i18n import N_, _
@@ -252,6 +254,10 @@ class GradingPage(Page):
     def show_roster(self, roster: api.GradingRoster, *, is_stale: bool = False) -> None:
         """Update the page. A stale roster, which predates the latest save, leaves the form unchanged."""
         is_first_load = self._roster is None
+        names_toggled = self._roster is not None and bool(self._roster.hidden_names) != bool(
+            roster.hidden_names
+        )
+        self.chooser.format_name = self.file.format_name = partial(redact_file_name, roster.hidden_names)
         self._roster = roster
         self.form.set_roster(roster)
         self._code_actions.set_roster(roster)
@@ -283,6 +289,8 @@ class GradingPage(Page):
             self.list.setFocus()
         elif not is_stale:
             self._update_current_student(roster)
+        if names_toggled and self._row is not None:
+            self._show_version(self._row.current_version)
         self.autosaver.on_roster_loaded(roster.rows, is_stale=is_stale)
 
     def _update_current_student(self, roster: api.GradingRoster) -> None:
@@ -548,7 +556,9 @@ class GradingPage(Page):
         if self._row is None or not isinstance(self._open_files, DecryptedSubmission):
             return file
         prefix = student_folder_name(self._row, self._open_files.version)
-        return replace(file, name=f"{prefix} - {PurePosixPath(file.name).name}")
+        if self._roster is not None and self._roster.hidden_names:
+            prefix = self._row.name
+        return replace(file, name=f"{prefix} - {self.file.format_name(PurePosixPath(file.name).name)}")
 
     # Release and regrading
 

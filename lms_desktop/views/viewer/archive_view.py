@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from PySide6.QtCore import Qt, Signal
 from PySide6.QtWidgets import QHeaderView, QTreeWidget, QTreeWidgetItem
 
@@ -19,7 +21,7 @@ class ArchiveView(QTreeWidget):
 
     chosen = Signal(object)
 
-    def __init__(self, area: str, listing: ArchiveListing) -> None:
+    def __init__(self, area: str, listing: ArchiveListing, format_name: Callable[[str], str] = str) -> None:
         super().__init__()
         named(self, f"{area}.archive", _("Files in the archive"))
         self.setHeaderLabels([_("Name"), _("Size")])
@@ -30,7 +32,7 @@ class ArchiveView(QTreeWidget):
         folders: dict[str, QTreeWidgetItem] = {"": self.invisibleRootItem()}
         self._folder_icon, file_icon = icon("archive", "muted"), icon("file", "muted")
         for file in sorted(listing.files, key=lambda member: member.name.casefold()):
-            folder, _slash, name = file.name.rpartition("/")
+            folder, _slash, name = format_name(file.name).rpartition("/")
             item = QTreeWidgetItem(self._folder_item(folders, folder), [name, format_size(file.size)])
             item.setIcon(0, file_icon)
             item.setData(0, Qt.ItemDataRole.UserRole, file)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from PySide6.QtCore import QUrl, Signal
 
@@ -214,6 +214,7 @@ class FileChooser(DropDown):
 
     def __init__(self, object_name: str) -> None:
         super().__init__(object_name, _("File"))
+        self.format_name: Callable[[str], str] = str
         self.setSizeAdjustPolicy(DropDown.SizeAdjustPolicy.AdjustToMinimumContentsLengthWithIcon)
         self.setMinimumContentsLength(12)
         self.activated.connect(lambda number: self.chosen.emit(self.itemData(number)))
@@ -234,7 +235,7 @@ class FileChooser(DropDown):
         ordered = sorted(files, key=lambda file: file.name in generated)
         for file in ordered:
             kind = f"  ·  {_(generated[file.name].value)}" if file.name in generated else ""
-            self.addItem(f"{file.name}  ·  {format_size(file.size)}{kind}", file)
+            self.addItem(f"{self.format_name(file.name)}  ·  {format_size(file.size)}{kind}", file)
         self.setVisible(len(files) > 1)
         if files:
             self.setCurrentIndex(ordered.index(current or default_file(files)))

@@ -86,6 +86,8 @@ class FileView(QWidget):
     ) -> None:
         super().__init__()
         self._area = area
+        self.format_name: Callable[[str], str] = str
+        """Turns a file name into the text that is displayed for it."""
         self._tasks = tasks
         self._open_files: list[_OpenFile] = []  # enclosing archives, then the displayed file
         self._document: PreviewDocument | None = None  # set only for unpaginated content
@@ -251,7 +253,9 @@ class FileView(QWidget):
             extracted = ExtractResult(problem="limits")
         if extracted.problem:
             raise InvalidInputError(_(PROBLEM_MESSAGES[extracted.problem]), location=file.name)
-        export_name = FileEntry(file.name, len(extracted.data), hashlib.sha256(extracted.data).digest())
+        export_name = FileEntry(
+            self.format_name(file.name), len(extracted.data), hashlib.sha256(extracted.data).digest()
+        )
         await self._show([*self._open_files, _OpenFile(file.name, export_name, extracted.data, archive)])
 
     async def _show(self, files: list[_OpenFile]) -> None:
@@ -299,7 +303,7 @@ class FileView(QWidget):
             case CsvContent():
                 return CsvView(self._area, content)
             case ArchiveListing():
-                view = ArchiveView(self._area, content)
+                view = ArchiveView(self._area, content, self.format_name)
                 view.chosen.connect(
                     lambda file: self._tasks.start(self._open_member(document, content, file), key="open")
                 )
@@ -354,7 +358,7 @@ class FileView(QWidget):
                 old.deleteLater()
         self.view = view
         archive_name = self._open_files[-2].name if len(self._open_files) > 1 else ""
-        relabel(self._back_button, _("Back to {name}").format(name=archive_name))
+        relabel(self._back_button, _("Back to {name}").format(name=self.format_name(archive_name)))
         self._back_button.setVisible(bool(archive_name))
         if had_focus:
             view.setFocus()
