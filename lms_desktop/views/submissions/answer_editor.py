@@ -10,7 +10,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.submissions import SubmissionRow
 from lms_desktop.views.screen.autosave import TextAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import button, hbox, label, named, vbox
+from lms_desktop.views.widgets.common import button, hbox, label, named, shortcut, vbox
 
 MIN_EDITOR_HEIGHT = 400
 
@@ -24,7 +24,6 @@ class TypedAnswerEditor(QWidget):
         self.text = named(QPlainTextEdit(), "submission.answer", _("Your answer"))
         self.text.setPlaceholderText(_("Type your answer here"))
         self.setMinimumHeight(MIN_EDITOR_HEIGHT)
-        self.text.setTabChangesFocus(True)
         self.autosave = TextAutosave(self.text, context)
         self._words = label("", "muted")
         self.text.textChanged.connect(self._count_words)
@@ -32,7 +31,13 @@ class TypedAnswerEditor(QWidget):
         self.submit_button = button(
             _("&Submit"), "submission.submit_answer", kind="primary", icon_name="send", on_click=on_submit
         )
-        hint = label(_("Your draft is saved on this computer until you submit."), "small", wrap=True)
+        # Tab indents. If it moved to the button, the next space would submit an unfinished answer.
+        shortcut(self.text, "Esc", self.submit_button.setFocus, inside=True)
+        hint = label(
+            _("Your draft is saved on this computer until you submit. Esc leaves the box."),
+            "small",
+            wrap=True,
+        )
         self.setLayout(vbox(self.text, hint, hbox(self._words, None, self.submit_button), gap=8, stretch=0))
 
     async def revise(self, version: SubmissionRow) -> None:
