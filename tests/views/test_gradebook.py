@@ -69,6 +69,9 @@ def test_typed_grade_is_a_draft_until_released_and_the_student_sees_the_same_tot
     student = open_app("B").sign_in("mia")
     student.window.shell.navigate(Route("grades"))
     student.wait_for_text("87% (B)")
+    student.wait_for_text("Applied")
+    student.settle()
+    assert not student.find("grades.total.1").visibleRegion().isEmpty()
     student.window.shell.navigate(Route("course_grades", omar.page.course_id))
     student.wait_for_text("90% × 80% + 75% × 20% = 87% (B)")
 
@@ -92,12 +95,30 @@ def test_submission_reloads_one_line_and_typing_survives_it_and_navigation(omar,
     omar.wait_until(lambda: mia(omar).cells[column].latest.points == 300)
 
 
+def test_error_goes_away_when_the_invalid_entry_is_cleared(omar) -> None:
+    select(omar, "Final override")
+    enter(omar, "oops")
+    omar.wait_for_text("was not saved")
+    select(omar, "Final override")
+    omar.press_keys("Del")
+    omar.wait_until(lambda: "was not saved" not in omar.visible_text(omar.window))
+
+
+def test_release_includes_the_cell_being_typed(omar) -> None:
+    select(omar, "Sorting by Hand")
+    QTest.keyClicks(omar.page.table, "3")
+    omar.press("gradebook.release")
+    assert omar.find("release.ok").text() == "&Release 1 grade"
+
+
 def test_add_column_paste_chart_and_delete(omar) -> None:
+    override = select(omar, "Final override")
     omar.choose_menu_item("gradebook.columns", "gradebook.columns.add")
     omar.type("column_dialog.title", "Oral")
     omar.press("column_dialog.ok")
     omar.wait_until_closed("column_dialog")
     omar.settle()
+    assert omar.page.table.rows.item_number(omar.page.table.currentIndex()) == override + 1
     column = select(omar, "Oral")
     QGuiApplication.clipboard().setText("zofia\t3\r\nnobody\t4\r\nmia\t9,5\r\n")
     omar.press_keys("Ctrl+V")

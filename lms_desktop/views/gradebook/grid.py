@@ -73,11 +73,14 @@ def _sort_key(points: int | None) -> int:
 class GradebookModel(RowsModel[GradebookLine]):
     """A gradebook's lines. Emits `edited(CellEdit)` when the user changes a cell.
 
+    Emits `reverted((student, item ID))` when a failed edit is replaced with the saved grade.
+
     Attributes:
         unsaved: Edits by (student, item ID), which are displayed until the ledger has them.
     """
 
     edited = Signal(object)
+    reverted = Signal(object)
     book: Gradebook
 
     def __init__(self, parent: QWidget) -> None:
@@ -173,6 +176,8 @@ class GradebookModel(RowsModel[GradebookLine]):
         if edit.error or edit.is_change or (earlier and not earlier.error):
             self.unsaved[edit.student, edit.item.id] = edit
             self.edited.emit(edit)
+        elif earlier:
+            self.reverted.emit((edit.student, edit.item.id))
         self.dataChanged.emit(index, index)
 
 
@@ -254,6 +259,7 @@ class GradeGrid(QTableView):
 
     def show_book(self, book: Gradebook) -> None:
         """Show a gradebook's columns and students. Loaded cells stay if the columns are the same."""
+        selected = self._selected_cell()
         if not self.rows.columns or self.rows.book.columns != book.columns:
             self.commit_editor()
             self.sortByColumn(-1, Qt.SortOrder.AscendingOrder)
@@ -264,6 +270,22 @@ class GradeGrid(QTableView):
         if shown.keys() != lines.keys():
             self.commit_editor()
             self.rows.set_rows([shown.get(key, line) for key, line in lines.items()])
+        if selected is not None and not self.currentIndex().isValid():
+            self._select_cell(*selected)
+
+    def _selected_cell(self) -> tuple[int, int] | None:
+        """Return the student and item ID of the current cell, if it is a grade."""
+        index = self.currentIndex()
+        if not index.isValid() or (number := self.rows.item_number(index)) is None:
+            return None
+        return self.rows.row_at(index.row()).student, self.rows.book.columns[number].id
+
+    def _select_cell(self, student: int, item: int) -> None:
+        students, items = list(map(_STUDENT, self.rows.rows)), [shown.id for shown in self.rows.book.columns]
+        if student in students and item in items:
+            self.setCurrentIndex(
+                self.rows.index(students.index(student), items.index(item) + FIRST_ITEM_COLUMN)
+            )
 
     def commit_editor(self) -> None:
         """Save what is being typed, if anything."""

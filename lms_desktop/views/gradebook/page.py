@@ -57,6 +57,7 @@ class GradebookPage(Page):
     """The gradebook of one course."""
 
     reload_on = _LINE_AREAS | Changes.ASSIGNMENTS | Changes.PEOPLE | Changes.COURSES
+    needs_full_width = True
     shortcut_help = (
         (N_("Enter"), N_("Grade the selected student. On a total, show its calculation")),
         (N_("F2"), N_("Edit the selected grade")),
@@ -74,6 +75,7 @@ class GradebookPage(Page):
         self._cell_locks: defaultdict[tuple[int, int], asyncio.Lock] = defaultdict(asyncio.Lock)
         self.table = GradeGrid()
         self.table.rows.edited.connect(lambda edit: context.run_save(self._save(edit)))
+        self.table.rows.reverted.connect(lambda key: context.messages.resolved.emit(f"gradebook.{key}"))
         self.table.open_requested.connect(self._open_cell)
         self.table.student_clicked.connect(self._open_student)
         self.table.paste_requested.connect(lambda text: self.tasks.start(self._paste(text), key="action"))
@@ -284,6 +286,8 @@ class GradebookPage(Page):
         from lms_desktop.views.grading.release_dialogs import ReleaseDialog  # not needed for the first screen
 
         item = self._require_item()
+        self.table.commit_editor()  # Alt+R leaves the focus in the cell
+        await asyncio.sleep(0)  # lets that save take its lock
         for lock in list(self._cell_locks.values()):
             async with lock:  # include the grade that was typed last
                 pass

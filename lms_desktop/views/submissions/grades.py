@@ -47,6 +47,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
 
+MAX_TOTALS_HEIGHT = 220
 MAX_SIDE_PANEL_WIDTH = 480
 
 
@@ -102,16 +103,16 @@ class GradesPage(Page):
         self.table.row_selected.connect(self._on_select)
         self.table.row_activated.connect(self._open)
         self._detail = vbox(gap=14)
-        self._totals_box = vbox()
+        self._totals = ScrollPage(padding=0)
+        self._totals.hide()
         self._progress_box = vbox()
         side = ScrollPage(padding=0, gap=14)
         side.setMinimumWidth(320)
         side.setMaximumWidth(MAX_SIDE_PANEL_WIDTH)
         side.body.addLayout(self._detail)
-        side.body.addLayout(self._totals_box)
         side.body.addLayout(self._progress_box)
         side.body.addStretch(1)
-        panes = (self.table, side)
+        panes = (wrap_layout(vbox(self.table, self._totals, gap=14, stretch=0)), side)
         splitter = make_splitter("grades.split", _("Grades and details"), *panes, sizes=[690, 330], gap=16)
         content = wrap_layout(
             vbox(
@@ -149,10 +150,14 @@ class GradesPage(Page):
             for number, book in enumerate(books)
             for total in (format_total(book.scheme, line.percent) for line in book.lines)
         ]
-        clear_layout(self._totals_box)
+        clear_layout(self._totals.body)
+        self._totals.setVisible(bool(rows))
         if rows:
             heading = hbox(label(_("Course totals"), "section"), margins=(12, 10, 12, 4))
-            self._totals_box.addWidget(Card(heading, *rows, gap=0, padding=4))
+            card = Card(heading, *rows, gap=0, padding=4)
+            self._totals.body.addWidget(card)
+            card.show()  # so that it is styled before it is measured
+            self._totals.setFixedHeight(min(card.sizeHint().height(), MAX_TOTALS_HEIGHT))
 
     def show_grades(
         self, entries: tuple[api.StudentGradeEntry, ...], progress: Sequence[ProgressRow]
