@@ -1,6 +1,8 @@
 """Writing a rubric, grading with it and answering regrade requests, in real windows."""
 
+import asyncio
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -10,6 +12,7 @@ from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.home.inbox import InboxKind, load_inbox
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.page import Route
 from tests.support.rubrics import RUBRIC, SPELLING, STRONG, WEAK, apply_items
 from tests.views.accessibility import find_label_problems
@@ -84,7 +87,6 @@ def test_rubric_written_for_a_draft_is_published_with_it(grader: Actor, scenario
     (draft,) = grader.run(drafts.list_drafts(session, course=course))
     grader.page.context.navigate(Route("course", course, "Course"))
     menu = grader.find(f"course.draft.{draft.number}.more").menu()
-    menu.aboutToShow.emit()
     next(action for action in menu.actions() if action.text() == "Ru&bric ...").trigger()
     for field, text in {"title": "Method", "1.text": "Sound", "1.points": "5"}.items():
         grader.type(f"rubric.1.{field}", text)
@@ -116,6 +118,30 @@ def test_keys_grade_and_an_edit_rescores_after_a_preview(omar: Actor, scenario: 
     assert omar.page.form.points.text() == "10.5"
     press(omar, "Ctrl+Z")
     wait_for_commit(omar, scenario, lambda rows: points(rows)[1] != 1050)
+
+
+def test_partly_graded_work_is_marked_and_names_the_applied_level(omar: Actor) -> None:
+    press(omar, "Return 2")
+    assert omar.find("grading.criterion.2").hasFocus()
+    assert RUBRIC.criteria[0].items[1].text in omar.visible_text(omar.page.form)
+    press(omar, "J")
+    omar.wait_until(lambda: grading_badge(omar.page.list.rows.rows[0])[0] == "Partly graded")
+
+
+def test_previous_work_disappears_while_the_next_is_decoded(grader: Actor) -> None:
+    page = grader.page
+    press(grader, "J")
+    grader.wait_until(lambda: page.file.path)
+    page.file.preload("other.txt", b"Someone else's")
+    with patch.object(page.file, "_load", lambda file: asyncio.Event().wait()):
+        page.move_selection(-1)
+        grader.wait_until(lambda: not page.file.path)
+    page.move_selection(1)
+
+
+def test_comment_bank_opens_over_the_middle_of_the_window(grader: Actor) -> None:
+    press(grader, "/")
+    assert grader.dialog("bank").x() > grader.window.x() + 20
 
 
 def test_one_criterion_across_students_without_names(omar: Actor, scenario: GradingScenario) -> None:

@@ -148,13 +148,13 @@ class GradingForm(QWidget):
                 self._adjustment,
                 self.error_banner,
                 feedback_field,
+                self.regrade_button,
                 hbox(self.return_edited, None),
                 hbox(self.attach_button, None, self.rubric_button),
                 hbox(self._open_returned, self._remove_returned, None),
                 hbox(self.resubmit_button, None),
                 self._save_status,
-                self.regrade_button,
-                gap=10,
+                gap=6,
             )
         )
         column = cast(QBoxLayout, self.layout())
@@ -508,5 +508,5 @@ def _other_grader_notice(student: GradingRow, zone: str) -> str:
     now, draft = now_ms(), student.other_grader_row
     if draft is None or now - draft.timestamp > RECENT_EDIT_MS or student.released is not None:
         return ""
-    text = _("{name} is grading this submission (last edit: {when}).")
+    text = _("Last edited by {name} ({when}).")
     return text.format(name=draft.author_name, when=format_datetime(draft.timestamp, zone, now))

@@ -386,6 +386,8 @@ class GradingPage(Page):
             self._failed_version = version
             self._show_no_file(_("Could not open the submission"))
             raise
+        if not self.file.is_preloaded(data):  # Decoding can take seconds too.
+            self._show_no_file(_("Loading ..."))
         self._open_files = submission
         self.chooser.show_files(submission.files, first)
         await self._show_file(first, data)

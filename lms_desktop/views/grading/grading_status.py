@@ -25,6 +25,8 @@ def grading_badge(student: GradingRow) -> tuple[str, str]:
             if student.has_unreleased_changes or student.has_local_draft
             else (points, "success")
         )
+    if (grade := student.latest_grade) and grade.points is None and any(s.selection for s in grade.scores):
+        return _("Partly graded"), "accent"
     if student.latest_grade is not None and not student.latest_grade.is_blank:
         return _("Draft: {points}").format(points=points), "warning"
     if student.exempt:

@@ -208,6 +208,7 @@ class RubricDialog(Dialog):
             identity=lambda line: line.row.student,
         )
         self._progress = named(QProgressBar(), "rubric.progress", _("Rescoring"))
+        self._progress.setTextVisible(False)
         self.add(
             label(notice, "muted", wrap=True),
             self.editor,

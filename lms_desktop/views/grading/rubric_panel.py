@@ -85,7 +85,14 @@ class _CriterionSection(QWidget):
         self._points.textEdited.connect(self._on_points)
         set_visible(self._points, criterion.kind is CriterionKind.POINTS)
         self.body = wrap_layout(vbox(*self._buttons.values(), self._points, self._comment, gap=2))
-        self.setLayout(vbox(self.heading, self._notice, self.body, gap=2))
+        self._applied = ElidedLabel("", "small")
+        self._applied.setIndent(10)
+        self.setLayout(vbox(self.heading, self._notice, self._applied, self.body, gap=2))
+
+    def set_open(self, is_open: bool) -> None:
+        """Show all items, or only name the applied ones."""
+        self.body.setVisible(is_open)
+        self._applied.setVisible(not is_open and bool(self._selection and self._selection.items))
 
     def press(self, number: int) -> None:
         """Toggle the item with this key, or start typing points."""
@@ -126,6 +133,8 @@ class _CriterionSection(QWidget):
             item_button.setChecked(
                 criterion.items[number - 1] in chosen if number else selection == RubricSelection()
             )
+        self._applied.set_full_text(", ".join(item.text for item in chosen))
+        self.set_open(not self.body.isHidden())
         self._comment.setText(selection.comment if selection else "")
         self._comment.setVisible(bool(self._comment.text()))
         notice = ""
@@ -229,10 +238,10 @@ class RubricPanel(QWidget):
 
     def _open(self, index: int) -> None:
         self._index = max(0, min(index, len(self._sections) - 1))
-        if any(section.body.isAncestorOf(self.window().focusWidget() or self) for section in self._sections):
+        if any(section.isAncestorOf(self.window().focusWidget() or self) for section in self._sections):
             self.focus_criterion()
         for position, section in enumerate(self._sections):
-            section.body.setVisible(position == self._index)
+            section.set_open(position == self._index)
         QTimer.singleShot(0, self, self._scroll_to_criterion)  # after the layout has changed
 
     def _scroll_to_criterion(self) -> None:

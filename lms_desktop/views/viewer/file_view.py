@@ -197,6 +197,10 @@ class FileView(QWidget):
     async def _prerender(self, opening: asyncio.Task[tuple[PreviewDocument, OpenResult]]) -> None:
         await self.reader.prerender(*await asyncio.shield(opening))
 
+    def is_preloaded(self, data: bytes) -> bool:
+        """Return whether `show_file` can display this `data` object without waiting."""
+        return self._preloaded is not None and self._preloaded[0] is data and self._preloaded[1].done()
+
     def _discard_preloaded(self) -> None:
         if self._preloaded is not None:
             self._prerender_task.stop()
