@@ -18,7 +18,9 @@ from lms_desktop.assessment.quiz import (
     RandomDraw,
     build_quiz,
 )
+from lms_desktop.assessment.types.base import InvalidItemError
 from lms_desktop.assessment.types.matching import Matching, MatchingPair
+from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.trust.wire import decode, encode
 from tests.support.quiz_items import ITEMS, answers, sample_quiz
@@ -126,3 +128,9 @@ def test_a_correction_may_change_the_key_but_not_the_options() -> None:
     assert key.review(key.content().draw(b""), [Response(0, ("1",))])[0].points == 200
     with pytest.raises(InvalidQuizError):
         key.corrected(0, replace(key.items[0], body=SingleChoice(answers(Venus=100, Mercury=0, Mars=0))))
+
+
+def test_an_ambiguous_comma_in_a_key_is_refused() -> None:
+    Numeric((NumericAnswer("1,5", "0,001"),)).validate("")
+    with pytest.raises(InvalidItemError, match=r"Write 1500 or 1\.500"):
+        Numeric((NumericAnswer("1,500"),)).validate("")

@@ -73,6 +73,8 @@ class Numeric(ItemBody, tag="numeric"):
         require_correct_answer(answer.credit for answer in self.answers)
         for answer in self.answers:
             answer.accepts(Fraction(0))
+            _require_unambiguous(answer.value, answer.tolerance)
+        _require_unambiguous(*(unit.multiplier for unit in self.units))
         if not all(unit.name.strip() and exact_number(unit.multiplier) > 0 for unit in self.units):
             raise InvalidItemError(_("Each unit needs a name and a multiplier above zero"))
 
@@ -96,6 +98,17 @@ class Numeric(ItemBody, tag="numeric"):
         value = max(self.answers, key=lambda answer: answer.credit).value
         unit = next((unit.name for unit in self.units if exact_number(unit.multiplier) == 1), "")
         return (f"{0 if value == ANY_NUMBER else value} {unit}".strip(),)
+
+
+def _require_unambiguous(*numbers: str) -> None:
+    for text in numbers:
+        if "," in text and parse_quantity(text) != parse_quantity(text, decimal_comma=True):
+            raise InvalidItemError(
+                _("“{text}” can be read in two ways").format(text=text),
+                hint=_("Write {whole} or {decimal}.").format(
+                    whole=text.replace(",", ""), decimal=text.replace(",", ".")
+                ),
+            )
 
 
 @lru_cache(maxsize=1_024)
