@@ -28,6 +28,8 @@ DURABLE_COPIES: Final = 2
 PRIMARY_REPLICAS: Final = 3
 FALLBACK_DELAY_S: Final = 0.4
 REQUEST_TIMEOUT_S: Final = 3.0
+BACKOFF_TICKS: Final = 60
+"""After this many ticks, a machine that rejects a value's signature gets it only once in as many."""
 
 
 @dataclass(slots=True, eq=False)
@@ -36,7 +38,7 @@ class ValueReplication:
 
     Attributes:
         statuses: The latest response of each machine.
-        tried: The machines that it was sent to since the last tick.
+        tried: The machines that it is not sent to before the next tick.
         use_fallbacks: The primary replicas did not make it durable in time.
         settled: Set once it is durable, or known to be superseded.
     """
@@ -45,6 +47,7 @@ class ValueReplication:
     statuses: dict[int, PutStatus]
     tried: set[int] = field(default_factory=set)
     use_fallbacks: bool = False
+    ticks: int = 0
     settled: asyncio.Event = field(default_factory=asyncio.Event)
 
 
@@ -105,7 +108,13 @@ class ValueReplicator:
     def tick(self) -> None:
         """Retry whatever failed or was refused. Call once a second."""
         for replication in self._pending.values():
-            replication.tried.clear()
+            replication.ticks += 1
+            is_backing_off = replication.ticks > BACKOFF_TICKS and replication.ticks % BACKOFF_TICKS
+            replication.tried = {
+                machine
+                for machine, status in replication.statuses.items()
+                if is_backing_off and status is PutStatus.BAD_SIGNATURE
+            }
             replication.use_fallbacks = True
         if self._pending:
             self._wake(self.replicas())
