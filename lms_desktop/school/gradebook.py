@@ -11,7 +11,7 @@ from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordRow, RecordSave, Writers
 from lms_desktop.school.rules import CommandContext, require
 from lms_desktop.school.schema import Database, Numbers, Points, Title
-from lms_desktop.school.submission_status import FIRST_ACCEPTED_SQL
+from lms_desktop.school.submission_status import SUBMITTED_SQL
 
 MAX_MANUAL_COLUMNS: Final = 200
 FINAL_OVERRIDE: Final = 0
@@ -131,7 +131,7 @@ def list_gradebook_students(
 def list_submission_times(db: Database, submissions: Numbers) -> list[SubmissionTimeRow]:
     """Return the times for late penalties. Work that staff collected has none."""
     sql = f"""
-        SELECT s.submission, {FIRST_ACCEPTED_SQL} AS submitted
+        SELECT s.submission, {SUBMITTED_SQL} AS submitted
         FROM school_submissions s WHERE s.author = s.student AND s.submission IN {id_list_sql(submissions)}
         """
     return fetch_rows(SubmissionTimeRow, db.execute(sql))

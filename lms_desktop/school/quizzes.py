@@ -41,6 +41,8 @@ from lms_desktop.school.rules import (
 from lms_desktop.school.schema import Command, Database, Hash, Number, Trait, length_range
 from lms_desktop.trust.wire import decode
 
+LOST_START_WINDOW_MS: Final = 14 * deadlines.DAY
+
 _Students = Annotated[tuple[Number, ...], length_range(1, limits.MAX_STUDENTS_PER_COMMAND)]
 
 
@@ -274,19 +276,25 @@ def _insert_attempt(db: Database, attempt: int, assignment: int, student: int, c
     )
 
 
-def require_attempt(db: Database, attempt: int, assignment: int, student: int) -> int | None:
+def require_attempt(
+    db: Database, attempt: int, assignment: int, student: int, ctx: CommandContext
+) -> int | None:
     """Check that a student's attempt can receive a submission, and return the one that it already has.
 
-    An unknown attempt is accepted only if a disaster recovery may have lost its start.
+    An unknown attempt is accepted only if a disaster recovery may have lost its start. That bypasses the
+    sitting and the time limit, so students can submit one only to an open quiz, soon after the recovery.
     """
     settings, attempts = _require_quiz(db, assignment), list_attempts(db, assignment, student)
     for row in attempts:
         if row.attempt == attempt:
             return row.submission
+    is_collected = ctx.author != student
     sql = """
-        SELECT (SELECT max(epoch) FROM school_epochs) > 1
+        SELECT EXISTS (SELECT 1 FROM school_epochs WHERE epoch > 1 AND timestamp >= ?)
             AND NOT EXISTS (SELECT 1 FROM school_attempts WHERE attempt = ?)"""
-    require(select_int(db, sql, (attempt,)), Outcome.NO_OPEN_ATTEMPT)
+    since = 0 if is_collected else ctx.timestamp - LOST_START_WINDOW_MS
+    require(select_int(db, sql, (since, attempt)), Outcome.NO_OPEN_ATTEMPT)
+    require(is_collected or not require_active_assignment(db, assignment).closed, Outcome.ASSIGNMENT_CLOSED)
     require(len(attempts) < settings.attempts, Outcome.NO_ATTEMPTS_LEFT)
     return None
 

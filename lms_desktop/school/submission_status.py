@@ -176,11 +176,16 @@ FIRST_ACCEPTED_SQL = (
     "AND q.student = s.student AND q.file_commitment = s.file_commitment), s.timestamp)"
 )
 """When submission ``s`` was accepted. For lost and resubmitted work, this is the original time."""
+SUBMITTED_SQL = (
+    "CASE WHEN s.attempt IS NOT NULL AND s.author <> s.student THEN min(s.queued_at, s.timestamp) "
+    f"ELSE {FIRST_ACCEPTED_SQL} END"
+)
+"""The time that decides lateness. For a collected attempt, it is when the autosave was received."""
 _STATUSES = f"""{ACCOMMODATIONS_CTE}
 SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.grading,
     a.archived OR k.archived OR NOT e.active AS is_inactive, p.person AS student, p.name, p.username,
     r.due, u.until AS extended, t.submission,
-    {FIRST_ACCEPTED_SQL} AS submitted, s.queued_at, {{grade}} AS graded_submission, t.released,
+    {SUBMITTED_SQL} AS submitted, s.queued_at, {{grade}} AS graded_submission, t.released,
     h.released AS released_at, h.seen AS seen_at, a.closed, coalesce(u.exempt, 0) AS exempt,
     coalesce(u.resubmit = t.submission AND NOT u.exempt, 0) AS needs_resubmission
 FROM school_assignments a

@@ -52,7 +52,12 @@ from lms_desktop.school.schema import (
     Timestamp,
     Trait,
 )
-from lms_desktop.school.submission_status import FIRST_ACCEPTED_SQL, get_current_records, set_current_record
+from lms_desktop.school.submission_status import (
+    FIRST_ACCEPTED_SQL,
+    SUBMITTED_SQL,
+    get_current_records,
+    set_current_record,
+)
 from lms_desktop.trust.receipts import required_attestations
 
 
@@ -178,14 +183,16 @@ def _check_submission(db: Database, command: Submission, ctx: CommandContext) ->
     return assignment
 
 
-def _is_conflicting(db: Database, command: Submission, student: int, current: int | None) -> bool:
+def _is_conflicting(
+    db: Database, command: Submission, student: int, current: int | None, ctx: CommandContext
+) -> bool:
     """Return whether the submission is based on a version that another has since superseded.
 
     An unknown `replaces` may be a slower upload by the same student. This submission then wins, and that one
     conflicts when it arrives.
     """
     if command.attempt is not None:
-        counted = require_attempt(db, command.attempt, command.assignment, student)
+        counted = require_attempt(db, command.attempt, command.assignment, student, ctx)
         return counted is not None and (command.collected_from is None or command.replaces != counted)
     if command.replaces == current:
         return False
@@ -228,7 +235,7 @@ def _apply_submission(db: Database, command: Submission, ctx: CommandContext) ->
     student = command.collected_from or ctx.author
     assignment = _check_submission(db, command, ctx)
     current = get_current_records(db, assignment.number, student).submission
-    conflicting = _is_conflicting(db, command, student, current)
+    conflicting = _is_conflicting(db, command, student, current, ctx)
     submission = require_new_item(db, ctx)
     holders = _require_attestations(db, command, ctx)
     (versions,) = db.execute(
@@ -364,12 +371,16 @@ class SubmissionRow(EncryptedRow):
         """A localised description of how late it was, or "" if it was on time."""
         if self.timing is deadlines.Timing.QUEUED_ON_TIME:
             return _("submitted on time, received late")
-        return deadlines.format_lateness(self.due, self.timestamp)
+        submitted = (
+            min(self.queued_at, self.timestamp) if self.attempt and self.is_collected else self.timestamp
+        )
+        return deadlines.format_lateness(self.due, submitted)
 
 
 _SUBMISSIONS = f"""{ACCOMMODATIONS_CTE}
 SELECT s.*, {ITEM_COLUMNS}, ei.manifest,
-    {FIRST_ACCEPTED_SQL} AS timestamp, a.course, c.title AS course_title, r.title, r.due,
+    {FIRST_ACCEPTED_SQL} AS timestamp, {SUBMITTED_SQL} AS submitted,
+    a.course, c.title AS course_title, r.title, r.due,
     u.until AS extended, t.submission IS s.submission AS is_current,
     (SELECT max(g.released) FROM school_grades g WHERE g.assignment = s.assignment
         AND g.student = s.student AND g.submission = s.submission) AS released_at
@@ -397,7 +408,7 @@ def _timing_fields(row: dict[str, Any]) -> dict[str, Any]:
     deadline = deadlines.effective_deadline(row["due"], row["extended"])
     return {
         "due": deadline.due,
-        "timing": deadlines.classify_timing(deadline, row["timestamp"], row["queued_at"]),
+        "timing": deadlines.classify_timing(deadline, row["submitted"], row["queued_at"]),
     }
 
 

@@ -70,6 +70,9 @@ async def _measure(folder: Path, count: int, seconds: int, rounds: int) -> dict[
         for attempt in attempts:  # so that every save has its full size
             for item in range(QUESTIONS):
                 attempt.answer(Response(item, (ANSWER,)))
+        unsaved_s = max(
+            await asyncio.gather(*(_longest_unsaved_s(attempt, seconds) for attempt in attempts[:CLIENTS]))
+        )
         throughput = await _saturate(attempts[:CLIENTS], seconds)
         latencies = await _pace(attempts, rounds)
         for student, attempt in zip(students, attempts, strict=True):
@@ -84,6 +87,7 @@ async def _measure(folder: Path, count: int, seconds: int, rounds: int) -> dict[
     return {
         "students": count,
         **throughput,
+        "input_at_risk_max_s": unsaved_s,
         "class_p95_s": p95(latencies),
         "hour_log_mb": log_bytes / 1e6,
     }
@@ -108,6 +112,21 @@ async def _answer(attempt: QuizAttempt, number: int) -> None:
     ack = await attempt.save(wait_s=10)
     assert ack.durable
     assert ack.copies >= 2
+
+
+async def _longest_unsaved_s(attempt: QuizAttempt, seconds: int) -> float:
+    """Return the longest time from a keystroke until the autosave has it on two disks.
+
+    Each keystroke follows the previous acknowledgement, so it waits for a whole autosave interval.
+    """
+    autosave, longest_s, end = asyncio.create_task(attempt.run()), 0.0, time.perf_counter() + seconds
+    while (typed_at := time.perf_counter()) < end:
+        attempt.answer(Response(0, (f"{ANSWER} {typed_at:.1f}",)))
+        while not (attempt.is_saved and attempt.ack and attempt.ack.durable):  # noqa: ASYNC110
+            await asyncio.sleep(0.01)
+        longest_s = max(longest_s, time.perf_counter() - typed_at)
+    autosave.cancel()
+    return longest_s
 
 
 async def _saturate(attempts: Sequence[QuizAttempt], seconds: int) -> dict[str, float]:

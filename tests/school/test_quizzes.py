@@ -6,10 +6,12 @@ from msgspec.structs import replace
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.assignments import AssignmentClose
 from lms_desktop.school.audit import Purge
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.drafts import DraftSave
 from lms_desktop.school.materials import material_manifests
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.quizzes import (
+    LOST_START_WINDOW_MS,
     AttemptStart,
     SittingEnd,
     SittingStart,
@@ -17,7 +19,8 @@ from lms_desktop.school.quizzes import (
     list_attempts,
     list_running_exams,
 )
-from lms_desktop.school.submissions import Submission, SubmissionWithdraw
+from lms_desktop.school.submission_status import list_assignment_statuses
+from lms_desktop.school.submissions import Submission, SubmissionWithdraw, list_submission_versions
 from tests.school.world import ADMIN, MACHINE_A, Classroom, fake_encrypted_item, seed
 
 
@@ -95,3 +98,27 @@ def test_questions_are_distributed_and_backed_up_until_erased(classroom: Classro
     assert material_manifests(world.db) == current_quiz_manifests(world.db, world.now) == [seed("questions")]
     world.accept(ADMIN, Purge((published_at,), "Wrong course"))
     assert material_manifests(world.db) == current_quiz_manifests(world.db, world.now) == []
+
+
+def test_a_recovery_does_not_let_students_skip_the_start_for_ever(classroom: Classroom, exam: int) -> None:
+    world, ann = classroom.world, classroom.ann
+    world.start_epoch()
+    world.accept(classroom.instructor, AssignmentClose(exam, True))
+    assert world.reject(ann, finish(classroom, exam, 101)) is Outcome.ASSIGNMENT_CLOSED
+    world.accept(classroom.instructor, AssignmentClose(exam, False))
+    world.now += LOST_START_WINDOW_MS + DAY
+    assert world.reject(ann, finish(classroom, exam, 101)) is Outcome.NO_OPEN_ATTEMPT
+    world.accept(classroom.instructor, finish(classroom, exam, 101, collected_from=ann))
+
+
+@pytest.mark.parametrize("is_collected", [False, True])
+def test_collecting_after_the_due_date_does_not_make_an_attempt_late(
+    classroom: Classroom, exam: int, is_collected: bool
+) -> None:
+    world, ann, staff = classroom.world, classroom.ann, classroom.instructor
+    saved = finish(classroom, exam, world.accept(ann, start(exam)))
+    world.now += 100 * DAY
+    world.accept(staff if is_collected else ann, replace(saved, collected_from=ann if is_collected else None))
+    (version,) = list_submission_versions(world.db, exam, ann)
+    (status,) = [row for row in list_assignment_statuses(world.db, exam, staff) if row.student == ann]
+    assert version.is_late == bool(version.late_text) == status.is_late == (not is_collected)

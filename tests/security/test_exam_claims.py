@@ -12,15 +12,22 @@ from lms_desktop.client.latest_values import ValueWriter, put_value, read_values
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers
 from lms_desktop.client.quizzes.collecting import choose_version, load_attempt_histories
-from lms_desktop.client.quizzes.proctoring import load_attempt_access, start_sitting
+from lms_desktop.client.quizzes.proctoring import (
+    end_sitting,
+    load_live_attempts,
+    load_taught_attempts,
+    start_sitting,
+)
 from lms_desktop.client.quizzes.publishing import load_staff_paper, load_student_paper
 from lms_desktop.client.quizzes.timing import load_extra_time, set_extra_time
 from lms_desktop.protocol.local import AskTutor
-from lms_desktop.school.quiz_records import ExtraTime
+from lms_desktop.school.quiz_records import AttemptCheckpoint, ExtraTime
+from lms_desktop.school.quizzes import AttemptStart
 from lms_desktop.school.records import list_records
 from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.trust.wire import encode
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, eventually
+from tests.school.world import fake_encrypted_item
 from tests.support.exams import open_exam, write_essay
 from tests.support.templates import Templates
 
@@ -61,9 +68,12 @@ def test_answers_are_padded_and_encrypted_with_a_key_per_attempt(room: Classroom
         blank, full = await read_values(room.admin, AttemptAnswers.TOPIC, quiz.assignment)
         assert len(blank.value.raw) == len(full.value.raw)
         assert (
-            len({access.key for access in (await load_attempt_access(room.instructor, quiz)).values()}) == 2
+            len(
+                {access.key for access in (await load_taught_attempts(room.instructor, quiz)).access.values()}
+            )
+            == 2
         )
-        assert await load_attempt_access(room.admin, quiz) == {}
+        assert (await load_taught_attempts(room.admin, quiz)).access == {}
 
     asyncio.run(run())
     room.school.nodes[0].kill()
@@ -143,3 +153,34 @@ def test_node_refuses_tutor_questions_during_an_exam(room: Classroom) -> None:
     question = TutorQuestion(student.person.number, room.course, 0, bytes(16), now, "Why are there seasons?")
     with pytest.raises(NodeRequestError, match="until you submit your exam"):
         asyncio.run(student.link.call(AskTutor(question.sign(student.cluster_id, student.keys.signing).raw)))
+
+
+def test_an_unreadable_key_neither_hides_an_attempt_nor_passes_for_a_recovery(room: Classroom) -> None:
+    async def run() -> None:
+        quiz = await open_exam(room.instructor, room.course, room.students)
+        await room.students[0].send(
+            AttemptStart(quiz.assignment, 1, fake_encrypted_item(student=1)), label="Start"
+        )
+        (live,) = await load_live_attempts(room.instructor, quiz)
+        (history,) = await load_attempt_histories(room.instructor, quiz)
+        assert (live.is_start_missing, history.is_start_missing) == (False, False)
+
+    asyncio.run(run())
+
+
+def test_a_checkpoint_cannot_backdate_answers(room: Classroom) -> None:
+    async def run() -> None:
+        student = room.students[0]
+        quiz = await open_exam(room.instructor, room.course, [student])
+        attempt = await start_attempt(student, quiz.assignment, lambda: 0.0)
+        await end_sitting(room.instructor, quiz, [student.person.number])
+        write_essay(attempt, "looked up afterwards")
+        await attempt.checkpoint()
+        for item in await student.pending():
+            await student.wait_for_outcome(item, "")
+        (history,) = await load_attempt_histories(room.instructor, quiz)
+        (checkpoint,) = await student.query(list_records, AttemptCheckpoint.TYPE, 0, room.course)
+        (version,) = history.versions
+        assert version.received == checkpoint.timestamp > version.save.answers.time
+
+    asyncio.run(run())

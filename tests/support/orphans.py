@@ -128,7 +128,9 @@ async def abandoned_history(classroom: Classroom) -> AsyncIterator[None]:
     quarantine = create_archive_folder(node.data)
     for path in list(node.data.glob("ledger.db*")):
         path.rename(quarantine / path.name)
-    shutil.copytree(image, node.data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("outbox.db*"))
+    shutil.copytree(
+        image, node.data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("outbox.db*", "values-*")
+    )
     async with contextlib.AsyncExitStack() as stack:
         records = open_node_state(node.data, None, now, stack)
         assert records.cluster is not None

@@ -297,7 +297,7 @@ def _total_and_review(results: QuizResults, student: int) -> tuple[int | None, b
     attempt = results.counted(student)
     if attempt is None:
         return None
-    row = attempt.history.row
-    number = attempt.version.save.answers.number if attempt.history.is_start_missing else row.number
-    review = encode_review(results.key, row.attempt, number, attempt.responses)
+    review = encode_review(
+        results.key, attempt.history.row.attempt, attempt.history.number, attempt.responses
+    )
     return attempt.total, review, hashlib.sha256(review).digest()

@@ -2,10 +2,10 @@
 
 import asyncio
 import contextlib
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
+from itertools import chain
 from typing import Final
 
 from msgspec.structs import replace
@@ -15,12 +15,13 @@ from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.overrides import get_own_permit
 from lms_desktop.client.encryption import encrypt_item
 from lms_desktop.client.errors import ClientError, CommandRejectedError, InvalidInputError, NodeRequestError
-from lms_desktop.client.latest_values import ReceivedValue, ValueWriter, put_value
+from lms_desktop.client.latest_values import ReceivedValue, ValueWriter, put_value, read_values
 from lms_desktop.client.quizzes import autosaves
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers, AttemptPresence, SignedAnswers
+from lms_desktop.client.quizzes.lost_starts import read_start_copies, save_start_copy
 from lms_desktop.client.quizzes.publishing import QuizPaper, load_quiz, load_student_paper
 from lms_desktop.client.quizzes.submitting import list_queued_attempts, submit_answers, uploaded_blobs
-from lms_desktop.client.quizzes.timing import AttemptClock, load_own_extra_time
+from lms_desktop.client.quizzes.timing import AttemptClock, cluster_time, elapsed_s, load_own_extra_time
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -66,12 +67,13 @@ class AttemptState(Enum):
 
 @dataclass(frozen=True, slots=True)
 class _ResumePoint:
-    """An attempt with its newest reachable autosave and heartbeat."""
+    """An attempt with its newest reachable autosave and heartbeat, and the uploads that are reachable."""
 
     row: AttemptRow
     key: bytes
     save: SignedAnswers | None
     heartbeat: tuple[ReceivedValue, AttemptPresence] | None
+    blobs: frozenset[bytes]
 
 
 class QuizAttempt:
@@ -80,7 +82,6 @@ class QuizAttempt:
     Attributes:
         page: The position in `prompts` that the student is looking at.
         ack: How far the last save has been replicated, or None before the first.
-        error: Why the last `tick` failed, or None.
         is_autosave_missing: No saved answers could be reached although the attempt started earlier.
     """
 
@@ -91,7 +92,8 @@ class QuizAttempt:
         self.prompts = paper.draw(self.row.student, self.row.number)
         self.extra_percent = 0
         self.ack: ValueAck | None = None
-        self.error: ClientError | None = None
+        self._save_error: ClientError | None = None
+        self._error: ClientError | None = None
         self._session, self._key = session, point.key
         now, machine = clock.now_ms(), (session.link.node and session.link.node.machine) or 0
         self.is_autosave_missing = point.save is None and now - self.row.started > INTERRUPTION_MS
@@ -102,7 +104,11 @@ class QuizAttempt:
         if point.save is not None:
             value, answers = point.save.value, point.save.answers
             takeover, self._answers = max(takeover, value.takeover + 1), answers
-            if answers.machine == machine:
+            # A checkpoint's slot may hold newer answers on computers that are off.
+            if (answers.machine, value.attempt) == (
+                machine,
+                self.row.attempt,
+            ) and not point.save.checkpointed:
                 slot = value.slot
             else:
                 ancestors = (*answers.ancestors, (value.slot, *value.version))[-autosaves.MAX_ANCESTORS :]
@@ -116,6 +122,9 @@ class QuizAttempt:
         self.page = min(self._presence.page, len(self.prompts) - 1)
         self._writer = self._new_writer(AttemptAnswers.TOPIC, slot, takeover)
         self._heartbeats = self._new_writer(AttemptPresence.TOPIC, self.row.attempt.to_bytes(8), takeover)
+        self._uploads_writer = self._new_writer(autosaves.UPLOADS_TOPIC, slot, takeover)
+        self._uploads: LatestValue | None = None
+        self._unreachable_blobs = uploaded_blobs(self._answers.responses).keys() - point.blobs
         self._saved: SignedAnswers | None = None
         self._acknowledged: AttemptAnswers | None = None
         self._checkpointed = now, self._answers.responses
@@ -129,7 +138,7 @@ class QuizAttempt:
             session=self._session,
             topic=topic,
             subject=self.row.assignment,
-            ttl_s=autosaves.RETENTION_S,
+            ttl_s=autosaves.PRACTICE_RETENTION_S if self.quiz.settings.practice else autosaves.RETENTION_S,
             slot=slot,
             takeover=takeover,
             attempt=self.row.attempt,
@@ -142,6 +151,19 @@ class QuizAttempt:
         if self._is_taken_over:
             return AttemptState.TAKEN_OVER
         return AttemptState.EXPIRED if self.remaining_ms == 0 else AttemptState.ACTIVE
+
+    @property
+    def error(self) -> ClientError | None:
+        """Why the last `tick` failed, or None."""
+        return None if self._submission is not None else self._error or self._save_error
+
+    @property
+    def has_unreachable_uploads(self) -> bool:
+        """Whether an answer has a file that did not arrive from the student's previous computer."""
+        return bool(
+            self._unreachable_blobs
+            and self._unreachable_blobs & uploaded_blobs(self._answers.responses).keys()
+        )
 
     @property
     def is_editable(self) -> bool:
@@ -198,22 +220,41 @@ class QuizAttempt:
 
     async def run(self, on_tick: Callable[[], None] = lambda: None) -> None:
         """Autosave, send heartbeats and submit at the deadline, until it is submitted or taken over."""
-        while True:
-            await self.tick()
-            on_tick()
-            if self.state is AttemptState.TAKEN_OVER or (
-                self.state is AttemptState.SUBMITTED and not self.error
-            ):
-                return
-            await asyncio.sleep(SAVE_INTERVAL_S)
+
+        async def keep_saving() -> None:  # Separate, so that a slow query cannot delay a save.
+            while True:
+                await asyncio.sleep(SAVE_INTERVAL_S)
+                await self._autosave()
+
+        await self._autosave()
+        saver = asyncio.create_task(keep_saving())
+        try:
+            while True:
+                if saver.done():
+                    saver.result()
+                await self._supervise()
+                if is_over := self.state in (AttemptState.TAKEN_OVER, AttemptState.SUBMITTED):
+                    await self._autosave()
+                on_tick()
+                if is_over and (self.state is AttemptState.TAKEN_OVER or not self.error):
+                    return
+                await asyncio.sleep(SAVE_INTERVAL_S)
+        finally:
+            saver.cancel()
 
     async def tick(self) -> None:
         """Do whatever is due. A failure is stored in `error`, and the next call tries again."""
+        await self._autosave()
+        await self._supervise()
+
+    async def _autosave(self) -> None:
         try:
             await self.save()
-            self.error = None
+            self._save_error = None
         except ClientError as error:
-            self.error = error
+            self._save_error = error
+
+    async def _supervise(self) -> None:
         try:
             if self.clock.now_ms() >= self._next_heartbeat or self._must_submit:
                 await self.refresh()  # Staff may just have added time.
@@ -222,10 +263,9 @@ class QuizAttempt:
                     await self.send_heartbeat()
             if self._must_submit:
                 await self.submit()
-            if self._submission is not None:
-                self.error = None
+            self._error = None
         except ClientError as error:
-            self.error = error
+            self._error = error
 
     @property
     def _must_submit(self) -> bool:
@@ -253,15 +293,30 @@ class QuizAttempt:
         async with self._save_lock:
             if self.ack is None or not (self.is_saved and self.ack.durable):
                 save = await self._sign()
-                self.ack = await self._put(save.value, wait_s)
+                uploads = await self._sign_uploads(save.answers)
+                if uploads is None:
+                    self.ack = await self._put(save.value, wait_s)
+                else:
+                    acks = await asyncio.gather(self._put(save.value, wait_s), self._put(uploads, wait_s))
+                    self.ack = min(acks, key=lambda ack: (ack.durable, ack.copies))
                 self._acknowledged = save.answers
             return self.ack
+
+    async def _sign_uploads(self, answers: AttemptAnswers) -> LatestValue | None:
+        blobs = {
+            blob: size
+            for blob, size in uploaded_blobs(answers.responses).items()
+            if blob not in self._unreachable_blobs
+        }
+        if blobs and (self._uploads is None or self._uploads.blobs != tuple(blobs)):
+            self._uploads = await self._uploads_writer.sign(b"", blobs)
+        return self._uploads if blobs else None
 
     async def _sign(self) -> SignedAnswers:
         answers = self._answers
         if self._saved is None or self._saved.answers is not answers:
             ciphertext = answers.encrypt(self._key, max(1024, PADDING_PER_QUESTION * len(self.prompts)))
-            value = await self._writer.sign(ciphertext, uploaded_blobs(answers.responses))
+            value = await self._writer.sign(ciphertext)
             self._saved = SignedAnswers(value, self._key, answers)
         return self._saved
 
@@ -342,7 +397,7 @@ def lost_time(presence: AttemptPresence, silent_ms: int) -> int:
 
 
 async def start_attempt(
-    session: Session, assignment: int, monotonic: Callable[[], float] = time.monotonic
+    session: Session, assignment: int, monotonic: Callable[[], float] = elapsed_s
 ) -> QuizAttempt:
     """Start the student's next attempt, or continue the one that is open.
 
@@ -360,6 +415,8 @@ async def start_attempt(
     paper = await load_student_paper(session, quiz)
     if quiz.settings.minutes:
         await load_own_extra_time(session, quiz.course)
+    carried_over = await _read_lost_answers(session, quiz, len(rows) + 1)
+    blobs = await _reachable_blobs(session, carried_over)
     if not (await session.status()).quorum:
         raise _no_quorum_error(_("Your time has not started. Tell your instructor, then try again."))
     command_id, key = session.new_command_id(), generate_item_key()
@@ -386,13 +443,42 @@ async def start_attempt(
     if not rows or rows[-1].attempt != command_id.reference:
         raise _no_quorum_error(_("Stay here and tell your instructor. It will start when they are back."))
     clock = AttemptClock(rows[-1].started, monotonic)
-    attempt = QuizAttempt(session, quiz, paper, _ResumePoint(rows[-1], key, None, None), clock)
+    return await _open_attempt(
+        session, quiz, paper, _ResumePoint(rows[-1], key, carried_over, None, blobs), clock
+    )
+
+
+async def _read_lost_answers(session: Session, quiz: QuizRow, number: int) -> SignedAnswers | None:
+    """Return the answers to the same questions in an attempt whose start a disaster recovery lost."""
+    access = {
+        row.attempt: autosaves.AttemptAccess(row.student, key)
+        for row, key in await read_start_copies(session, quiz, session.person.number)
+        if row.number == number
+    }
+    saves = await autosaves.read_autosaves(session, quiz, access) if access else {}
+    return next(iter(autosaves.distinct_saves(chain(*saves.values()))), None)
+
+
+async def _reachable_blobs(session: Session, save: SignedAnswers | None) -> frozenset[bytes]:
+    if save is None or not uploaded_blobs(save.answers.responses):
+        return frozenset()
+    values = await read_values(session, autosaves.UPLOADS_TOPIC, save.value.subject, author=save.value.author)
+    return frozenset(blob for received in values for blob in received.value.blobs)
+
+
+async def _open_attempt(
+    session: Session, quiz: QuizRow, paper: QuizPaper, point: _ResumePoint, clock: AttemptClock
+) -> QuizAttempt:
+    attempt = QuizAttempt(session, quiz, paper, point, clock)
+    if not quiz.settings.practice:
+        with contextlib.suppress(NodeRequestError):  # The first autosave reports a full store.
+            await save_start_copy(session, point.row, point.key, clock.now_ms())
     await attempt.refresh()
     return attempt
 
 
 async def resume_attempt(
-    session: Session, assignment: int, monotonic: Callable[[], float] = time.monotonic
+    session: Session, assignment: int, monotonic: Callable[[], float] = elapsed_s
 ) -> QuizAttempt:
     """Take over the student's open attempt with its newest reachable answers. Needs no quorum.
 
@@ -418,15 +504,15 @@ async def resume_attempt(
         autosaves.read_autosaves(session, quiz, access),
         autosaves.read_presence(session, quiz, access, thorough=True),
     )
-    newest = max(saves[row.attempt], key=lambda save: save.value.version, default=None)
+    newest = next(iter(autosaves.distinct_saves(saves[row.attempt])), None)
+    newest = newest or await _read_lost_answers(session, quiz, row.number)
     heartbeat = heartbeats.get(row.attempt)
     clock = AttemptClock(
-        heartbeat[1].time + heartbeat[0].age_ms if heartbeat else await session.now_ms(), monotonic
+        heartbeat[1].time + heartbeat[0].age_ms if heartbeat else await cluster_time(session), monotonic
     )
     await clock.sync(session)
-    attempt = QuizAttempt(session, quiz, paper, _ResumePoint(row, key, newest, heartbeat), clock)
-    await attempt.refresh()
-    return attempt
+    point = _ResumePoint(row, key, newest, heartbeat, await _reachable_blobs(session, newest))
+    return await _open_attempt(session, quiz, paper, point, clock)
 
 
 async def find_running_exam(session: Session) -> AttemptRow | None:

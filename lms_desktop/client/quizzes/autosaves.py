@@ -29,6 +29,10 @@ from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt
 from lms_desktop.trust.wire import Count, Record, decode, encode
 
 RETENTION_S: Final = 14 * 86_400
+PRACTICE_RETENTION_S: Final = 3_600
+"""Short, so that a week of practice cannot use up the student's quota before an exam."""
+UPLOADS_TOPIC: Final = "quiz-uploads"
+"""Lists the blobs of uploaded files. It is a separate value, so that typed answers never wait for a file."""
 MAX_ANCESTORS: Final = 32
 _TAG: Final = domain_tag("attempt-value")
 
@@ -104,12 +108,14 @@ class SignedAnswers:
 
     Attributes:
         age_ms: The time since a storage node received it, or None if that is unknown.
+        checkpointed: When the log received it, or None.
     """
 
     value: LatestValue
     key: bytes = field(repr=False)
     answers: AttemptAnswers
     age_ms: int | None = None
+    checkpointed: int | None = None
 
     def covers(self, other: "SignedAnswers") -> bool:
         """Return whether `other` adds nothing: this continues it, or has every one of its answers."""
@@ -133,12 +139,16 @@ def decrypt_value(value: LatestValue, key: bytes, kind: type[V]) -> V:
 def distinct_saves(
     saves: Iterable[SignedAnswers], known: Sequence[SignedAnswers] = ()
 ) -> list[SignedAnswers]:
-    """Return the saves that no newer or `known` one covers, newest first. More than one means a fork."""
+    """Return the saves that no newer or `known` one covers, newest first. More than one means a fork.
+
+    A fork that only lacks answers comes last, such as that of a computer that could reach no autosave.
+    """
     heads: list[SignedAnswers] = []
     for save in sorted(saves, key=lambda save: save.value.version, reverse=True):
         if not any(head.covers(save) for head in (*known, *heads)):
             heads.append(save)
-    return heads
+    answer_sets = [set(head.answers.responses) for head in heads]
+    return sorted(heads, key=lambda head: any(set(head.answers.responses) < other for other in answer_sets))
 
 
 async def read_autosaves(
@@ -148,6 +158,7 @@ async def read_autosaves(
     student = _only_student(attempts)
     values = await read_values(session, AttemptAnswers.TOPIC, quiz.assignment, author=student)
     checkpoints = []
+    logged: dict[bytes, int] = {}
     for record in await load_records(
         session,
         AttemptCheckpoint,
@@ -158,13 +169,16 @@ async def read_autosaves(
     ):
         with contextlib.suppress(TrustError):
             checkpoints.append(LatestValue.parse(record.content.autosave))
+            logged[checkpoints[-1].raw] = record.row.timestamp
     values += [
         ReceivedValue(value, 0, witnessed=False) for value in await verified_values(session, checkpoints)
     ]
     saves = defaultdict(list)
     for received, answers in await asyncio.to_thread(_decrypt_all, values, attempts, AttemptAnswers):
         value, age_ms = received.value, received.age_ms if received.witnessed else None
-        saves[value.attempt].append(SignedAnswers(value, attempts[value.attempt].key, answers, age_ms))
+        saves[value.attempt].append(
+            SignedAnswers(value, attempts[value.attempt].key, answers, age_ms, logged.get(value.raw))
+        )
     return {attempt: saves[attempt] for attempt in attempts}
 
 

@@ -9,14 +9,13 @@ from typing import Final
 from lms_desktop.assessment.prompts import ItemPrompt
 from lms_desktop.client.errors import CannotDecryptError, ClientError, NodeRequestError
 from lms_desktop.client.quizzes.autosaves import SignedAnswers, distinct_saves, read_autosaves
-from lms_desktop.client.quizzes.proctoring import GRACE_MS, load_attempt_access
+from lms_desktop.client.quizzes.proctoring import GRACE_MS, load_taught_attempts
 from lms_desktop.client.quizzes.publishing import QuizPaper
 from lms_desktop.client.quizzes.submitting import list_queued_attempts, read_submitted_answers, submit_answers
 from lms_desktop.client.quizzes.timing import cluster_time, load_extra_time
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import OutboxItem
-from lms_desktop.school.quizzes import AttemptRow, QuizRow, list_attempts
-from lms_desktop.school.submission_status import list_assignment_statuses
+from lms_desktop.school.quizzes import AttemptRow, QuizRow
 from lms_desktop.school.submissions import SubmissionRow, list_assignment_submissions
 
 MAX_CONCURRENT_READS: Final = 8
@@ -29,13 +28,13 @@ class AttemptVersion:
 
     Attributes:
         submission: None if it is only an autosave so far.
-        received: When another computer is known to have had it, in cluster time, or None if unknown.
+        received: When another computer is known to have had it, in cluster time.
         is_late: That was after the deadline. Show both times.
     """
 
     save: SignedAnswers
     submission: SubmissionRow | None
-    received: int | None
+    received: int
     is_late: bool
 
 
@@ -61,10 +60,15 @@ class AttemptHistory:
         """The version to score, or None if the attempt is open or unreadable."""
         return self.versions[0] if self.row.submission is not None and self.error is None else None
 
+    @property
+    def number(self) -> int:
+        """The number that selected the questions. Without its start, the ledger's may be out of order."""
+        claimed = self.versions[0].save.answers.number if self.is_start_missing and self.versions else 0
+        return claimed if 1 <= claimed <= self.row.quiz.attempts else self.row.number
+
     def prompts(self, paper: QuizPaper) -> tuple[ItemPrompt, ...]:
         """Return the questions that the student saw."""
-        submitted = self.submitted if self.is_start_missing else None
-        return paper.draw(self.row.student, submitted.save.answers.number if submitted else self.row.number)
+        return paper.draw(self.row.student, self.number)
 
 
 async def load_attempt_histories(
@@ -75,13 +79,9 @@ async def load_attempt_histories(
     grace_ms: int = GRACE_MS,
 ) -> list[AttemptHistory]:
     """Read the attempts of one student, or of all whom the user teaches. One bad attempt stops no other."""
-    statuses = await session.query(list_assignment_statuses, quiz.assignment, session.person.number)
-    taught = {status.student for status in statuses}
-    rows = [
-        row for row in await session.query(list_attempts, quiz.assignment, student) if row.student in taught
-    ]
-    access, now = await load_attempt_access(session, quiz, student), await cluster_time(session)
-    saves = await read_autosaves(session, quiz, access)
+    taught = await load_taught_attempts(session, quiz, student)
+    rows, now = taught.rows, await cluster_time(session)
+    saves = await read_autosaves(session, quiz, taught.access)
     extra = await load_extra_time(session, quiz.course)
     submissions = defaultdict(list)
     for submission in await session.query(list_assignment_submissions, quiz.assignment):
@@ -95,7 +95,7 @@ async def load_attempt_histories(
 
         def add(save: SignedAnswers, submission: SubmissionRow | None) -> None:
             received = _first_received(save, submission, autosaved, now)
-            is_late = deadline is not None and (received or save.answers.time) > deadline + grace_ms
+            is_late = deadline is not None and received > deadline + grace_ms
             versions.append(AttemptVersion(save, submission, received, is_late))
 
         for submission in sorted(
@@ -110,7 +110,7 @@ async def load_attempt_histories(
                 add(save, submission)
         for save in distinct_saves(autosaved, [version.save for version in versions]):
             add(save, None)
-        return AttemptHistory(row, deadline, tuple(versions), error, row.attempt not in access)
+        return AttemptHistory(row, deadline, tuple(versions), error, row.attempt not in taught.started)
 
     for start in range(0, len(rows), MAX_CONCURRENT_READS):
         on_progress(start, len(rows))
@@ -120,17 +120,15 @@ async def load_attempt_histories(
 
 def _first_received(
     save: SignedAnswers, submission: SubmissionRow | None, autosaved: Sequence[SignedAnswers], now: int
-) -> int | None:
-    times = [
-        now - other.age_ms
-        for other in autosaved
-        if other.age_ms is not None and other.answers.responses == save.answers.responses
-    ]
+) -> int:
+    copies = [other for other in autosaved if other.answers.responses == save.answers.responses]
+    times = [now - other.age_ms for other in copies if other.age_ms is not None]
+    times += [other.checkpointed for other in copies if other.checkpointed is not None]
     if submission is not None and submission.is_collected:
         times.append(submission.queued_at)
     elif submission is not None:
         times.append(min(submission.timestamp, submission.earliest_attestation or submission.timestamp))
-    return min(times, default=None)
+    return min(times, default=now)
 
 
 async def collect_attempts(

@@ -8,6 +8,7 @@ from lms_desktop.assessment.quiz import MAX_MINUTES
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.quizzes.attempt import INTERRUPTION_MS, lost_time
 from lms_desktop.client.quizzes.autosaves import AttemptAccess, AttemptPresence, read_presence
+from lms_desktop.client.quizzes.lost_starts import read_start_copies
 from lms_desktop.client.quizzes.timing import cluster_time, load_extra_time
 from lms_desktop.client.records import load_record, release_records
 from lms_desktop.client.session import Session, WriteResult
@@ -25,6 +26,7 @@ from lms_desktop.school.quizzes import (
     list_attempt_secrets,
     list_attempts,
 )
+from lms_desktop.school.submission_status import list_assignment_statuses
 
 GRACE_MS: Final = 30_000
 """The time after a deadline that the student's own submission may take to arrive."""
@@ -37,6 +39,7 @@ class LiveAttempt:
     Attributes:
         presence: The last heartbeat, or None if none can be reached.
         silent_ms: The time since then, or since the start.
+        is_start_missing: A disaster recovery lost its start. Staff can collect it or let it start again.
     """
 
     row: AttemptRow
@@ -44,6 +47,7 @@ class LiveAttempt:
     presence: AttemptPresence | None
     silent_ms: int
     now: int
+    is_start_missing: bool = False
 
     @property
     def is_connected(self) -> bool:
@@ -53,7 +57,13 @@ class LiveAttempt:
     def lost_minutes(self) -> int:
         """The minutes lost to interruptions that staff can still give back."""
         row = self.row
-        if self.presence is None or not row.quiz.minutes or row.submission or row.ended:
+        if (
+            self.presence is None
+            or not row.quiz.minutes
+            or row.submission
+            or row.ended
+            or self.is_start_missing
+        ):
             return 0
         minutes = min(MAX_MINUTES, -(-lost_time(self.presence, self.silent_ms) // MINUTE))
         return max(0, minutes - row.refunded_minutes)
@@ -61,35 +71,68 @@ class LiveAttempt:
     @property
     def is_overdue(self) -> bool:
         """Whether time is up and the student's app has not submitted, so staff should collect it."""
-        if self.row.submission is not None or self.deadline is None:
+        if self.row.submission is not None or self.deadline is None or self.is_start_missing:
             return False
-        return self.now >= self.deadline + (GRACE_MS if self.is_connected else 0)
+        now = self.now
+        if self.presence is not None and self.row.ended is None:  # The leader's clock may have jumped.
+            now = min(now, self.presence.time + self.silent_ms)
+        return now >= self.deadline + (GRACE_MS if self.is_connected else 0)
 
 
-async def load_attempt_access(session: Session, quiz: QuizRow, student: int = 0) -> dict[int, AttemptAccess]:
-    """Return the keys of the attempts that this staff member can decrypt, by attempt ID."""
-    rows = await session.query(list_attempt_secrets, quiz.assignment, student)
-    secrets = await session.decryptor.decrypt_all_as_staff(rows, AttemptSecret)
-    return {
-        row.attempt: AttemptAccess(row.author, secret.key)
-        for row, secret in zip(rows, secrets, strict=True)
+@dataclass(frozen=True, slots=True, repr=False)
+class TaughtAttempts:
+    """The attempts of the students whom a staff member teaches.
+
+    Attributes:
+        rows: In order per student.
+        access: The keys that could be decrypted, by attempt ID.
+        started: The IDs of the attempts whose start is in the ledger.
+    """
+
+    rows: list[AttemptRow]
+    access: dict[int, AttemptAccess]
+    started: set[int]
+
+
+async def load_taught_attempts(
+    session: Session, quiz: QuizRow, student: int = 0, *, thorough: bool = True
+) -> TaughtAttempts:
+    """Return the attempts in the ledger, and those that a recovery lost and that were not started again."""
+    statuses = await session.query(list_assignment_statuses, quiz.assignment, session.person.number)
+    taught = {status.student for status in statuses}
+    rows = {row.attempt: row for row in await session.query(list_attempts, quiz.assignment, student)}
+    starts = await session.query(list_attempt_secrets, quiz.assignment, student)
+    secrets = await session.decryptor.decrypt_all_as_staff(starts, AttemptSecret)
+    access = {
+        start.attempt: AttemptAccess(start.author, secret.key)
+        for start, secret in zip(starts, secrets, strict=True)
         if isinstance(secret, AttemptSecret)
     }
+    used = {(row.student, row.number) for row in rows.values()}
+    for row, key in await read_start_copies(session, quiz, student, thorough=thorough):
+        if row.attempt not in rows and (row.student, row.number) not in used:
+            rows[row.attempt] = row
+            used.add((row.student, row.number))
+        access.setdefault(row.attempt, AttemptAccess(row.student, key))
+    ordered = sorted(rows.values(), key=lambda row: (row.student, row.number))
+    return TaughtAttempts(
+        [row for row in ordered if row.student in taught], access, {start.attempt for start in starts}
+    )
 
 
 async def load_live_attempts(session: Session, quiz: QuizRow) -> list[LiveAttempt]:
     """Return the attempts of the students whom the user teaches. Works without a quorum; poll it."""
-    access = await load_attempt_access(session, quiz)
-    heartbeats = await read_presence(session, quiz, access, thorough=False)
+    taught = await load_taught_attempts(session, quiz, thorough=False)
+    heartbeats = await read_presence(session, quiz, taught.access, thorough=False)
     extra, now = await load_extra_time(session, quiz.course), await cluster_time(session)
     attempts = []
-    for row in await session.query(list_attempts, quiz.assignment):
-        if row.attempt in access:
-            received, presence = heartbeats.get(row.attempt, (None, None))
-            silent_ms = max(0, now - row.started) if received is None else received.age_ms
-            attempts.append(
-                LiveAttempt(row, row.deadline(extra.get(row.student, 0)), presence, silent_ms, now)
-            )
+    for row in taught.rows:
+        received, presence = heartbeats.get(row.attempt, (None, None))
+        silent_ms = max(0, now - row.started) if received is None else received.age_ms
+        deadline = row.deadline(extra.get(row.student, 0))
+        attempts.append(
+            LiveAttempt(row, deadline, presence, silent_ms, now, row.attempt not in taught.started)
+        )
     return attempts
 
 

@@ -1,5 +1,6 @@
 """The clock that times an attempt, and students' extra time."""
 
+import sys
 import time
 from collections.abc import Callable, Mapping
 from typing import Final
@@ -13,12 +14,20 @@ from lms_desktop.school.courses import list_members
 from lms_desktop.school.quiz_records import MAX_EXTRA_PERCENT, ExtraTime
 
 CLOCK_TOLERANCE_MS: Final = 1_000
+MAX_CLOCK_STEP_MS: Final = 60_000
+
+
+def elapsed_s() -> float:
+    """Read a monotonic clock that counts the time during which the computer is suspended."""
+    if sys.platform == "linux":
+        return time.clock_gettime(time.CLOCK_BOOTTIME)
+    return time.monotonic()
 
 
 class AttemptClock:
     """Cluster time that runs on the monotonic clock, so it ignores the wall clock and needs no quorum."""
 
-    def __init__(self, now_ms: int, monotonic: Callable[[], float] = time.monotonic) -> None:
+    def __init__(self, now_ms: int, monotonic: Callable[[], float] = elapsed_s) -> None:
         self._monotonic = monotonic
         self._offset_ms = now_ms - int(monotonic() * 1000)
 
@@ -27,9 +36,12 @@ class AttemptClock:
         return self._offset_ms + int(self._monotonic() * 1000)
 
     async def sync(self, session: Session) -> None:
-        """Follow the leader's clock, if there is a leader."""
+        """Follow the leader's clock, unless it has jumped: setting a clock must not end everyone's exam."""
         cluster_ms = await session.link.call(GetClusterTime())
-        if cluster_ms is not None and abs(drift := cluster_ms - self.now_ms()) > CLOCK_TOLERANCE_MS:
+        if (
+            cluster_ms is not None
+            and CLOCK_TOLERANCE_MS < abs(drift := cluster_ms - self.now_ms()) <= MAX_CLOCK_STEP_MS
+        ):
             self._offset_ms += drift
 
 

@@ -72,6 +72,9 @@ class BackgroundScoring:
         ):
             text = _("Some attempts are late or have several versions. The quiz's Students tab shows which.")
             release.add(Banner(text, "warning"))
+        if any(history.is_start_missing for history in attempts):
+            text = _("Some attempts have no recorded start. The quiz's Students tab shows which.")
+            release.add(Banner(text, "warning"))
         rows = [row for row in results.roster.rows if not row.exempt and not row.closed]
         if settings.show_answers and any(
             len(histories.get(row.student, ())) < settings.attempts for row in rows
@@ -297,8 +300,7 @@ def _describe(history: AttemptHistory, version: AttemptVersion, zone: str) -> st
     if notes:
         changed = format_exact_time(version.save.answers.time, zone)
         notes.append(_("Last changed, according to the student's computer: {time}.").format(time=changed))
-        if version.received is not None:
-            notes.append(_("Received: {time}.").format(time=format_exact_time(version.received, zone)))
+        notes.append(_("Received: {time}.").format(time=format_exact_time(version.received, zone)))
     if history.is_start_missing:
         notes.append(_("Its start was lost in a system recovery, so the time limit cannot be checked."))
     return "\n".join(notes)

@@ -46,7 +46,12 @@ class MonitorRow:
 
     @property
     def is_running(self) -> bool:
-        return self.live is not None and self.is_open and self.live.row.ended is None
+        return (
+            self.live is not None
+            and self.is_open
+            and self.live.row.ended is None
+            and not self.live.is_start_missing
+        )
 
     @property
     def is_disconnected(self) -> bool:
@@ -183,7 +188,7 @@ class StudentMonitor(QWidget):
             live.row.student: live
             for live in await proctoring.load_live_attempts(session, self._results.quiz)
         }
-        machines = tuple({live.presence.machine for live in attempts.values() if live.presence})
+        machines = tuple({live.presence.machine for live in attempts.values() if live.presence} - {0})
         names = {row.machine: row.name for row in await session.query(list_machine_identities, machines)}
         has_quorum = (await session.status()).quorum
         rows = [self._row(row, attempts.get(row.student), names) for row in self._results.roster.rows]
@@ -212,11 +217,15 @@ class StudentMonitor(QWidget):
             ]
         )
         extra, lost = self._extra.get(row.student), live.lost_minutes if live else 0
+        is_start_missing = (live and live.is_start_missing) or any(
+            history.is_start_missing for history in histories
+        )
         notes = (
             (not row.has_signed_in, _("Has not signed in yet")),
             (any(history.error for history in histories), _("Answers cannot be opened")),
             (any(len(history.versions) > 1 for history in histories), _("Several versions")),
             (any(version.is_late for version in versions), _("Late answers")),
+            (is_start_missing, _("Start lost in a system recovery")),
             (lost, _("{n} min lost").format(n=lost)),
             (exits, ngettext("Left the window {n} time", "Left the window {n} times", exits).format(n=exits)),
             (extra, _("{percent}% extra time").format(percent=extra)),
@@ -241,7 +250,8 @@ class StudentMonitor(QWidget):
         return [row.grading for row in self._scope() if applies(row) and not row.grading.is_inactive]
 
     def _can_start(self, row: MonitorRow) -> bool:
-        has_attempts = row.live is None or row.live.row.number < self._results.quiz.settings.attempts
+        used = 0 if row.live is None else row.live.row.number - (row.is_open and row.live.is_start_missing)
+        has_attempts = used < self._results.quiz.settings.attempts
         return has_attempts and not row.is_admitted and row.grading.has_signed_in
 
     def _can_end(self, row: MonitorRow) -> bool:

@@ -103,6 +103,11 @@ def notice_for(attempt: QuizAttempt) -> tuple[str, str]:
             "Your earlier answers are on computers that cannot be reached. They are not lost. "
             "Tell your instructor, and keep working."
         ), "warning"
+    if attempt.has_unreachable_uploads:
+        return _(
+            "A file that you attached on another computer cannot be reached. "
+            "Remove it and attach it again, or tell your instructor."
+        ), "warning"
     if attempt.ack is not None and attempt.ack.copies < 2 and not attempt.ack.durable:
         return _(
             "Your latest answers are only on this computer. Keep working, and do not turn it off."
