@@ -9,6 +9,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
 from lms_desktop.school.schema import Hash
+from lms_desktop.trust.wire import Count
 
 MAX_EXTRA_PERCENT: Final = 300
 MAX_CHECKPOINT_BYTES: Final = 52_000
@@ -78,7 +79,10 @@ class AttemptCheckpoint(RecordContent):
 
 
 class QuizMark(RecordContent):
-    """A grader's mark for one response. Its slot is a keyed hash of the response."""
+    """A grader's mark for one response. Its slot is a keyed hash of the response.
+
+    A student can make two such hashes collide, so `item` names the question too.
+    """
 
     TYPE = "quiz-mark"
     POLICY = RecordPolicy(
@@ -89,6 +93,7 @@ class QuizMark(RecordContent):
         audited=False,
     )
 
+    item: Count
     mark: ResponseMark
 
     @property

@@ -1,17 +1,24 @@
 """Marks and reviews on a real node: key resets, erasure and disaster recovery."""
 
 import asyncio
+from unittest.mock import AsyncMock
+
+import pytest
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
+from lms_desktop.client.errors import CommandRejectedError
+from lms_desktop.client.grading import quiz_scoring
 from lms_desktop.client.grading.grades import preview_release, release_grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import erasure, people
+from lms_desktop.client.quizzes import collecting
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.records import load_records
 from lms_desktop.client.recovery import changes, restorer
 from lms_desktop.client.session import Session
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people import list_accounts
 from lms_desktop.school.quiz_records import QuizMark, QuizReview
 from lms_desktop.school.quizzes import QuizRow
@@ -75,5 +82,37 @@ def test_results_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) 
         assert await restorer.restore_changes(staff, (await changes.load_lost_changes(staff)).own) == {}
         assert await load_records(staff, QuizMark, course=quiz.course)
         assert await reviewed(await session_at(school, school.nodes[0], "mia"), quiz) == (150, "Why?")
+
+    asyncio.run(run())
+
+
+def test_a_mark_never_applies_to_another_question(
+    classroom: Classroom, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(quiz_scoring, "keyed_hash", lambda *_parts: bytes(32))
+
+    async def run() -> None:
+        student = classroom.students[0]
+        quiz = await open_exam(classroom.instructor, classroom.course, key=sample_quiz("essay", "numeric"))
+        await student.wait_for_outcome(await (await start_attempt(student, quiz.assignment)).submit(), "")
+        results = await (await grade_and_release(classroom, quiz)).load()
+        assert [attempt.total for attempt in results.all_counted().values()] == [150]
+
+    asyncio.run(run())
+
+
+def test_a_rejected_fork_does_not_stop_scoring(classroom: Classroom, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def run() -> None:
+        staff = classroom.instructor
+        quiz = await open_exam(staff, classroom.course, key=sample_quiz("essay"))
+        attempt = await start_attempt(classroom.students[0], quiz.assignment)
+        await attempt.save()
+        await collecting.collect_attempts(staff, quiz, await collecting.load_attempt_histories(staff, quiz))
+        write_essay(attempt, "afterwards")
+        await attempt.save()
+        submit = AsyncMock(side_effect=CommandRejectedError(Outcome.QUOTA_EXCEEDED, "Full"))
+        monkeypatch.setattr(collecting, "submit_answers", submit)
+        assert await (await grade_and_release(classroom, quiz)).score(reread=True)
+        assert submit.await_count == 1
 
     asyncio.run(run())

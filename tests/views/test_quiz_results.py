@@ -2,14 +2,16 @@
 
 from collections.abc import Callable
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.grading.grade_history import load_grade_history
+from lms_desktop.client.quizzes import collecting
 from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, start_attempt
 from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.quizzes.submitting import upload_response_file
@@ -193,3 +195,16 @@ def test_practice_attempt_is_collected_by_hand_and_never_graded(omar: Actor, mia
     staff = omar.window.session
     summaries = omar.run(staff.query(list_grading_summaries, staff.person.number))
     assert not any(summary.to_grade for summary in summaries if summary.assignment == quiz.assignment)
+
+
+def test_release_warns_about_answers_that_cannot_be_rescored(
+    omar: Actor, mia: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    quiz = publish(omar, "short_answer")
+    attempt = answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisbon")
+    omar.run(attempt.submit())
+    omar.wait_until(lambda: mias_row(omar).grading.saved_grade)
+    unreachable = AsyncMock(side_effect=NodeRequestError("unavailable", "No computer has it."))
+    monkeypatch.setattr(collecting, "read_submitted_answers", unreachable)
+    omar.press("monitor.release")
+    omar.wait_for_text("their grades may be out of date")

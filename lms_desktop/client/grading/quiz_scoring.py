@@ -6,6 +6,7 @@ are then an adjustment, which survives regrading.
 """
 
 import asyncio
+import contextlib
 import hashlib
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
@@ -23,6 +24,7 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizKey
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricSelection, set_score
 from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow, load_grading_roster, save_grade_draft
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.grading.rubrics import RescoreLine
@@ -45,6 +47,7 @@ from lms_desktop.trust.wire import encode
 _CRITERION: Final = 1
 _MARK_TAG: Final = domain_tag("quiz-mark")
 _MAX_SINGLE_READS: Final = 8
+_MarkAddress = tuple[int, int, int]
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +75,7 @@ class QuizResults:
 
     Attributes:
         histories: The submitted attempts by student, oldest first.
-        marks: By (student, slot).
+        marks: By (student, item, slot).
     """
 
     quiz: QuizRow
@@ -80,7 +83,7 @@ class QuizResults:
     key: QuizKey
     roster: GradingRoster
     histories: Mapping[int, list[AttemptHistory]]
-    marks: Mapping[tuple[int, int], ResponseMark]
+    marks: Mapping[_MarkAddress, ResponseMark]
 
     def mark(self, version: AttemptVersion, response: Response) -> ResponseMark:
         """Return a response's mark, which is empty if no grader has set one."""
@@ -131,11 +134,10 @@ class QuizResults:
         return [line for line in lines if line.before != line.after]
 
 
-def _mark_address(version: AttemptVersion, response: Response) -> tuple[int, int]:
+def _mark_address(version: AttemptVersion, response: Response) -> _MarkAddress:
     """A mark follows its response into other versions of the attempt, and never applies to another text."""
-    return version.save.value.author, int.from_bytes(
-        keyed_hash(version.save.key, _MARK_TAG, encode(response))[:6]
-    )
+    slot = int.from_bytes(keyed_hash(version.save.key, _MARK_TAG, encode(response))[:6])
+    return version.save.value.author, response.item, slot
 
 
 def _grade_with(row: GradingRow, total: int | None, grader: int) -> GradeContent:
@@ -160,7 +162,8 @@ class QuizScorer:
         self._session, self._assignment = session, assignment
         self._results: QuizResults | None = None
         self._key_versions: list[int] = []
-        self._queued_marks: dict[tuple[int, int], tuple[int, ResponseMark]] = {}
+        self._sent_forks: set[bytes] = set()
+        self._queued_marks: dict[_MarkAddress, tuple[int, ResponseMark]] = {}
         self._load_lock, self._score_lock = asyncio.Lock(), asyncio.Lock()
 
     async def load(self, *, reread: bool = False) -> QuizResults:
@@ -206,27 +209,30 @@ class QuizScorer:
                     histories[history.row.student].append(history)
         return histories
 
-    async def _load_marks(self, quiz: QuizRow) -> dict[tuple[int, int], ResponseMark]:
+    async def _load_marks(self, quiz: QuizRow) -> dict[_MarkAddress, ResponseMark]:
         uncommitted = await self._session.uncommitted_ids()
         records = await load_records(self._session, QuizMark, course=quiz.course, assignment=quiz.assignment)
-        marks = {(record.row.student, record.row.slot): record.content.mark for record in records}
+        marks = {
+            (record.row.student, record.content.item, record.row.slot): record.content.mark
+            for record in records
+        }
         return marks | {
             address: mark for address, (sent, mark) in self._queued_marks.items() if sent in uncommitted
         }
 
     async def save_mark(self, attempt: ScoredAttempt, response: Response, mark: ResponseMark) -> WriteResult:
         """Queue a mark. The next `score` includes it in the grade."""
-        student, slot = _mark_address(attempt.version, response)
+        student, item, slot = _mark_address(attempt.version, response)
         sent = await save_record(
             self._session,
-            QuizMark(mark),
+            QuizMark(item, mark),
             course=attempt.history.row.course,
             assignment=self._assignment,
             student=student,
             slot=slot,
             wait_s=0,
         )
-        self._queued_marks[student, slot] = sent.record_id, mark
+        self._queued_marks[student, item, slot] = sent.record_id, mark
         return sent
 
     async def score(
@@ -245,8 +251,8 @@ class QuizScorer:
                 return True
             if not (await session.status()).quorum:
                 return False
-            await collect_attempts(
-                session, quiz, [history for row in rows for history in results.histories[row.student]]
+            await self._commit_forks(
+                quiz, [history for row in rows for history in results.histories[row.student]]
             )
             reviews = await load_records(session, QuizReview, course=quiz.course, assignment=quiz.assignment)
             digests = {record.row.student: record.content.digest for record in reviews}
@@ -269,6 +275,15 @@ class QuizScorer:
                 if not await self._save_grade(results.roster, row, total):
                     return False
             return True
+
+    async def _commit_forks(self, quiz: QuizRow, histories: list[AttemptHistory]) -> None:
+        """Try each fork once. One that is rejected, for example by a quota, must not hold back the class."""
+        for history in histories:
+            forks = {version.save.value.signature for version in history.versions if not version.submission}
+            if history.error is None and not forks <= self._sent_forks:
+                with contextlib.suppress(CommandRejectedError, InvalidInputError):
+                    await collect_attempts(self._session, quiz, [history])
+                self._sent_forks |= forks
 
     async def _save_grade(self, roster: GradingRoster, scored: GradingRow, total: int | None) -> bool:
         """Save a new draft even if the total is the same, so that a changed review can be released."""

@@ -72,6 +72,12 @@ class BackgroundScoring:
         ):
             text = _("Some attempts are late or have several versions. The quiz's Students tab shows which.")
             release.add(Banner(text, "warning"))
+        if any(history.error for history in attempts):
+            text = _(
+                "Some answers cannot be opened, so their grades may be out of date. "
+                "The quiz's Students tab shows which."
+            )
+            release.add(Banner(text, "warning"))
         if any(history.is_start_missing for history in attempts):
             text = _("Some attempts have no recorded start. The quiz's Students tab shows which.")
             release.add(Banner(text, "warning"))
