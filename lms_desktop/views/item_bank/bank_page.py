@@ -118,7 +118,7 @@ class ItemBankPage(Page):
             "bank.selected",
             _("Selected"),
             [
-                ("duplicate", "copy", _("Duplicate"), lambda: self.tasks.start(self._duplicate())),
+                ("duplicate", "copy", _("Make a copy"), lambda: self.tasks.start(self._duplicate())),
                 (
                     "move",
                     "archive",
@@ -189,7 +189,7 @@ class ItemBankPage(Page):
             danger=True,
         )
         actions: MenuActions = {
-            _("Duplicate"): lambda: self.edit_quiz(replace(draft, published_in=0)),
+            _("Make a copy"): lambda: self.edit_quiz(replace(draft, published_in=0)),
             _("Delete ..."): lambda: confirm(
                 self,
                 "bank.delete_quiz",
