@@ -9,6 +9,8 @@ from lms_desktop.trust.wire import Record
 
 MAX_TESTS = 200
 MAX_SUITE_BYTES = 500_000
+UNIT_TEST_TEMPLATE = "import {module}\n\n\ndef test_double():\n    assert {module}.double(2) == 4\n"
+"""The initial text of a new unit test file."""
 
 
 class CaseKind(IntEnum):

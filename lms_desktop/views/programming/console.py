@@ -12,7 +12,7 @@ from lms_desktop.sandbox.messages import TurtleDrawing, TurtleShape
 from lms_desktop.views.widgets.common import named
 from lms_desktop.views.widgets.theme import CODE_FONTS, theme
 
-_FRAME = re.compile(r'File "([^"\n]{1,300})", line (\d{1,7})')
+_FRAME = re.compile(r'File\s"([^"\n]{1,300})",\sline\s(\d{1,7})')
 _ANSI_ESCAPE = re.compile(r"\x1b\[[\d;?]{0,20}[A-Za-z]")
 _MAX_LINES = 5_000
 _MAX_LINE_CHARS = 2_000

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QCheckBox, QDoubleSpinBox, QLabel, QWidget
 
-from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
+from lms_desktop.assessment.code_tests import UNIT_TEST_TEMPLATE, CaseKind, CodeTest, CodeTestSuite
 from lms_desktop.client.autograding.suites import check_suite, load_suite, save_suite
 from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.grading.points import format_points
@@ -33,7 +33,6 @@ _KINDS = {
     CaseKind.SUPPORT: N_("Support file"),
     CaseKind.SOLUTION: N_("Model solution"),
 }
-_UNIT_TEMPLATE = "import {module}\n\n\ndef test_double():\n    assert {module}.double(2) == 4\n"
 
 
 class CaseListEditor(QWidget):
@@ -176,7 +175,7 @@ class SuiteDialog(Dialog):
         case = {
             CaseKind.OUTPUT: CodeTest(kind, _("Test {number}")),
             CaseKind.UNIT: CodeTest(
-                kind, "test_{number}.py", _UNIT_TEMPLATE.format(module=Path(script).stem)
+                kind, "test_{number}.py", UNIT_TEST_TEMPLATE.format(module=Path(script).stem)
             ),
             CaseKind.SUPPORT: CodeTest(kind, "data{number}.txt", points=0),
             CaseKind.SOLUTION: CodeTest(
