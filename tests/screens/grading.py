@@ -96,7 +96,7 @@ async def _duplicates_dialog(
                 (row, (await grades.open_submission(page.session, version=row.current_version)).files[0])
             )
     (student, own), *others = files
-    return DuplicateFilesDialog(window, page.context, student, (DuplicateFile(own, tuple(others)),))
+    return DuplicateFilesDialog(window, page.context, student, (DuplicateFile(own, tuple(others)),), str)
 
 
 async def _feedback_upload_dialog(

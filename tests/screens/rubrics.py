@@ -42,7 +42,7 @@ async def rubric_screens(camera: Camera, school: DemoSchool, window: AppWindow) 
     await camera.capture_dialog(
         "regrade-settings", window, RegradeSettingsDialog(window, page.context, roster)
     )
-    dialog = RubricDialog(window, page.context, roster)
+    dialog = RubricDialog(window, page.context, roster, roster.rubric)
     dialog.open()
     dialog.findChildren(QLineEdit, "rubric.2.1.points")[0].setText("-1")
     await wait_for_render(window)
