@@ -94,6 +94,7 @@ def _cpu_seconds(folder: Path, *command: str) -> float:
     """Return the user and system time of a command and its subprocesses."""
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
     environment = {**subprocess_environment(), "HOME": str(folder)}
+    environment["PATH"] = f"{Path(command[0]).parent}:{os.defpath}"  # nbgrader runs alembic
     result = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
     assert result.returncode == 0, result.stderr
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
