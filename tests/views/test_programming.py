@@ -6,12 +6,14 @@ from PySide6.QtTest import QTest
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
 from lms_desktop.client.autograding.suites import CRITERION_IDS, check_suite, load_suite, save_suite
+from lms_desktop.client.courses import drafts
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.grades import load_grading_roster
 from lms_desktop.client.grading.rubrics import save_criterion_scores
 from lms_desktop.client.records import load_copyable_records, load_records
 from lms_desktop.demo.programming import SAMPLE_SUITE, seed_programming
 from lms_desktop.demo.school import submit_file
+from lms_desktop.school.assignments import Assignment, GradingType
 from lms_desktop.school.code_tests import StaffCodeTests, VisibleCodeTests
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.views.screen.page import Route
@@ -55,6 +57,24 @@ def test_tests_are_autosaved_validated_and_added_to_the_rubric(grader: Actor, tm
     grader.press("suite.ok")
     grader.wait_until_closed("suite")
     grader.wait_for_text("Visible tests")
+
+
+@pytest.mark.parametrize(("grading", "points"), [(GradingType.POINTS, 100), (GradingType.UNGRADED, 0)])
+def test_tests_of_a_draft_are_published_with_it(grader: Actor, scenario, grading, points: int) -> None:
+    room = scenario.classroom
+    session, course = room.instructor, room.course
+    content = Assignment("Loops", "", None, NO_DUE_DATE, session.zone, points, grading=grading)
+    grader.run(drafts.save_draft(session, course=course, content=content))
+    (draft,) = grader.run(drafts.list_drafts(session, course=course))
+    open_page(grader, Route("course", course, "Course"))
+    menu = grader.find(f"course.draft.{draft.number}.more").menu()
+    next(action for action in menu.actions() if action.text() == "P&ython tests ...").trigger()
+    grader.type("suite.expected", "Hello")
+    grader.press("suite.ok")
+    grader.wait_until_closed("suite")
+    published = grader.run(drafts.publish(session, course=course, content=content, draft=draft))
+    (case,) = grader.run(load_suite(room.students[0], course=course, assignment=published.record_id)).cases
+    assert (case.expected, case.points) == ("Hello", points)
 
 
 @pytest.mark.parametrize(

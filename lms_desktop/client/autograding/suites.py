@@ -5,7 +5,6 @@ import re
 from lms_desktop.assessment.code_tests import MAX_SUITE_BYTES, MAX_TESTS, CaseKind, CodeTestSuite
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import save_rescored_drafts
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.client.records import load_record, read_blob, save_record, upload_blob
@@ -43,7 +42,7 @@ def check_suite(suite: CodeTestSuite) -> None:
 
 
 async def save_suite(session: Session, suite: CodeTestSuite, *, course: int, assignment: int) -> WriteResult:
-    """Save the tests, publish the visible ones and update the rubric.
+    """Save the tests, publish the visible ones and update the rubric. Follow it with `save_rescored_drafts`.
 
     Raises:
         InvalidInputError: See `check_suite`.
@@ -83,5 +82,4 @@ async def update_rubric(session: Session, suite: CodeTestSuite, *, course: int, 
     rubric = Rubric(tuple(criteria.values()))
     if rubric != current:
         await save_rubric(session, course=course, assignment=assignment, rubric=rubric)
-        await save_rescored_drafts(session, assignment=assignment)
     return rubric

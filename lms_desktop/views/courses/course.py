@@ -46,6 +46,7 @@ from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.grading.rubric_editor import edit_rubric
 from lms_desktop.views.people.cohorts import CourseCohortsDialog
 from lms_desktop.views.people.invitations import ReinviteDialog, show_invitations
+from lms_desktop.views.programming.suite_editor import edit_suite
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.widgets.common import (
@@ -244,6 +245,9 @@ class AssignmentsTab(CourseTab):
             )
         if item.quiz is None:
             general[_("&Live class view")] = lambda: self.context.navigate(Route("live", number, title))
+            general[_("P&ython tests ...")] = lambda: self.page.tasks.start(
+                edit_suite(self.page, item), key="tests"
+            )
             general[_("C&opy to a course ...")] = lambda: ReuseAssignmentDialog(
                 self, self.context, item, self.page.refresh
             ).open()

@@ -31,6 +31,7 @@ from lms_desktop.views.courses.base import (
     with_menu,
 )
 from lms_desktop.views.grading.rubric_editor import edit_rubric
+from lms_desktop.views.programming.suite_editor import edit_suite
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, Card, button, clear_layout, hbox, label, list_row, pill
@@ -271,6 +272,10 @@ class DraftsCard(Card):
         if isinstance(draft.content, Assignment) and draft.content.grading is GradingType.POINTS:
             actions[_("Ru&bric ...")] = lambda: tab.page.tasks.start(
                 edit_rubric(tab.page, draft), key="rubric"
+            )
+        if isinstance(draft.content, Assignment):
+            actions[_("P&ython tests ...")] = lambda: tab.page.tasks.start(
+                edit_suite(tab.page, draft), key="tests"
             )
         if api.get_solved_assignment(draft.content):
             actions[_("&Release solutions ...")] = lambda: self._release(draft)

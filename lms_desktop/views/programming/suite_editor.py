@@ -13,12 +13,14 @@ from PySide6.QtWidgets import QCheckBox, QDoubleSpinBox, QLabel, QWidget
 
 from lms_desktop.assessment.code_tests import UNIT_TEST_TEMPLATE, CaseKind, CodeTest, CodeTestSuite
 from lms_desktop.client.autograding.suites import check_suite, load_suite, save_suite
+from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.errors import InvalidInputError, as_input_error
+from lms_desktop.client.grading.grades import save_rescored_drafts
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import N_, _
 from lms_desktop.sandbox.folders import read_tests
 from lms_desktop.sandbox.process import ProgramFiles
-from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.assignments import Assignment, AssignmentRow, GradingType
 from lms_desktop.views.programming.console import use_code_font
 from lms_desktop.views.programming.results import RunTestsDialog
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -135,13 +137,15 @@ class CaseListEditor(QWidget):
 class SuiteDialog(Dialog):
     """Edits the tests of an assignment."""
 
-    def __init__(self, page: Page, row: AssignmentRow, suite: CodeTestSuite) -> None:
+    def __init__(self, page: Page, row: AssignmentRow | Draft[Assignment], suite: CodeTestSuite) -> None:
         title = _("Python tests for “{title}”").format(title=row.content.title)
         super().__init__(page, "suite", title, _("Save"), page.messages, risk="visible", width=1100)
         self._page, self._row = page, row
+        self._has_points = row.content.grading is GradingType.POINTS
         self._script = line_edit("suite.script", _("File to run"), suite.script, 100)
         text = _("Ignore input() prompts when comparing output")
-        self._prompts = named(QCheckBox(text, checked=suite.ignore_prompts), "suite.prompts", text)
+        self._prompts = named(QCheckBox(text), "suite.prompts", text)
+        self._prompts.setChecked(suite.ignore_prompts)
         entries = [
             (kind.name.lower(), "plus", _(name), partial(self._add, kind)) for kind, name in _KINDS.items()
         ]
@@ -156,18 +160,19 @@ class SuiteDialog(Dialog):
         validate.clicked.connect(lambda: self.tasks.start(self._validate(), on_error=self.show_error))
         self.footer.insertWidget(self.footer.indexOf(self.cancel_button), validate)
         self.on_submit = self._save
-        FormAutosave(self, page.context, str(row.assignment))
+        FormAutosave(self, page.context, str(_address(row)["assignment"]))
 
     def _suite(self) -> CodeTestSuite:
-        return CodeTestSuite(
-            tuple(self._editor.cases), self._script.text().strip(), self._prompts.isChecked()
-        )
+        cases = (case if self._has_points else replace(case, points=0) for case in self._editor.cases)
+        return CodeTestSuite(tuple(cases), self._script.text().strip(), self._prompts.isChecked())
 
     def _show_total(self) -> None:
         total = format_points(sum(case.points for case in self._editor.cases))
         text = _(
             "The tests are worth {total} of the assignment's {points} points, and are part of its rubric."
         )
+        if not self._has_points:
+            text = _("This assignment is not graded with points, so its tests give only feedback.")
         self._total.setText(text.format(total=total, points=format_points(self._row.content.points)))
 
     def _add(self, kind: CaseKind) -> None:
@@ -228,14 +233,20 @@ class SuiteDialog(Dialog):
 
     async def _save(self) -> None:
         row = self._row
-        result = await save_suite(
-            self._page.session, self._suite(), course=row.course, assignment=row.assignment
-        )
+        result = await save_suite(self._page.session, self._suite(), **_address(row))
+        if not (result.is_pending or isinstance(row, Draft)):
+            await save_rescored_drafts(self._page.session, assignment=row.assignment)
         self.messages.success(_("Tests saved, waiting to sync") if result.is_pending else _("Tests saved"))
 
 
-async def edit_suite(page: Page, row: AssignmentRow) -> None:
+def _address(item: AssignmentRow | Draft[Assignment]) -> dict[str, int]:
+    if isinstance(item, Draft):
+        return {"course": item.row.course, "assignment": item.row.stable_id}
+    return {"course": item.course, "assignment": item.assignment}
+
+
+async def edit_suite(page: Page, row: AssignmentRow | Draft[Assignment]) -> None:
     """Load an assignment's tests and open their editor."""
-    suite = await load_suite(page.session, course=row.course, assignment=row.assignment)
+    suite = await load_suite(page.session, **_address(row))
     first = CodeTest(CaseKind.OUTPUT, _("Test {number}").format(number=1))
     SuiteDialog(page, row, suite if suite.cases else CodeTestSuite((first,))).open()
