@@ -1,11 +1,13 @@
 """Workspaces on real nodes: syncing, merging, history, homework, presence and collecting."""
 
 import asyncio
+import os
 import shutil
 from collections.abc import Mapping
 from contextlib import closing
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -343,5 +345,74 @@ def test_work_survives_a_computer_killed_during_sync_and_continues_without_a_quo
 
         await eventually(is_merged)
         assert contents(await seats.open("B", b))["main.py"] == "offline"
+
+    asyncio.run(run())
+
+
+async def restorable_versions(workspace: Workspace, name: str) -> list[bytes]:
+    await save(workspace, {}, checkpoint=True)
+    states = [await storage.read_checkpoint(workspace.session, entry) for entry in await workspace.history()]
+    return [await storage.read_file(workspace.session, state.by_name[name]) for state in states]
+
+
+def test_a_file_emptied_by_a_power_cut_can_be_restored(seats: Seats) -> None:
+    async def run() -> None:
+        crashed = await seats.open("1")
+        await save(crashed, {"main.py": "nine minutes of work"})
+        write(crashed.folder.path, {"main.py": ""})
+        assert b"nine minutes of work" in await restorable_versions(await seats.open("1"), "main.py")
+
+    asyncio.run(run())
+
+
+def test_merged_work_can_be_restored_after_an_open_editor_overwrites_it(seats: Seats) -> None:
+    async def run() -> None:
+        first = await seats.open("1")
+        second = await seats.open("2")
+        await save(second, {"main.py": "checkpointed"})
+        await save(second, {"main.py": "only autosaved"})
+        await first.open()
+        await save(first, {"main.py": "the editor's old text"})
+        assert b"only autosaved" in await restorable_versions(first, "main.py")
+
+    asyncio.run(run())
+
+
+def test_changing_the_case_of_a_name_syncs_where_names_ignore_case(
+    seats: Seats, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def run() -> None:
+        workspace, real_stat = await seats.open("1"), os.stat
+        old = workspace.folder.path / "main.py"
+        new = old.rename(old.with_name("Main.py"))
+        with monkeypatch.context() as patch:
+            patch.setattr(os, "stat", lambda path, **flags: real_stat(new if path == old else path, **flags))
+            await save(workspace, {})
+        assert workspace.unsynced == {}
+        assert contents(await seats.open("2")) == {"Main.py": "start", "data.txt": "1 2 3"}
+
+    asyncio.run(run())
+
+
+def test_a_leftover_folder_does_not_block_a_file_of_the_same_name(seats: Seats) -> None:
+    async def run() -> None:
+        first = await seats.open("1")
+        await save(first, {"game/.git/HEAD": "not synced"})
+        await save(await seats.open("2"), {"game": "a file"})
+        await first.open()
+        assert contents(first) == {**STARTER, "game": "a file", "game (2)/.git/HEAD": "not synced"}
+
+    asyncio.run(run())
+
+
+def test_an_unexpected_failure_is_never_shown_as_synced(
+    seats: Seats, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def run() -> None:
+        workspace = await seats.open("1")
+        monkeypatch.setattr(workspace.folder, "scan", Mock(side_effect=PermissionError))
+        with pytest.raises(PermissionError):
+            await workspace.sync()
+        assert "could not be synced" in workspace.error
 
     asyncio.run(run())

@@ -13,7 +13,7 @@ from watchdog import events
 from watchdog.observers import Observer
 
 from lms_desktop.client.errors import FileWriteError
-from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.client.files.file_names import fold_name, portable_paths
 from lms_desktop.client.files.folder_scan import scan
 from lms_desktop.client.files.generated_files import is_lock_file
 from lms_desktop.client.submissions import working_copies
@@ -37,11 +37,13 @@ class FolderListing:
         files: What can be synced.
         problems: Why each other file of the student's cannot.
         excluded: The kind of each generated file or folder.
+        respelled: Old names of files that were renamed only in case, on a file system that ignores case.
     """
 
     files: dict[str, FileEntry] = field(default_factory=dict)
     problems: dict[str, str] = field(default_factory=dict)
     excluded: dict[str, str] = field(default_factory=dict)
+    respelled: set[str] = field(default_factory=set)
 
 
 class WorkspaceFolder:
@@ -65,12 +67,16 @@ class WorkspaceFolder:
             for entry in scanned.excluded
             if entry.name[start:] not in known and not is_lock_file(entry.name)
         }
-        statuses = {}
-        for name in {*known, *(name[start:] for name, _path in scanned.files)}:
+        statuses, found = {}, {name[start:] for name, _path in scanned.files}
+        for name in {*known, *found}:
             with _reading(listing, name):
                 if stat.S_ISREG((status := (self.path / name).lstat()).st_mode):
                     statuses[name] = status
-        names = sorted(statuses, key=lambda name: (name not in known, name))
+        folded = {fold_name(name): statuses[name] for name in found & statuses.keys()}
+        for name in statuses.keys() - found:
+            if (other := folded.get(fold_name(name))) and os.path.samestat(other, statuses[name]):
+                listing.respelled.add(name)
+        names = sorted(statuses.keys() - listing.respelled, key=lambda name: (name not in known, name))
         portable = dict(zip(names, portable_paths(names), strict=True))
         for name in names[MAX_SYNCED_FILES:]:
             listing.problems[name] = _("Too many files. Delete some.")
@@ -124,7 +130,9 @@ class WorkspaceFolder:
         with working_copies.disk_errors(path):
             if not path.resolve().is_relative_to(self.path.resolve()):
                 raise FileWriteError(_("Links and shortcuts are not supported."), location=entry.name)
-            if path.is_dir():
+            if path.is_dir() and any(path.iterdir()):
+                path.rename(working_copies.unique_path(path))
+            elif path.is_dir():
                 path.rmdir()
             elif path.exists() and (current := working_copies.file_sha256(path)) not in (
                 replaces,

@@ -83,6 +83,12 @@ async def read_file(session: Session, file: WorkspaceFile) -> bytes:
     return data
 
 
+async def fetch_files(session: Session, state: WorkspaceState) -> None:
+    """Bring the student's own files to the local node. Raises one of `UNAVAILABLE`."""
+    for manifest in state.blobs:
+        await fetch_blob(session.link, manifest)
+
+
 async def save_checkpoint(session: Session, row: AssignmentRow, state: WorkspaceState) -> None:
     """Put a checkpoint in the outbox, without waiting for it to commit."""
     size, file_list = sum(file.entry.size for file in state.files), await upload_blob(session, encode(state))

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import os
 import shutil
 from collections.abc import Iterable
 from pathlib import Path
@@ -88,7 +89,8 @@ def _export(workspace: Workspace, parent: Path) -> Path:
         for name, portable in zip(names, portable_paths(names), strict=True):
             if not (root / name).is_symlink():
                 (target / portable).parent.mkdir(parents=True, exist_ok=True)
-                shutil.copyfile(root / name, target / portable)
+                with shutil.copyfile(root / name, target / portable).open("r+b") as copy:
+                    os.fsync(copy.fileno())  # Students pull the stick out as soon as they see "Exported".
                 with contextlib.suppress(OSError):  # FAT has no permission bits
                     shutil.copymode(root / name, target / portable)
     except OSError as error:

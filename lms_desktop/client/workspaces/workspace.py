@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError, NodeRequestError
-from lms_desktop.client.files.blobs import Progress, fetch_blob, upload_files
+from lms_desktop.client.files.blobs import Progress, upload_files
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.latest_values import ValueWriter, put_value
 from lms_desktop.client.session import Session
@@ -122,6 +122,11 @@ class Workspace:
             await asyncio.to_thread(working_copies.protect, session, self.folder.path)
             if not self.is_open:
                 await asyncio.to_thread(self._load)
+                if self._needs_checkpoint:  # A power cut, or the next user, may have overwritten these files.
+                    with contextlib.suppress(ClientError):
+                        await storage.fetch_files(session, self.state)
+                        await storage.save_checkpoint(session, self.row, self.state)
+                        self._needs_checkpoint = False
                 self.is_open = True
             await self._record_changes()
             values = await storage.read_decrypted(
@@ -138,6 +143,7 @@ class Workspace:
             await self._check_out(merged, on_progress)
             for state in states:
                 self._on_node.update(state.blobs)
+                self._checkpoint_due = 0.0  # An editor that is still open may overwrite what was merged.
             if history and any(
                 state.dot == history[0].dot and state.files == merged.files for state in states
             ):
@@ -172,16 +178,16 @@ class Workspace:
                         self._checkpoint_due = self._clock() + CHECKPOINT_INTERVAL_S
                 if is_pending and self.is_durable and not self._needs_checkpoint:
                     await self._save_locally(is_stored=True)
-            except ClientError as error:
-                self.error = str(error)
+            except Exception as error:
+                fallback = _("Your workspace could not be synced. Keep a copy of your files.")
+                self.error = str(error) if isinstance(error, ClientError) else fallback
                 raise
             self.error = ""
 
     async def restore(self, checkpoint: WorkspaceCheckpoint) -> None:
         """Go back to an earlier version. The current one is checkpointed first, so this can be undone."""
         earlier = await storage.read_checkpoint(self.session, checkpoint)
-        for manifest in earlier.blobs:
-            await fetch_blob(self.session.link, manifest)
+        await storage.fetch_files(self.session, earlier)
         await self.open()
         await self.sync(checkpoint=True)
         async with self._lock:
@@ -222,6 +228,7 @@ class Workspace:
             self._on_disk.clear()
         if missing := self._on_disk - listing.files.keys() - listing.problems.keys():
             missing = await asyncio.to_thread(self.folder.confirm_deleted, missing)
+        missing |= listing.respelled
         by_content = {file.entry.sha256: file for file in files.values() if not file.is_starter}
         dot, now = self._next_dot(), await self.session.now_ms()
         for name, entry in listing.files.items():
