@@ -10,6 +10,7 @@ from lms_desktop.client.courses import drafts
 from lms_desktop.client.grading import rubrics
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.home.inbox import InboxKind, load_inbox
+from lms_desktop.demo.school import submit_file
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.views.grading.grading_status import grading_badge
@@ -142,6 +143,19 @@ def test_previous_work_disappears_while_the_next_is_decoded(grader: Actor) -> No
 def test_comment_bank_opens_over_the_middle_of_the_window(grader: Actor) -> None:
     press(grader, "/")
     assert grader.dialog("bank").x() > grader.window.x() + 20
+
+
+def test_names_stay_masked_after_a_submission(
+    grader: Actor, scenario: GradingScenario, tmp_path: Path
+) -> None:
+    room, page, work = scenario.classroom, grader.page, tmp_path / "work.txt"
+    names = " ".join(row.name for row in page.list.rows.rows)
+    grader.choose_menu_item("grading.more", "grading.more.hide_names")
+    grader.settle()
+    work.write_text("Second try")
+    grader.run(submit_file(room.students[0], room.assignment, work))
+    grader.wait_for_text("has resubmitted")
+    assert set(page.chooser.format_name(names).split()) == {"…"}
 
 
 def test_one_criterion_across_students_without_names(omar: Actor, scenario: GradingScenario) -> None:

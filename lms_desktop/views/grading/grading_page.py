@@ -230,11 +230,12 @@ class GradingPage(Page):
 
     async def apply_changes(self, changes: ChangeSet) -> None:
         """After submissions, reload only their students and the selected one, who may have a local draft."""
-        if self._roster is None or self._row is None or not changes.is_student_activity:
+        roster = self.menu.roster  # has the real names even while they are hidden
+        if roster is None or self._row is None or not changes.is_student_activity:
             await self.load()
         else:
             students = {self._row.student, *(changes.students or ())}
-            await self._show_loaded(api.reload_grading_rows(self.session, self._roster, students))
+            await self._show_loaded(api.reload_grading_rows(self.session, roster, students))
 
     async def _show_loaded(self, loading: Awaitable[GradingRoster]) -> None:
         saves_before = self.autosaver.completed_saves
