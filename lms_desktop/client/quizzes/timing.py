@@ -20,8 +20,10 @@ MAX_CLOCK_STEP_MS: Final = 60_000
 def elapsed_s() -> float:
     """Read a monotonic clock that counts the time during which the computer is suspended."""
     if sys.platform == "linux":
-        return time.clock_gettime(time.CLOCK_BOOTTIME)
-    return time.monotonic()
+        seconds = time.clock_gettime(time.CLOCK_BOOTTIME)
+    else:
+        seconds = time.monotonic()
+    return seconds
 
 
 class AttemptClock:
