@@ -203,7 +203,7 @@ async def preview_copy(
         tuple(copied),
         tutor,
         len({row.item for row in comment_rows} - {record.row.item for record in records}),
-        records,
+        tuple(map(shift_record, records)),
     )
 
 
