@@ -86,6 +86,7 @@ async def run_tour(inspector: Inspector, school: DemoSchool, folder: Path) -> No
     await capture.capture_assistant(inspector, school)
     await capture.capture_administrator(inspector, school, folder)
     await capture.capture_demo_launcher(inspector, school)
+    await capture.capture_attempt(inspector, school)
     await capture.quiz_result_screens(inspector, school)
 
 

@@ -43,6 +43,7 @@ WITHOUT_AUTOSAVE = {
     "PlacementDialog": "a question about the files just dropped",
     "DisasterRecoveryDialog": "a confirmation, which must be typed each time",
     "DuplicateFilesDialog": "chooses what to view",
+    "GradeStatisticsDialog": "chooses what to view",
     "InvitationsDialog": "print options",
     "ModelsDialog": "a search field",
     "RunDialog": "input for a running program",
