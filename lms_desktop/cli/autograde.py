@@ -7,12 +7,16 @@ from collections import Counter
 from contextlib import closing
 from pathlib import Path
 
+from lms_desktop.assessment.code_tests import CaseKind, CodeTest
+from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.autograder import Autograder
 from lms_desktop.sandbox.folders import ProgramFilesError, read_program, read_tests
 from lms_desktop.sandbox.image import prepare_image
-from lms_desktop.sandbox.process import Sandbox
+from lms_desktop.sandbox.process import ProgramFiles, Sandbox
+
+_TEST_SUFFIXES = (".in", ".out", ".py")
 
 
 def main(arguments: list[str]) -> int:
@@ -54,9 +58,28 @@ def _entries(folder: Path) -> list[Path]:
     return sorted(path for path in folder.iterdir() if not path.name.startswith((".", "__")))
 
 
-def _grade(options: argparse.Namespace) -> None:
+def _read_cases(folder: Path) -> list[CodeTest]:
     # A model solution next to the tests must not replace the students' programs.
-    cases = read_tests(path for path in _entries(options.tests) if path.is_file() and path.name != "main.py")
+    paths = [path for path in _entries(folder) if path.name != "main.py"]
+    cases = read_tests(path for path in paths if path.suffix in _TEST_SUFFIXES)
+    for path in (path for path in paths if path.suffix not in _TEST_SUFFIXES):
+        try:
+            cases += read_tests([path])
+        except ProgramFilesError:
+            _note(_("Ignored {name}: tests can use only text files.").format(name=path.name))
+    return cases
+
+
+def _warn_of_replaced_modules(student: str, files: ProgramFiles, cases: list[CodeTest]) -> None:
+    for case in cases:
+        is_module = case.kind is CaseKind.SUPPORT and case.name.endswith(".py")
+        if is_module and case.name in files and decode_text(files[case.name]) != case.text:
+            message = _("{student}: {name} from TESTS replaces theirs. If it is a model solution, move it.")
+            _note(message.format(student=student, name=case.name))
+
+
+def _grade(options: argparse.Namespace) -> None:
+    cases = _read_cases(options.tests)
     if not any(case.is_scored for case in cases):
         hint = _("Add NAME.in and NAME.out pairs, or test_*.py files.")
         raise ProgramFilesError(_("There are no tests."), location=str(options.tests), hint=hint)
@@ -72,7 +95,9 @@ def _grade(options: argparse.Namespace) -> None:
         for folder in folders:
             name = folder.name.encode(errors="replace").decode()
             try:
-                results = autograder.grade(read_program(folder))
+                files = read_program(folder)
+                _warn_of_replaced_modules(name, files, cases)
+                results = autograder.grade(files)
             except (ProgramFilesError, OSError) as error:
                 _note(f"{name}: {error}")
                 results = autograder.skip(str(error))

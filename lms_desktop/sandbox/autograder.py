@@ -1,6 +1,7 @@
 """Runs test cases on submissions. Expected output never enters the sandbox."""
 
 import posixpath
+import re
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
@@ -102,12 +103,16 @@ class Autograder:
         """Remove an enclosing folder and the student's pytest hooks, and add the instructor's files."""
         scripts = [name for name in submitted if f"/{name}".endswith(f"/{self._script}")]
         root = min(scripts, key=len).removesuffix(self._script) if scripts else ""
+        imported = re.findall(r"^[ \t]*(?:from|import) +(\w+)", case.text, re.MULTILINE)
+        if case.kind is CaseKind.UNIT and any(f"{module}.py" in submitted for module in imported):
+            root = ""  # not a folder of old versions that happens to have the script
         folders = {posixpath.dirname(name) for name in submitted if name.endswith(".py")}
         if not scripts and len(folders) == 1:
             folder = folders.pop()
             is_package = any(f"{word} {folder}" in case.text for word in ("from", "import"))
             root = "" if is_package else f"{folder}/"
-        files = {name.removeprefix(root): data for name, data in submitted.items()}
+        outside_first = sorted(submitted, key=lambda name: name.startswith(root))
+        files = {name.removeprefix(root): submitted[name] for name in outside_first}
         files = {
             name: data for name, data in files.items() if name.lower() not in ("conftest.py", "__init__.py")
         }

@@ -133,7 +133,7 @@ class Sandbox:
     def _start(self) -> LimitedProcess:
         if self._process is None or not self._process.is_alive:
             image = prepare_image(self._on_preparing, self.stop)
-            _remove_abandoned_folders()
+            remove_abandoned_folders()
             try:
                 self._process = LimitedProcess("sandbox", _PROCESS_LIMITS, str(image))
                 self._process.call(b"")
@@ -204,7 +204,7 @@ def _remove(folder: Path) -> None:
         filesystem.remove_folder(folder, ignore_errors=True)
 
 
-def _remove_abandoned_folders() -> None:
+def remove_abandoned_folders() -> None:
     """Delete the plaintext that an app left behind when it was killed during a run."""
     for folder in Path(tempfile.gettempdir()).glob(f"{_FOLDER_PREFIX}*"):
         with suppress(ValueError, OverflowError):

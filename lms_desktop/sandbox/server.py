@@ -40,6 +40,7 @@ class _GuestRun:
         self.events: SimpleQueue[RunEvent] = SimpleQueue()
         self.lines: SimpleQueue[str] = SimpleQueue()
         self.outcome: RunOutcome | None = None
+        self.overflow_outcome = RunOutcome.STACK_OVERFLOW
         self.done = threading.Event()
         self._output_left = request.limits.output
         self._reports_left = _MAX_REPORT_CHARS
@@ -68,6 +69,8 @@ class _GuestRun:
                 return self.lines.get()
             case "prompt":
                 self.stream(kind)(text.encode())
+            case "deep_recursion":
+                self.overflow_outcome = RunOutcome.UNSUPPORTED
             case "stop":
                 self.outcome = self.outcome or RunOutcome(text)
             case "drawing" if is_interactive and len(text) <= _MAX_REPORT_CHARS:
@@ -143,7 +146,7 @@ class SandboxServer:
                 if not store.get_fuel():
                     outcome = RunOutcome.TIMEOUT
                 elif "stack exhausted" in str(trap):
-                    outcome = RunOutcome.STACK_OVERFLOW
+                    outcome = run.overflow_outcome
         run.outcome = run.outcome or outcome
         run.done.set()
 

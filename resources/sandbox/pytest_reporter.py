@@ -7,12 +7,13 @@ import sys
 from pathlib import Path
 
 import pytest
+from _pytest import capture
 from _pytest.capture import CaptureIO
 from wit_world import call
 
 OPTIONS = (
     "-c /tmp/pytest.ini --rootdir /work --confcutdir /work --basetemp /tmp/pytest --capture=sys --tb=native "
-    "-qq --no-summary --disable-plugin-autoload -p no:faulthandler -p no:cacheprovider -p no:logging"
+    "-qq --no-summary --disable-plugin-autoload -p no:faulthandler -p no:cacheprovider --log-file /tmp/log"
 )
 MAX_MESSAGE_CHARS = 4_000
 MAX_CAPTURED_BYTES = 256 << 10
@@ -114,6 +115,8 @@ def run(runner, script, discover, finished):
     Path("/tmp/pytest.ini").write_text("[pytest]\ncollect_imported_tests = false\n")
     # WASI has no file modes, and Windows lets few users create links.
     Path.chmod = Path.symlink_to = lambda *args, **kwargs: None
+    # WASI cannot duplicate file descriptors, so capfd works like capsys.
+    capture.FDCapture, capture.FDCaptureBinary = capture.SysCapture, capture.SysCaptureBinary
     CaptureIO.write = limited_write
     reporter = Reporter(runner, discover, finished)
     try:

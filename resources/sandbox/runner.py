@@ -25,8 +25,10 @@ from wit_world import call
 
 UNAVAILABLE = (
     "PIL bs4 bz2 ctypes curses cv2 flask guizero lzma matplotlib msvcrt numpy pandas pgzrun pygame requests "
-    "scipy sklearn ssl sympy tkinter winsound"
+    "scipy sklearn ssl sympy tkinter winsound "
+    "httpx keyboard lxml mpmath psutil tomli ujson urllib3"  # these look like misspelt standard modules
 )
+UNAVAILABLE_FUNCTIONS = "SIGALRM alarm fork getlogin getuid kill popen setitimer startfile thread_time tzset"
 SYSTEM_MODULES = {"asyncio", "concurrent", "multiprocessing", "socket", "subprocess", "threading", "urllib"}
 MAX_SKIPPED_SLEEP_S = 600
 open_files = weakref.WeakSet()
@@ -79,12 +81,20 @@ def refresh():
             hook()
 
 
+def is_console(stream):
+    """Return whether a stream is standard output, which programs wrap again to choose an encoding."""
+    try:
+        return stream.fileno() == 1
+    except (AttributeError, OSError, ValueError):
+        return False
+
+
 def patch_input():
     real_input, ends = input, 0
 
     def read_line(prompt=""):
         nonlocal ends
-        if sys.stdin is not sys.__stdin__ or sys.stdout is not sys.__stdout__:
+        if not is_console(sys.stdout):
             return real_input(prompt)
         sys.stdout.flush()
         if prompt != "":
@@ -133,6 +143,12 @@ def patch_open():
     builtins.open = io.open = staticmethod(tracked_open)
 
 
+def set_recursion_limit(limit, real=sys.setrecursionlimit):
+    """Tell the host that deep recursion is intended: the stack here is smaller than a desktop's."""
+    call("deep_recursion", "")
+    real(limit)
+
+
 def flush_files():
     for file in [*open_files, sys.stdout, sys.stderr]:
         with contextlib.suppress(Exception):
@@ -153,6 +169,7 @@ def set_up(script, interactive):
     sys.stderr = sys.__stderr__ = os.fdopen(2, "w", 1, "utf-8", "backslashreplace", closefd=False)
     builtins.exit = builtins.quit = os._exit = sys.exit
     random.seed(None if interactive else 0)
+    sys.setrecursionlimit = set_recursion_limit
     atexit._clear()
     patch_input()
     patch_time(interactive)
@@ -164,6 +181,17 @@ def unload_shadowed_modules():
     for file in Path().iterdir():
         if file.suffix == ".py" and file.stem not in {"os", "pytest", "unittest", *sys.builtin_module_names}:
             sys.modules.pop(file.stem, None)
+
+
+def is_missing_from_wasi(error):
+    """Return whether an error is about a function or data that a desktop Python has."""
+    if isinstance(error, AttributeError) and isinstance(error.obj, types.ModuleType):
+        module, name = error.obj.__name__, error.name
+    elif isinstance(error, ImportError):
+        module, name = error.name, error.name_from
+    else:
+        return type(error).__name__ == "ZoneInfoNotFoundError"
+    return module in ("os", "signal", "time") and name in UNAVAILABLE_FUNCTIONS.split()
 
 
 def classify(error):
@@ -178,6 +206,8 @@ def classify(error):
         is_solution = own_files and own_files[-1].match("test_*.py")
         is_unavailable = error.name in {*UNAVAILABLE.split(), *sys.stdlib_module_names}
         is_unsupported = is_unavailable or not (is_typo or is_solution)
+    elif is_missing_from_wasi(error):
+        is_unsupported = True
     elif isinstance(error, OverflowError):
         is_unsupported = "C ssize_t" in str(error)  # lengths have 32 bits
     else:

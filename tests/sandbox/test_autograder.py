@@ -95,3 +95,34 @@ def test_command_line_explains_bad_folders(tmp_path: Path, capsys: pytest.Captur
     assert main(["autograde", str(tmp_path), str(tmp_path)]) == 2
     errors = capsys.readouterr().err
     assert all(text in errors for text in ("absent", "no tests", "a.out"))
+
+
+def test_unit_tests_can_capture_descriptors_and_logs(sandbox: Sandbox) -> None:
+    source = (
+        "def test_output(capfd, caplog):\n import main\n"
+        " assert (capfd.readouterr().out, caplog.messages) == ('a', ['b'])"
+    )
+    autograder = Autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)])
+    [result] = autograder.grade({"main.py": b"import logging; print(end='a'); logging.error('b')"})
+    assert result.passed, result.message
+
+
+def test_stray_copies_are_not_graded_in_place_of_the_work(sandbox: Sandbox) -> None:
+    unit = CodeTest(CaseKind.UNIT, "test_a.py", "import shapes\ndef test_n(): assert shapes.n")
+    files = {"shapes.py": b"n = 1", "old/main.py": b"", "old/shapes.py": b"n = 0"}
+    assert score(Autograder(sandbox, [unit]).grade(files)) == 100
+    files = {"app/main.py": b"import shapes", "app/shapes.py": b"print(1)", "shapes.py": b""}
+    assert score(Autograder(sandbox, [CodeTest(CaseKind.OUTPUT, "a", expected="1")]).grade(files)) == 100
+
+
+def test_command_line_warns_of_stray_files_among_the_tests(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    write_class(tmp_path)
+    (tmp_path / "tests/test_main.py").unlink()
+    (tmp_path / "tests/Thumbs.db").write_bytes(bytes(8))
+    (tmp_path / "tests/shapes.py").write_text("solved = True")
+    (tmp_path / "submissions/wrong/shapes.py").touch()
+    assert main(["autograde", str(tmp_path / "tests"), str(tmp_path / "submissions")]) == 0
+    errors = capsys.readouterr().err
+    assert all(text in errors for text in ("Ignored Thumbs.db", "wrong: shapes.py from TESTS replaces"))

@@ -29,6 +29,7 @@ def test_everyday_programs_work(sandbox: Sandbox, subtests: pytest.Subtests) -> 
         "open('a', 'w').write('é€'); print(open('a').read(), end=''); exit()": "é€",
         "import os; print(os.listdir())": "['main.py']\n",
         "try:\n while True: print(input('?'))\nexcept EOFError: print('end')": "é\nend\n",
+        "import io, sys; sys.stdout = io.TextIOWrapper(sys.stdout.buffer); print(input('?'))": "é\n",
         "print(open(0).read())": "é\n",
     }.items():
         with subtests.test(source):
@@ -51,6 +52,13 @@ def test_mistakes_end_the_run_and_keep_earlier_output(sandbox: Sandbox, subtests
         "for n in range(30): open(str(n), 'w')": RunOutcome.DISK_LIMIT,
         "import maths": RunOutcome.ERROR,
         "import numpy": RunOutcome.UNSUPPORTED,
+        "import keyboard": RunOutcome.UNSUPPORTED,
+        "import os; os.getlogin()": RunOutcome.UNSUPPORTED,
+        "import os; os.get_login()": RunOutcome.ERROR,
+        "from signal import alarm": RunOutcome.UNSUPPORTED,
+        "import zoneinfo; zoneinfo.ZoneInfo('Europe/Paris')": RunOutcome.UNSUPPORTED,
+        "import functools, sys; sys.setrecursionlimit(9999)\n"
+        "f = functools.cache(lambda n: n and f(n - 1)); f(3000)": RunOutcome.UNSUPPORTED,
         "import seaborn": RunOutcome.UNSUPPORTED,
         "import turtle, tkinter": RunOutcome.UNSUPPORTED,
         "import threading; threading.Thread().start()": RunOutcome.UNSUPPORTED,

@@ -1,7 +1,10 @@
 """The workspace panel, the live class view and projector mode."""
 
 import os
+import tempfile
 from pathlib import Path
+
+import pytest
 
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
@@ -109,3 +112,11 @@ def test_staff_follow_the_class_and_collect_with_names_hidden(open_app: OpenApp,
     omar.wait_for_text("Hidden for the projector")
     omar.window.toggle_projector()
     omar.wait_for_text("Collected by staff, as saved today")
+
+
+def test_starting_the_app_removes_the_plaintext_of_an_interrupted_run(
+    open_app: OpenApp, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    (abandoned := tmp_path / "lms-sandbox-99999999-hidden-tests").mkdir()
+    open_app("A").wait_until(lambda: not abandoned.exists())

@@ -30,6 +30,7 @@ class WorkingCopyWatcher(QObject):
         self._user_data = user_data
         self._mtimes: dict[Path, float] = {}
         self._tasks = TaskScope(messages)
+        self._is_first_poll = True
         self._timer = QTimer(self, interval=POLL_INTERVAL_MS)
         self._timer.timeout.connect(self.poll)
 
@@ -63,7 +64,11 @@ class WorkingCopyWatcher(QObject):
 
     async def _poll(self) -> None:
         from lms_desktop.client.submissions import working_copies
+        from lms_desktop.sandbox.process import remove_abandoned_folders
 
+        if self._is_first_poll:
+            self._is_first_poll = False
+            await asyncio.to_thread(remove_abandoned_folders)
         await asyncio.to_thread(
             working_copies.sweep, self._user_data, lambda: self.session, settle_s=SETTLE_S
         )
