@@ -131,9 +131,9 @@ class WorkspaceFolder:
             if not path.resolve().is_relative_to(self.path.resolve()):
                 raise FileWriteError(_("Links and shortcuts are not supported."), location=entry.name)
             if path.is_dir() and any(path.iterdir()):
-                path.rename(working_copies.unique_path(path))
+                filesystem.replace(path, working_copies.unique_path(path))
             elif path.is_dir():
-                path.rmdir()
+                filesystem.remove_folder(path)
             elif path.exists() and (current := working_copies.file_sha256(path)) not in (
                 replaces,
                 entry.sha256,
