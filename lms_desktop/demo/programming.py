@@ -1,13 +1,15 @@
 """The demo's Python assignment, with tests and submissions that are ready to autograde."""
 
+import asyncio
 import tempfile
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
 from lms_desktop.client.autograding.suites import save_suite
-from lms_desktop.client.courses.course import add_assignment
+from lms_desktop.client.courses.course import add_assignment, get_assignment
 from lms_desktop.client.session import Session
+from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.school.assignments import Assignment
 
 TITLE = "Linear search in Python"
@@ -69,6 +71,15 @@ async def seed_programming(
         for student, source in zip(students, SUBMISSIONS, strict=False):
             await submit(student, sent.record_id, _write(folder, source))
     return sent.record_id
+
+
+async def start_workspace(student: Session, assignment: int) -> Workspace:
+    """Give a student unfinished work that fails one test."""
+    workspace = Workspace(student, await get_assignment(student, assignment))
+    await workspace.open()
+    await asyncio.to_thread(_write, str(workspace.folder.path), SUBMISSIONS[0])
+    await workspace.sync(checkpoint=True)
+    return workspace
 
 
 def _write(folder: str, source: str) -> Path:

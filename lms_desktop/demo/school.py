@@ -25,7 +25,7 @@ from lms_desktop.demo.gradebook import seed_gradebook
 from lms_desktop.demo.item_bank import seed_item_bank
 from lms_desktop.demo.lab_group import ASSISTANT, seed_lab_group
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode, close_nodes, create_demo_nodes
-from lms_desktop.demo.programming import seed_programming
+from lms_desktop.demo.programming import seed_programming, start_workspace
 from lms_desktop.demo.quizzes import seed_quizzes
 from lms_desktop.demo.rubric import grade_sample
 from lms_desktop.i18n import _
@@ -176,9 +176,10 @@ class DemoSchool:
             await cohorts.link_cohort(instructor, course=seeded[1][0], cohort=cohort)
             if self.with_quizzes:
                 await seed_quizzes(instructor, students[1:], seeded[1][0], due_in_days(6, "17:00"))
-                await seed_programming(
+                exercise = await seed_programming(
                     instructor, students[1:], seeded[1][0], due_in_days(8, "17:00"), submit_file
                 )
+                await start_workspace(students[0], exercise)
             await joining
             on_progress(_("Indexing materials and adding sample discussions"))
             await seed_discussions(instructor, students, *seeded[1], self.index_timeout_s)

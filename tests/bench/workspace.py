@@ -3,7 +3,6 @@
 import asyncio
 import os
 import tempfile
-import time
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -12,7 +11,6 @@ from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.school import wait_for_voters
 from tests.bench.exam import enrol_students, measure_log_bytes
-from tests.bench.kolibri_load import p95
 from tests.e2e.lab import Classroom, new_assignment, temporary_classroom
 from tests.support.fast_kdf import derive_quickly, use_kdf
 
@@ -20,7 +18,7 @@ FILES, IMAGE_BYTES = 20, 500_000
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """Each student adds 20 source files and an image, then changes one file every minute."""
+    """Each student adds 20 source files and an image, then changes one file every five minutes."""
     use_kdf(derive_quickly)
     with tempfile.TemporaryDirectory(prefix="lms-bench-", ignore_cleanup_errors=True) as folder:
         return asyncio.run(_measure(Path(folder), 2 if quick else 30))
@@ -31,7 +29,7 @@ async def _measure(folder: Path, count: int) -> dict[str, float]:
         await wait_for_voters(lab.school.nodes)
         students = await enrol_students(lab, count)
         row = await get_assignment(lab.instructor, await new_assignment(lab))
-        log_before, minute, latencies = await measure_log_bytes(lab), 0, []
+        log_before, minute = await measure_log_bytes(lab), 0
         workspaces = [Workspace(student, row, lambda: minute * 60) for student in students]
         reporters = list(map(PresenceReporter, workspaces))
         for workspace in workspaces:
@@ -39,14 +37,14 @@ async def _measure(folder: Path, count: int) -> dict[str, float]:
             (workspace.folder.path / "image.bin").write_bytes(os.urandom(IMAGE_BYTES))
             for number in range(FILES):
                 _edit(workspace, number)
-        for minute in range(1, 62):  # The last round is the sign-out.
-            for workspace, reporter in zip(workspaces, reporters, strict=True):
-                _edit(workspace, minute % FILES)
-                started_at = time.perf_counter()
-                await workspace.sync(checkpoint=minute > 60, wait_s=10)
-                latencies.append(time.perf_counter() - started_at)
-                assert not workspace.unsynced
-                await reporter.report()
+        for minute in range(5, 66, 5):  # The last round is the sign-out.
+            for workspace in workspaces:
+                _edit(workspace, minute // 5)
+            await asyncio.gather(*(workspace.sync(checkpoint=minute > 60) for workspace in workspaces))
+            for workspace in workspaces:
+                while workspace.unsynced:
+                    await workspace.sync()
+            await asyncio.gather(*(reporter.report() for reporter in reporters))
         for workspace in workspaces:
             for item in await workspace.session.pending():
                 await workspace.session.wait_for_outcome(item, "")
@@ -55,7 +53,6 @@ async def _measure(folder: Path, count: int) -> dict[str, float]:
             "students": count,
             "hour_log_mb": (await measure_log_bytes(lab) - log_before) / 1e6,
             "copies_of_unchanged_file": _count_images(lab) / count,
-            "sync_p95_s": p95(latencies),
         }
 
 

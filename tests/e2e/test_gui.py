@@ -23,3 +23,8 @@ def test_submit_and_grade_in_real_windows(tmp_path: Path) -> None:
 def test_a_scratch_class_and_a_python_class_from_starter_file_to_returned_file(tmp_path: Path) -> None:
     output = run_gui_scenario("tests.e2e.gui_starter_files", tmp_path, timeout_s=TIMEOUT_S)
     assert len(output.splitlines()) == 2
+
+
+def test_python_lesson_on_five_nodes_survives_the_loss_of_a_computer(tmp_path: Path) -> None:
+    output = run_gui_scenario("tests.e2e.gui_python_lesson", tmp_path, timeout_s=TIMEOUT_S)
+    assert len(output.splitlines()) == 3

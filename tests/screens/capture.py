@@ -14,6 +14,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from tests.screens.rubrics import rubric_screens
+from tests.screens.workspace import workspace_screens
 
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 
@@ -379,6 +380,7 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     await course_screens(camera, window, page)
     await item_bank_screens(camera, window)
     await material_screens(camera, school, window)
+    await workspace_screens(camera, school, window, first.course)
     await capture_staff_discussions(camera, window, first.course, page.row.content.title)
     await window.shutdown()
     window.close()

@@ -16,6 +16,7 @@ from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.assignments import SubmissionType
+from lms_desktop.views.programming.code_buttons import CodeButtons
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.submissions.submit_panel import SubmitPanel
 from lms_desktop.views.submissions.workspace_dialogs import WorkspaceFilesDialog, WorkspaceHistoryDialog
@@ -23,6 +24,7 @@ from lms_desktop.views.viewer.file_actions import show_folder
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
+    add_to_layout,
     attach_menu,
     button,
     hbox,
@@ -30,7 +32,6 @@ from lms_desktop.views.widgets.common import (
     label,
     named,
     relabel,
-    vbox,
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import choose_folder, set_default_folder
@@ -39,7 +40,7 @@ from lms_desktop.views.widgets.layouts import FlowLayout
 
 
 class WorkspacePanel(Card):
-    """Starts, opens and submits a workspace. Widgets in the layout `tools` appear once it is started."""
+    """Starts, opens, runs and submits a workspace."""
 
     def __init__(self, page: Page, assignment: int, submit_panel: SubmitPanel) -> None:
         super().__init__(gap=10)
@@ -102,19 +103,17 @@ class WorkspacePanel(Card):
         self._bar = named(QProgressBar(textVisible=False), "workspace.progress", _("Progress"))
         cancel = button(_("Cancel"), "workspace.cancel", on_click=lambda: self._task and self._task.cancel())
         self._progress = wrap_layout(hbox(self._bar, cancel, stretch=0))
-        self.tools = vbox()
-        self._tools = wrap_layout(self.tools)
-        self.body.addLayout(hbox(label(_("Workspace"), "section"), None, self._hand, more))
-        for widget in (self._queued, self._status, self._warning):
-            self.body.addWidget(widget)
-        self.body.addLayout(FlowLayout(self._open, self._submit))
+        self._code = CodeButtons(page, assignment, self.read_files)
+        self._code.tested.connect(self.report_tests)
+        header = hbox(label(_("Workspace"), "section"), None, self._hand, more)
+        add_to_layout(self.body, (header, self._queued, self._status, self._warning))
         notice = _(
             "Course staff can see that you are here and how many tests you pass, and can collect these "
             "files. They cannot see your screen."
         )
-        for widget in (self._tools, self._progress, label(notice, "small", wrap=True)):
-            self.body.addWidget(widget)
-        for widget in (self._progress, self._submit, self._tools):
+        actions = FlowLayout(self._open, self._submit), hbox(None, self._code)
+        add_to_layout(self.body, (*actions, self._progress, label(notice, "small", wrap=True)))
+        for widget in (self._progress, self._submit, self._code):
             widget.hide()
 
     async def load(self, details: AssignmentDetails) -> None:
@@ -125,6 +124,7 @@ class WorkspacePanel(Card):
         takes_files = details.row.content.submission_type is SubmissionType.FILES
         for widget in (self._open, self._status):
             widget.setVisible(takes_files or details.row.content.files is not None)
+        self._code.refresh()
         if not self._is_loaded:
             self._is_loaded = True
             self._page.tasks.start(self._find_earlier_work())
@@ -155,7 +155,8 @@ class WorkspacePanel(Card):
         self._status.setText(status)
         self._warning.set_message(_warning_text(workspace), "warning")
         self._submit.setVisible(is_started and self._can_submit)
-        self._tools.setVisible(is_started and not self.tools.isEmpty())
+        self._code.set_file_names(list(workspace.listing.files))
+        self._code.setVisible(is_started)
 
     async def read_files(self) -> dict[str, bytes]:
         """Return the files as they are on disk now, by relative POSIX path."""

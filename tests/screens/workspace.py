@@ -1,0 +1,34 @@
+"""Screenshots of a student's workspace and of the live class view."""
+
+from lms_desktop.client.courses.course import archive_assignment
+from lms_desktop.client.workspaces.presence import PresenceReporter
+from lms_desktop.demo.programming import TITLE, seed_programming, start_workspace
+from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.window import AppWindow
+from tests.views.camera import Camera
+from tests.views.school import current_page, open_session, open_window, sign_in
+
+
+async def workspace_screens(camera: Camera, school: DemoSchool, window: AppWindow, course: int) -> None:
+    """Capture a lesson in a course that the user of `window` teaches."""
+    staff = current_page(window).session
+    students = [await open_session(school, name) for name in ("mia", "yusuf", "zofia")]
+    assignment = await seed_programming(staff, students[1:2], course, due_in_days(2, "17:00"), submit_file)
+    for student, passed in zip(students, (2, 3, 1), strict=True):
+        reporter = PresenceReporter(await start_workspace(student, assignment))
+        reporter.tests = passed, 3
+        await reporter.report()
+        await reporter.set_hand(passed < 3)
+        student.sign_out()
+    await camera.capture_page("live-class", window, Route("live", assignment, TITLE))
+    current_page(window)._ask_collect()
+    await camera.capture_open_dialog("collect-work", window, "collect")
+    seat = open_window(school, "B")
+    await sign_in(school, seat, "mia")
+    workspace, _reporter = await current_page(seat).context.workspaces.attend(assignment)
+    await workspace.open()
+    await camera.capture_page("workspace", seat, Route("assignment", assignment, TITLE))
+    await seat.shutdown()
+    seat.close()
+    await archive_assignment(staff, assignment=assignment)
