@@ -4,14 +4,15 @@ from collections.abc import Sequence
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
-from lms_desktop.client.item_bank.bank import ItemBank
-from lms_desktop.client.item_bank.quiz_drafts import build_key
+from lms_desktop.client.item_bank.bank import ItemBank, random_id
+from lms_desktop.client.item_bank.quiz_drafts import build_key, save_quiz_draft
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.publishing import publish_quiz
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.item_bank import QuizDraft
 
 ESSAYS = (
     "When you search the same list many times. You pay for sorting once, and every later search is fast.",
@@ -30,9 +31,11 @@ async def seed_quizzes(
         ("Exam: searching and sorting", QuizSettings(minutes=20, exam_mode=True, shuffle_questions=True)),
         ("Quiz: check your understanding", QuizSettings(minutes=15)),
     ):
-        key = await build_key(bank, QuizPlan(tuple(map(FixedQuestion, bank.items)), settings))
+        plan = QuizPlan(tuple(map(FixedQuestion, bank.items)), settings)
+        key = await build_key(bank, plan)
         content = Assignment(title, "Answer all questions on your own.", None, due, instructor.zone, 0)
         published.append(await publish_quiz(instructor, course, content, key))
+        await save_quiz_draft(bank, random_id(), QuizDraft(title, content.text, due, plan, published[-1]))
     exam, quiz = published
     for mistakes, (student, essay) in enumerate(zip(students, ESSAYS, strict=True), 1):
         attempt = await start_attempt(student, quiz)

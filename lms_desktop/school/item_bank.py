@@ -54,7 +54,7 @@ class QuizDraft(RecordContent):
     """A quiz as its author edits it. It is kept after publishing, for retakes and course copies.
 
     Attributes:
-        published_in: The course in which it was published, or 0. In a copy this is another course.
+        published_as: The assignment that it last became, or 0. In a copy, that is in another course.
     """
 
     TYPE = "quiz-draft"
@@ -72,4 +72,4 @@ class QuizDraft(RecordContent):
     text: Text = ""
     due: Timestamp = 0
     plan: QuizPlan = QuizPlan()
-    published_in: Count = 0
+    published_as: Count = 0

@@ -159,6 +159,10 @@ def test_a_quiz_is_built_previewed_and_published(omar: Actor, bank: ItemBank) ->
         load_staff_paper(bank.session, omar.run(load_quiz(bank.session, row.assignment)))
     ).answer_key
     assert (key.settings, key.points) == (QuizSettings(practice=True, minutes=20), 300)
+    drafts = omar.run(load_records(bank.session, QuizDraft, course=bank.course))
+    omar.press(f"bank.quiz.{next(draft.row.slot for draft in drafts if draft.content.title == 'Friday')}")
+    omar.find("monitor.students")
+    assert omar.page.assignment_id == row.assignment
 
 
 def test_students_can_neither_read_nor_change_the_bank(school, run, bank: ItemBank) -> None:

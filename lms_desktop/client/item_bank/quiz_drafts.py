@@ -48,5 +48,5 @@ async def publish_quiz_draft(bank: ItemBank, slot: int, draft: QuizDraft) -> int
     content = Assignment(draft.title, draft.text, None, draft.due, bank.session.zone, key.points)
     assignment = await publish_quiz(bank.session, bank.course, content, key)
     with suppress(ClientError):  # reporting a failure now would invite publishing twice
-        await save_quiz_draft(bank, slot, replace(draft, published_in=bank.course))
+        await save_quiz_draft(bank, slot, replace(draft, published_as=assignment))
     return assignment

@@ -1,6 +1,7 @@
 """The instructor's page for a course's quizzes and question bank."""
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 
 from msgspec.structs import replace
 from PySide6.QtWidgets import QHBoxLayout, QTabWidget, QWidget
@@ -11,6 +12,7 @@ from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.item_bank.bank import ItemBank
 from lms_desktop.client.records import LoadedRecord, delete_records, load_records
 from lms_desktop.i18n import _
+from lms_desktop.school.assignments import list_assignments
 from lms_desktop.school.item_bank import QuizDraft
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.courses.base import MenuActions, RowsCard, more_menu, with_menu
@@ -154,8 +156,12 @@ class ItemBankPage(Page):
         drafts = await load_records(self.session, QuizDraft, course=self.bank.course)
         self._title.setText(course.content.title)
         items = self.bank.items
+        titles = {
+            row.assignment: row.content.title
+            for row in await self.session.query(list_assignments, self.bank.course)
+        }
         rows = [
-            self._quiz_row(record, items)
+            self._quiz_row(record, items, titles.get(record.content.published_as))
             for record in sorted(drafts, key=lambda record: (record.content.due, record.content.title))
         ]
         self._quizzes.show_rows(
@@ -171,16 +177,22 @@ class ItemBankPage(Page):
         self._empty.setVisible(not items)
         self._update_buttons()
 
-    def _quiz_row(self, record: LoadedRecord[QuizDraft], items: Mapping[int, QuizItem]) -> QWidget:
+    def _quiz_row(
+        self, record: LoadedRecord[QuizDraft], items: Mapping[int, QuizItem], published_title: str | None
+    ) -> QWidget:
         draft, name = record.content, f"bank.quiz.{record.row.slot}"
-        status = pill(_("Published"), "success") if draft.published_in == self.course_id else pill(_("Draft"))
+        if published_title is None:
+            draft = replace(draft, published_as=0)
+        status = pill(_("Published"), "success") if draft.published_as else pill(_("Draft"))
+        edit = partial(self.edit_quiz, draft, record.row.slot)
+        monitor = Route("quiz", draft.published_as, self._title.text())
         row = list_row(
             name,
-            draft.title,
+            published_title or draft.title,
             plan_summary(draft.plan, items),
             leading=IconLabel("assignment", "accent", 22),
             trailing=(status,),
-            on_click=lambda: self.edit_quiz(draft, record.row.slot),
+            on_click=lambda: self.context.navigate(monitor) if draft.published_as else edit(),
         )
         prompt = ConfirmPrompt(
             _("Delete “{title}”?").format(title=draft.title),
@@ -189,7 +201,8 @@ class ItemBankPage(Page):
             danger=True,
         )
         actions: MenuActions = {
-            _("Make a copy"): lambda: self.edit_quiz(replace(draft, published_in=0)),
+            _("Edit"): edit,
+            _("Make a copy"): lambda: self.edit_quiz(replace(draft, published_as=0)),
             _("Delete ..."): lambda: confirm(
                 self,
                 "bank.delete_quiz",

@@ -78,8 +78,9 @@ class QuestionBrowser(QWidget):
             gap=12,
         )
         self.setLayout(vbox(hbox(self.search, self.category, self._count, stretch=0), panes, stretch=1))
-        self.search.textChanged.connect(self._filter)
-        self.category.currentIndexChanged.connect(self._filter)
+        for changed in (self.search.textChanged, self.category.currentIndexChanged):
+            changed.connect(self._filter)
+            changed.connect(self.table.scrollToTop)
         self.table.row_selected.connect(self._show_preview)
         self._filter()
 

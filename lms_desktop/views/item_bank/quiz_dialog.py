@@ -39,7 +39,7 @@ class QuizDialog(Dialog):
     def __init__(
         self, parent: QWidget, context: PageContext, bank: ItemBank, draft: QuizDraft, slot: int = 0
     ) -> None:
-        is_published = draft.published_in == bank.course
+        is_published = bool(draft.published_as)
         super().__init__(
             parent,
             "quiz_dialog",
