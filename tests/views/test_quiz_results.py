@@ -1,16 +1,19 @@
 """Running, grading, regrading and reviewing a quiz in real windows."""
 
+import asyncio
 from collections.abc import Callable
 from pathlib import Path
 from unittest.mock import AsyncMock
 
 import pytest
+from shiboken6 import isValid
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.grading.grade_history import load_grade_history
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes import collecting
 from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, start_attempt
 from lms_desktop.client.quizzes.review import load_own_review
@@ -91,6 +94,29 @@ def test_exam_is_started_extended_ended_and_collected(omar: Actor, mia: Session)
     omar.wait_until(lambda: (mias_row(omar).status[0], mias_row(omar).points) == ("Collected", "2"))
 
 
+def test_leaving_the_page_while_it_scores_reports_no_error(
+    omar: Actor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    publish(omar, "short_answer")
+    page, passes, page_deleted = omar.page, [], asyncio.Event()
+
+    async def score(*_args: object, **_options: object) -> None:
+        passes.append(asyncio.current_task())
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await page_deleted.wait()
+
+    monkeypatch.setattr(QuizScorer, "score", score)
+    page.refresh()
+    omar.wait_until(lambda: passes)
+    omar.window.shell.navigate(Route("settings"))
+    omar.wait_until(lambda: not isValid(page))
+    page_deleted.set()
+    omar.wait_until(passes[0].done)
+    assert passes[0].cancelled()
+
+
 def test_essay_and_upload_are_graded_released_and_reviewed(
     omar: Actor, mia: Session, open_app: Callable[..., Actor], tmp_path: Path
 ) -> None:
@@ -120,6 +146,8 @@ def test_essay_and_upload_are_graded_released_and_reviewed(
     assert released_points(omar, mia, quiz) == 450
     student = open_app("B").sign_in("mia")
     student.window.shell.navigate(Route("assignment", quiz.assignment))
+    student.find("quiz.review")
+    assert "Rubric" not in student.visible_text()
     student.press("quiz.review")
     for text in ("4.5 of 6 points", "Partly correct: 1.5 / 2", "Say more"):
         assert text in student.visible_text()

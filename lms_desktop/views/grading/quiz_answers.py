@@ -6,6 +6,7 @@ from functools import partial
 
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QCheckBox, QWidget
+from shiboken6 import isValid
 
 from lms_desktop.assessment.attempt_scores import MAX_COMMENT_LENGTH, ResponseMark, ScoredResponse
 from lms_desktop.assessment.prompts import Response
@@ -103,7 +104,8 @@ class BackgroundScoring:
                 reread=reread,
             )
         finally:
-            self.progress.clear()
+            if isValid(self.progress):  # leaving the page cancels the pass
+                self.progress.clear()
 
 
 class _MarkEditor(QWidget):

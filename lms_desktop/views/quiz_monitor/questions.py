@@ -54,9 +54,7 @@ class AnalysedQuestion:
 
     @property
     def title(self) -> str:
-        return (
-            _("{title} (withdrawn)").format(title=self.item.title) if self.is_withdrawn else self.item.title
-        )
+        return _("Withdrawn: {title}").format(title=self.item.title) if self.is_withdrawn else self.item.title
 
     @property
     def average(self) -> str:
@@ -81,7 +79,7 @@ class ItemAnalysisTab(QWidget):
             "analysis.questions",
             _("Questions"),
             [
-                Column(_("Question"), lambda row: row.title, strong=True),
+                Column(_("Question"), lambda row: row.title, strong=True, tip=lambda row: row.title),
                 Column(
                     _("Students"),
                     lambda row: str(len(row.statistics.responses)),
@@ -130,7 +128,7 @@ class ItemAnalysisTab(QWidget):
         self.setLayout(vbox(splitter, label(hint, "small", wrap=True), margins=(0, 12, 0, 0), stretch=0))
 
     def show_results(self, results: QuizResults, statistics: Mapping[int, ItemStatistics]) -> None:
-        """List the questions in the author's order."""
+        """List the questions in the author's order, with those that nobody has drawn last."""
         self._results, key = results, results.key
         rows = [
             AnalysedQuestion(
@@ -142,6 +140,7 @@ class ItemAnalysisTab(QWidget):
             for index in dict.fromkeys(index for slot in key.slots for index in slot.pool)
             if key.items[index].body.fields()
         ]
+        rows.sort(key=lambda row: not row.statistics.responses)
         self.table.set_rows(rows)
         self._correct.setVisible(results.roster.course.is_staff and not key.settings.practice)
         self._withdraw.setVisible(results.roster.course.is_staff)

@@ -193,6 +193,8 @@ class StudentMonitor(QWidget):
         has_quorum = (await session.status()).quorum
         rows = [self._row(row, attempts.get(row.student), names) for row in self._results.roster.rows]
         self.table.set_rows(rows)
+        for number, column in enumerate(self.table.rows.columns):  # leaves room for the notes
+            self.table.setColumnHidden(number, column.right and not any(map(column.text, rows)))
         offline = _(
             "Not enough computers are online. Students who have started can continue; your actions wait."
         )

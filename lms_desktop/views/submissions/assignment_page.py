@@ -212,7 +212,9 @@ class AssignmentPage(Page):
         )
         self._rewrap_banner.refresh()
         has_files = content.files is not None
-        self._text.set_text(content.text or (_("See the attachments.") if has_files else ""))
+        self._text.set_text(
+            content.text or (_("See the attachments.") if has_files else _("No instructions."))
+        )
         self._attachments_button.setVisible(has_files)
         clear_layout(self._grade.layout())
         self._grade.setVisible(details.grade is not None)

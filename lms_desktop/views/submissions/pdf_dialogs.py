@@ -9,6 +9,7 @@ from typing import Any
 
 from PySide6.QtCore import Qt, Signal
 from PySide6.QtWidgets import QAbstractItemView, QListWidget, QListWidgetItem, QPlainTextEdit, QWidget
+from shiboken6 import isValid
 
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.files import pdf_conversion as api
@@ -57,7 +58,8 @@ class _CreatePdfDialog(Dialog):
                 self.pdf_source(), name=self.pdf_title(), folder=self.context.session.private_dir
             )
         finally:
-            self.busy.set_message("")
+            if isValid(self.busy):
+                self.busy.set_message("")
         self._on_created(pdf)
 
 

@@ -32,7 +32,12 @@ async def load_rubric_cards(page: Page, details: AssignmentDetails) -> list[Card
     if assessment is None and (rubric := await load_rubric(page.session, **key)):
         assessment = RubricAssessment(rubric)
     regrades = await load_regrades(page.session, **key) if grade else Regrades()
-    cards = [rubric_card(assessment)] if assessment else []
+    # A quiz's rubric only repeats its total, unless that was adjusted.
+    cards = (
+        [rubric_card(assessment)]
+        if assessment and (details.row.quiz is None or assessment.adjustment)
+        else []
+    )
     if grade is not None and regrades != Regrades():
         cards.append(_regrades_card(page, grade, regrades))
     return cards
