@@ -5,7 +5,7 @@ import itertools
 from collections.abc import Callable
 
 import pytest
-from PySide6.QtWidgets import QPushButton
+from PySide6.QtWidgets import QComboBox, QPushButton
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses.course import list_courses
@@ -28,11 +28,11 @@ def mia(open_app: Callable[..., Actor]) -> Actor:
     return open_app("A").sign_in("mia")
 
 
-def begin(mia: Actor, settings: QuizSettings = EXAM) -> tuple[Session, QuizRow]:
+def begin(mia: Actor, settings: QuizSettings = EXAM, first: str = "short_answer") -> tuple[Session, QuizRow]:
     """Publish a quiz and start it by its button. Return the instructor's session and the quiz."""
     run, student = mia.run, mia.window.session
     staff, course = run(open_session(mia.school, "omar")), run(list_courses(student))[0].course
-    quiz = run(open_exam(staff, course, key=sample_quiz("short_answer", "essay", settings=settings)))
+    quiz = run(open_exam(staff, course, key=sample_quiz(first, "essay", settings=settings)))
     mia.window.shell.navigate(Route("assignment", quiz.assignment))
     if settings.exam_mode:
         mia.wait_for_text("Wait for your instructor to start this exam")
@@ -106,6 +106,7 @@ def test_exam_mode_applies_in_every_window_and_keeps_safety_help(
     mia.run(eventually(is_reported))
     mia.run(proctoring.end_sitting(staff, quiz, [mia.window.session.person.number]))
     other.wait_for_text("Quiz submitted")
+    other.wait_for_text("Your instructor ended this quiz")
 
 
 def test_last_keystrokes_survive_locking(mia: Actor) -> None:
@@ -126,6 +127,32 @@ def test_practice_quiz_gives_instant_feedback_and_fits_a_small_window(mia: Actor
     assert mia.page.width() <= mia.window.width()
     submit(mia)
     mia.wait_for_text("You scored 2 of 4")  # The blank essay earns nothing.
+    done = mia.find("attempt.done")
+    mia.wait_until(lambda: done.text() == "Review answers")
+    mia.press("attempt.done")
+    mia.wait_for_text("Attempt 1: 2 of 4 points")
+    mia.wait_for_text("Correct: 2 / 2")
+
+
+def test_focus_starts_in_the_answer_and_tab_leads_to_next(mia: Actor) -> None:
+    begin(mia)
+    field = mia.find(answer_field(mia))
+    mia.wait_until(lambda: mia.window.focusWidget() is field)
+    mia.press_keys("Tab")
+    assert mia.window.focusWidget().objectName() == "attempt.next"
+
+
+def test_partly_answered_question_is_pointed_out(mia: Actor) -> None:
+    begin(mia, first="matching")
+    first, *others = mia.page.findChildren(QComboBox)
+    overview = mia.find("attempt.question.0")
+    for box in (first, *others):
+        box.setCurrentIndex(1)
+    assert overview.accessibleName() == "Question 1 of 2, answered"
+    first.setCurrentIndex(0)
+    assert overview.accessibleName() == "Question 1 of 2, partly answered"
+    mia.press("attempt.submit")
+    mia.wait_for_text("1 question is partly answered")
 
 
 def test_full_store_is_shown_and_the_attempt_can_still_be_submitted(mia: Actor) -> None:

@@ -200,6 +200,18 @@ class QuizAttempt:
     def answered_count(self) -> int:
         return len(self.responses.keys() & {prompt.item for prompt in self.questions})
 
+    @property
+    def partly_answered(self) -> set[int]:
+        """The answered questions that still have an empty blank or pair, by `ItemPrompt.item`."""
+        responses = self.responses
+        return {
+            prompt.item
+            for prompt in self.questions
+            if prompt.item in responses
+            and len(prompt.fields) > 1
+            and not all(responses[prompt.item].value(field).strip() for field in range(len(prompt.fields)))
+        }
+
     def answer(self, response: Response) -> None:
         """Record a response for the next `save`. It is ignored unless the attempt `is_editable`."""
         if self.is_editable:

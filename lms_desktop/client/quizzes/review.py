@@ -7,17 +7,18 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.assessment.attempt_scores import ResponseResult, ScoredResponse
+from lms_desktop.assessment.attempt_scores import ResponseMark, ResponseResult, ScoredResponse, score_response
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import MAX_QUESTIONS, MAX_QUIZ_BYTES, QuizKey
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import hash_mismatch_error
 from lms_desktop.client.quizzes.publishing import load_student_paper
+from lms_desktop.client.quizzes.submitting import read_submitted_answers
 from lms_desktop.client.records import load_record, read_blob
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.quiz_records import QuizReview
-from lms_desktop.school.quizzes import QuizRow
+from lms_desktop.school.quizzes import QuizRow, list_attempts
 from lms_desktop.school.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.item_encryption import pad, unpad
@@ -53,13 +54,15 @@ def encode_review(key: QuizKey, attempt: int, number: int, responses: Sequence[S
 
 
 async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
-    """Return the signed-in student's released results.
+    """Return the signed-in student's released results, or those of their latest practice attempt.
 
     Raises:
         InvalidInputError: None have been released.
         CannotDecryptError: They are damaged, or staff have yet to restore access after a passphrase reset.
         NodeRequestError: No computer that stores them is reachable.
     """
+    if quiz.settings.practice and (practice := await _review_practice(session, quiz)):
+        return practice
     student = session.person.number
     record = await load_record(
         session, QuizReview, course=quiz.course, assignment=quiz.assignment, student=student
@@ -82,3 +85,31 @@ async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
         tuple(ScoredResponse(prompt, *results[prompt.item]) for prompt in prompts),
         next((row for row in submissions if row.attempt == content.attempt and not row.conflicting), None),
     )
+
+
+async def _review_practice(session: Session, quiz: QuizRow) -> ReviewedAttempt | None:
+    paper, student = await load_student_paper(session, quiz), session.person.number
+    submissions = {
+        row.submission: row for row in await session.query(list_assignment_submissions, quiz.assignment)
+    }
+    submitted = {
+        row.number: submissions[row.submission]
+        for row in await session.query(list_attempts, quiz.assignment, student)
+        if row.submission in submissions
+    }
+    if (key := paper.answer_key) is None or not submitted:
+        return None
+    number = max(submitted)
+    save = await read_submitted_answers(session, submitted[number])
+    responses = {response.item: response for response in save.answers.responses}
+    scored = (
+        score_response(
+            key.items[prompt.item],
+            prompt,
+            responses.get(prompt.item, Response(prompt.item)),
+            ResponseMark(),
+            is_withdrawn=prompt.item in quiz.withdrawn,
+        )
+        for prompt in paper.draw(student, number)
+    )
+    return ReviewedAttempt(number, tuple(scored), submitted[number])

@@ -7,7 +7,7 @@ from functools import partial
 from pathlib import Path
 
 from PySide6.QtCore import QTimer
-from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent, QResizeEvent
+from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QApplication, QStackedWidget
 
 from lms_desktop.assessment.prompts import ItemPrompt, Response, ResponseFile
@@ -120,6 +120,7 @@ class AttemptView(QStackedWidget):
         self._items: dict[int, ItemView] = {}
         self._uploads: set[asyncio.Task[object]] = set()
         self._away_checks = 0
+        self._end_reason = ""
         self._shown: object = None
         self._files = FileActions(self, page.context, page.tasks)
         self._build()
@@ -166,7 +167,7 @@ class AttemptView(QStackedWidget):
         question = Card(
             hbox(self._heading, self._points, None, self._flag, gap=12),
             self._withdrawn,
-            self._item_box,
+            wrap_layout(self._item_box),  # keeps questions added later before the buttons in the tab order
             hbox(self._previous, None, self._check, self._next),
             gap=16,
             padding=20,
@@ -176,10 +177,7 @@ class AttemptView(QStackedWidget):
         title = ElidedLabel(attempt.quiz.title, "title")
         header = hbox(title, self._save_status, self._countdown, gap=16, margins=(16, 4, 16, 0), stretch=0)
         self.addWidget(wrap_layout(vbox(header, self._scroll, gap=0, stretch=1)))
-        route = Route("assignment", attempt.quiz.assignment, attempt.quiz.title)
-        self._done_button = button(
-            _("View &receipt"), "attempt.done", kind="primary", on_click=lambda: self._context.navigate(route)
-        )
+        self._done_button = button(_("View &receipt"), "attempt.done", kind="primary", on_click=self._leave)
         self._done = EmptyState("check-circle", _("Quiz submitted"), " ", self._done_button)
         self.addWidget(self._done)
 
@@ -187,6 +185,11 @@ class AttemptView(QStackedWidget):
         """Stop the timer and the autosave."""
         self._timer.stop()
         self._autosave.cancel()
+
+    def showEvent(self, event: QShowEvent) -> None:
+        super().showEvent(event)
+        if not event.spontaneous():
+            QTimer.singleShot(0, self, self._focus_question)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         super().resizeEvent(event)
@@ -221,8 +224,11 @@ class AttemptView(QStackedWidget):
         restyle(self._submit, kind="" if self._next.isEnabled() else "primary")
         self._check.setVisible(self.attempt.paper.answer_key is not None and bool(prompt.fields))
         self.update_status()
-        if self.isVisible():
-            next(iter(tab_order(self._items[position], None)), self._flag).setFocus()
+        self._focus_question()
+
+    def _focus_question(self) -> None:
+        if self._scroll.isVisible():
+            next(iter(tab_order(self._items[self.attempt.page], None)), self._flag).setFocus()
             self._scroll.verticalScrollBar().setValue(0)
             self._announce(self._heading.text())
 
@@ -274,10 +280,27 @@ class AttemptView(QStackedWidget):
                 points=format_points(max(0, sum(points for points, _maximum in scored))),
                 maximum=format_points(sum(maximum for _points, maximum in scored)),
             )
+        if self.currentWidget() is not self._done and attempt.remaining_ms == 0:
+            self._end_reason = (
+                _("Time is up.") if attempt.row.ended is None else _("Your instructor ended this quiz.")
+            )
+        message = f"{self._end_reason} {message}".strip()
+        if self._can_review:
+            relabel(self._done_button, _("Review answers"))
         self._timer.stop()
         self._done.message.setText(message)
         self.setCurrentWidget(self._done)
         self._announce(f"{self._done.title.text()}. {message}")
+
+    @property
+    def _can_review(self) -> bool:
+        return self.attempt.quiz.settings.practice and self.attempt.row.submission is not None
+
+    def _leave(self) -> None:
+        quiz = self.attempt.quiz
+        self._context.navigate(
+            Route("quiz_review" if self._can_review else "assignment", quiz.assignment, quiz.title)
+        )
 
     def _announce(self, text: str) -> None:
         if text and self.isVisible():
@@ -332,10 +355,15 @@ class AttemptView(QStackedWidget):
             len(self.attempt.questions) - self.attempt.answered_count,
             len(self.attempt.flagged),
         )
+        partly = len(self.attempt.partly_answered)
         counts = (
             (
                 unanswered,
                 ngettext("{n} question is unanswered.", "{n} questions are unanswered.", unanswered),
+            ),
+            (
+                partly,
+                ngettext("{n} question is partly answered.", "{n} questions are partly answered.", partly),
             ),
             (flagged, ngettext("{n} question is flagged.", "{n} questions are flagged.", flagged)),
         )

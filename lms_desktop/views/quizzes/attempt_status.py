@@ -46,7 +46,8 @@ class QuestionOverview(Card):
 
     def refresh(self) -> None:
         """Update the buttons whose state has changed."""
-        attempt, responses = self._attempt, self._attempt.responses
+        attempt, partly = self._attempt, self._attempt.partly_answered
+        complete = attempt.responses.keys() - partly
         self._progress.setText(
             _("{answered} of {total} answered").format(
                 answered=attempt.answered_count, total=len(attempt.questions)
@@ -56,7 +57,8 @@ class QuestionOverview(Card):
             marks = (
                 (prompt.item in attempt.quiz.withdrawn, "minus", "muted", _("withdrawn")),
                 (prompt.item in attempt.flagged, "flag", "warning", _("flagged")),
-                (prompt.item in responses, "check", "accent", _("answered")),
+                (prompt.item in partly, "edit", "warning", _("partly answered")),
+                (prompt.item in complete, "check", "accent", _("answered")),
                 (not prompt.fields, "info", "muted", ""),
             )
             active, is_current = [mark[1:] for mark in marks if mark[0]], position == attempt.page
@@ -66,7 +68,7 @@ class QuestionOverview(Card):
                 name = ", ".join([self.titles[position], *(text for _icon, _tone, text in active if text)])
                 target.setAccessibleName(name)
                 target.setToolTip(name)
-                restyle(target, answered=prompt.item in responses, current=is_current)
+                restyle(target, answered=prompt.item in complete, current=is_current)
 
 
 def format_countdown(remaining_ms: int) -> str:

@@ -75,7 +75,7 @@ def _preview_upload(page: Page, submission: SubmissionRow | None, file: Response
 
 
 class QuizReviewPage(Page):
-    """A student's counted attempt, once its grade is released."""
+    """A student's counted attempt, once its grade is released, or their latest practice attempt."""
 
     reload_on = Changes.GRADES
 
@@ -93,11 +93,12 @@ class QuizReviewPage(Page):
         if attempt == self._shown:
             return
         self._title.setText(quiz.title)
+        graded = [scored for scored in attempt.responses if scored.points is not None]
         self._summary.setText(
             _("Attempt {number}: {points} of {possible} points").format(
                 number=attempt.number,
-                points=format_points(attempt_total(attempt.responses)),
-                possible=format_points(sum(scored.prompt.points for scored in attempt.responses)),
+                points=format_points(attempt_total(graded)),
+                possible=format_points(sum(scored.prompt.points for scored in graded)),
             )
         )
         clear_layout(self._cards)

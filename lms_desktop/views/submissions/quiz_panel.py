@@ -85,7 +85,7 @@ class QuizPanel(Card):
         self._notice.set_message(obstacle)
         relabel(self._start, _("&Continue attempt") if open_attempts else _("&Start attempt"))
         self._start.setVisible(not obstacle)
-        self._review.setVisible(bool(reviews))
+        self._review.setVisible(bool(reviews) or (settings.practice and len(rows) > len(open_attempts)))
         clear_layout(self._facts)
         for icon_name, text in _conditions(quiz, len(rows), extra):
             self._facts.addLayout(hbox(IconLabel(icon_name, "muted", 18), label(text, wrap=True), stretch=1))
