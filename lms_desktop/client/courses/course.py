@@ -337,7 +337,7 @@ async def open_material(session: Session, *, material: int) -> StoredFiles:
     stored = get_stored_files(session, row.content)
     is_unread = session.person.role is Role.STUDENT and row.read != row.revision
     if is_unread and not (await session.status()).is_offline_guest:
-        if stored.files:
+        if row.content.files:  # A page has no blob to download.
             await stored.chunk_hashes()
         label = _("Read “{title}”").format(title=row.content.title)
         await session.send(MaterialRead(material, row.revision), label=label, wait_s=0)
