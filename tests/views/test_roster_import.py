@@ -71,7 +71,7 @@ def test_class_is_created_and_deleted_by_hand(open_app) -> None:
     ines.type("edit_class.search", "zofia")
     ines.press("edit_class.all")
     ines.press("edit_class.ok")
-    ines.wait_for_text("Another class has this name.")
+    ines.wait_for_text("A class with this name already exists.")
     ines.type("edit_class.title", "Choir")
     ines.press("edit_class.ok")
     table = ines.find("classes.table")

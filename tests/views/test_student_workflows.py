@@ -39,11 +39,11 @@ def zofia(open_app) -> Actor:
 
 
 def open_due(actor: Actor) -> None:
-    """Open the last due assignment on the dashboard."""
+    """Open the last assignment on the dashboard that has a due date."""
     due = [
         widget
         for widget in actor.page.findChildren(QPushButton)
-        if widget.objectName().startswith("dashboard.due.")
+        if widget.objectName().startswith("dashboard.due.") and "Reflection" not in widget.accessibleName()
     ]
     due[-1].click()
     actor.settle()
