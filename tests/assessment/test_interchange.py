@@ -230,3 +230,12 @@ def test_export_reports_what_moodle_will_score_differently() -> None:
     data, (entry,) = write_moodle_xml([QuizItem("Q", SingleChoice(answers(a=100, b=48)))])
     assert "48% became 50%" in entry.notes[0]
     assert percent(only(data.decode()), "b") == 50
+
+
+def test_gift_title_or_category_after_the_answers_ends_the_question() -> None:
+    rows = read("$CATEGORY: A\n::1:: One {T}\n::2:: Two {\n=a\n~b\n}\n$CATEGORY: B\n::3:: Three {F}")
+    assert [(row.item.text, row.item.category) for row in rows] == [
+        ("One", "A"),
+        ("Two", "A"),
+        ("Three", "B"),
+    ]

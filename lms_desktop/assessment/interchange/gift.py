@@ -1,6 +1,7 @@
 """The GIFT format (https://docs.moodle.org/en/GIFT_format).
 
-Hand-written files also have `~=right`, several gaps and embedded answers, which are accepted too.
+Hand-written files also have `~=right`, several gaps, embedded answers and no empty line before a title,
+which are accepted too.
 """
 
 import re
@@ -43,6 +44,7 @@ from lms_desktop.i18n import _
 _PARKED: Final = {char: chr(0xFDD0 + index) for index, char in enumerate("\\:#={}~n")}
 _RESTORED: Final = {ord(parked): "\n" if char == "n" else char for char, parked in _PARKED.items()}
 _FORMAT: Final = re.compile(r"\s*\[(html|moodle|plain|markdown)\]")
+_HEADING: Final = re.compile(r"\s*(::.*::|\$CATEGORY:)")
 _GAP: Final = re.compile(r"\{([^{}]*)\}")
 
 
@@ -50,13 +52,13 @@ def read_gift(text: str, find_file: FileFinder) -> Iterator[ConvertedItem]:
     lines: list[str] = []
     category, start = "", 1
     for number, line in enumerate([*text.split("\n"), ""], 1):
-        if line.strip().startswith("$CATEGORY:"):
-            category = moodle_category(line.partition(":")[2])
-        elif not line.strip() and lines:
+        if lines and (not line.strip() or (re.search(r"(?<!\\)\}$", lines[-1]) and _HEADING.match(line))):
             yield convert_item(
                 source_label(lines[0], start), partial(_read_question, "\n".join(lines), category), find_file
             )
             lines = []
+        if line.strip().startswith("$CATEGORY:"):
+            category = moodle_category(line.partition(":")[2])
         elif line.strip() and not line.strip().startswith("//"):
             start = start if lines else number
             lines.append(line.rstrip())
