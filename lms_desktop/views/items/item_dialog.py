@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
-from itertools import pairwise
 from pathlib import Path
 from typing import cast
 
@@ -38,7 +37,6 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import Dialog, choose_file, form_field, line_edit
 from lms_desktop.views.widgets.fields import make_completer
-from lms_desktop.views.widgets.focus import tab_order
 
 FEEDBACK_TITLES = {
     "feedback": N_("For every answer"),
@@ -227,16 +225,11 @@ class ItemDialog(Dialog):
 
     def showEvent(self, event: QShowEvent) -> None:
         super().showEvent(event)
-        self._update_tab_order()
+        self.update_tab_order()
 
     def focusNextPrevChild(self, forward: bool) -> bool:
-        self._update_tab_order()
+        self.update_tab_order()
         return super().focusNextPrevChild(forward)
-
-    def _update_tab_order(self) -> None:
-        """Follow the layout, because Qt puts rows that were added later after the buttons."""
-        for first, second in pairwise(tab_order(self, None)):
-            self.setTabOrder(first, second)
 
 
 def _titled(field: QWidget) -> QWidget:

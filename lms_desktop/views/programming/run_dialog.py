@@ -81,6 +81,10 @@ class RunDialog(Dialog):
         elif self._end.isEnabled():
             self._send(f"{self._input.text()}\n")
 
+    def focusNextPrevChild(self, forward: bool) -> bool:
+        self.update_tab_order()
+        return super().focusNextPrevChild(forward)
+
     async def _execute(self) -> None:
         self._output.files = self._files = await self._read()
         names = sorted(filter(is_python, self._files))
@@ -141,6 +145,7 @@ class RunDialog(Dialog):
 
     async def _show_source(self, name: str, line: int) -> None:
         await self._source.show_file(name, self._files[name])
+        self.update_tab_order()
         view = self._source.view
         if isinstance(view, TextView) and 0 < line <= view.blockCount():
             cursor = QTextCursor(view.document().findBlockByNumber(line - 1))

@@ -6,6 +6,7 @@ All are shown with the non-blocking `open()`, and are closed when the user locks
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from itertools import pairwise
 from pathlib import Path
 from typing import Any, Literal, NamedTuple, Protocol, cast
 
@@ -231,6 +232,11 @@ class Dialog(QDialog):
                 fields[fields.index(focused) + 1].setFocus(Qt.FocusReason.TabFocusReason)
             return
         super().keyPressEvent(event)
+
+    def update_tab_order(self) -> None:
+        """Follow the layout, because Qt puts widgets that were added later after the buttons."""
+        for first, second in pairwise(tab_order(self, None)):
+            self.setTabOrder(first, second)
 
     def focusNextPrevChild(self, forward: bool) -> bool:
         return recover_lost_focus(self, self) or super().focusNextPrevChild(forward)
