@@ -5,7 +5,6 @@ from typing import Any
 from PySide6.QtWidgets import QLineEdit
 
 from lms_desktop.client.grading import grades, regrade_requests
-from lms_desktop.client.records import delete_records
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.rubric import SAMPLE_RUBRIC
 from lms_desktop.demo.school import DemoSchool
@@ -48,5 +47,6 @@ async def rubric_screens(camera: Camera, school: DemoSchool, window: AppWindow) 
     await wait_for_render(window)
     camera.capture("rubric-editor", window, dialog)
     dialog.cancel_button.click()
-    await delete_records(page.session, [thread.request.row for thread in roster.regrades.threads])
+    for thread in roster.regrades.open_threads(mia.person.number):  # so that the next tour can ask again
+        await regrade_requests.reply_to_request(page.session, thread, "The last line only restates it.")
     mia.sign_out()

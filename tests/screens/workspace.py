@@ -1,5 +1,7 @@
 """Screenshots of a student's workspace and of the live class view."""
 
+from PySide6.QtWidgets import QPushButton
+
 from lms_desktop.client.courses.course import archive_assignment
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.demo.programming import TITLE, seed_programming, start_workspace
@@ -22,7 +24,8 @@ async def workspace_screens(camera: Camera, school: DemoSchool, window: AppWindo
         await reporter.set_hand(passed < 3)
         student.sign_out()
     await camera.capture_page("live-class", window, Route("live", assignment, TITLE))
-    current_page(window)._ask_collect()
+    (collect,) = window.findChildren(QPushButton, "live.collect")
+    collect.click()
     await camera.capture_open_dialog("collect-work", window, "collect")
     seat = open_window(school, "B")
     await sign_in(school, seat, "mia")
