@@ -269,6 +269,7 @@ class ExchangeCard(QFrame):
         ):
             clear_layout(self._footer)
             self._show_footer(state)
+            self._pages.raise_()  # Tab follows the order of the children.
 
     def _has_changed(self, part: str, value: Any) -> bool:
         if self._rendered.get(part, self) == value:
