@@ -6,7 +6,7 @@ from contextlib import suppress
 from itertools import groupby
 
 import msgspec
-from PySide6.QtCore import Qt
+from PySide6.QtCore import Qt, QTimer
 from PySide6.QtGui import QKeyEvent, QTextCursor
 from PySide6.QtWidgets import QWidget
 
@@ -145,7 +145,7 @@ class RunDialog(Dialog):
 
     async def _show_source(self, name: str, line: int) -> None:
         await self._source.show_file(name, self._files[name])
-        self.update_tab_order()
+        QTimer.singleShot(0, self, self.update_tab_order)  # The event loop shows the new buttons.
         view = self._source.view
         if isinstance(view, TextView) and 0 < line <= view.blockCount():
             cursor = QTextCursor(view.document().findBlockByNumber(line - 1))
