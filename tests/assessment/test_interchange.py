@@ -234,7 +234,8 @@ def test_export_reports_what_moodle_will_score_differently() -> None:
 
 def test_gift_title_or_category_after_the_answers_ends_the_question() -> None:
     rows = read("$CATEGORY: A\n::1:: One {T}\n::2:: Two {\n=a\n~b\n}\n$CATEGORY: B\n::3:: Three {F}")
-    assert [(row.item.text, row.item.category) for row in rows] == [
+    assert len(rows) == 3
+    assert [(row.item.text, row.item.category) for row in rows if row.item] == [
         ("One", "A"),
         ("Two", "A"),
         ("Three", "B"),
