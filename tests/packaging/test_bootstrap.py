@@ -252,7 +252,7 @@ def test_demo_starts_without_the_hub_and_reruns_only_missing_steps(
 @pytest.mark.skipif(sys.platform == "win32", reason="needs SIGTERM")
 def test_terminating_the_script_stops_the_demo(project: Path) -> None:
     result = run(project, "demo", "--terminate-parent")
-    assert (result.returncode, result.stderr) == (143, "cleaned up\n")
+    assert (result.returncode, result.stderr) == (143, "no sandbox\ncleaned up\n")
 
 
 @pytest.mark.slow
