@@ -107,6 +107,7 @@ def test_staff_follow_the_class_and_collect_with_names_hidden(open_app: OpenApp,
     omar.press("collect.ok")
     omar.wait_for_text("1 submitted")
     zofia.wait_for_text("Collected by staff")
+    assert zofia.page._collected_banner.isVisible()  # The history is below the fold.
     assert "Not submitted" not in zofia.visible_text()
     omar.press("live.grade")
     omar.wait_for_text("Hidden for the projector")

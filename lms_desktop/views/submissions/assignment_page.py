@@ -89,6 +89,7 @@ class AssignmentPage(Page):
         )
         self._claim_button.hide()
         self._notice = Banner()
+        self._collected_banner = Banner()
         self._exemption_banner = Banner("", "success")
         self._extension_banner = Banner("", "accent")
         self._late_policy_banner = Banner("", "accent")
@@ -118,6 +119,7 @@ class AssignmentPage(Page):
         panel.setLayout(vbox(self.quiz_panel, self.submit_panel, self.submit_panel.receipt, None, gap=16))
         banners = (
             self._notice,
+            self._collected_banner,
             self._conflict_banner,
             self._rewrap_banner,
             self._claims_banner,
@@ -230,6 +232,11 @@ class AssignmentPage(Page):
             ):
                 widget.hide()
             return
+        self._collected_banner.set_message(
+            format_collected(current.queued_at, self.context.zone, now_ms())
+            if current is not None and current.is_collected
+            else ""
+        )
         clear_layout(self._versions.layout())
         self._versions.setVisible(bool(details.versions))
         if details.versions:
