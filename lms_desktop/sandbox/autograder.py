@@ -52,6 +52,14 @@ class CaseResult:
     def passed(self) -> bool:
         return self.status is CaseStatus.PASSED
 
+    @property
+    def title(self) -> str:
+        """The name for people: "test_a.py::ListTest::test_empty_list[0]" gives "empty list[0]"."""
+        path, bracket, parameters = self.name.partition("[")
+        if self.case.kind is not CaseKind.UNIT or "::" not in path:
+            return self.name
+        return path.rpartition("::")[2].removeprefix("test_").replace("_", " ") + bracket + parameters
+
 
 def score(results: Sequence[CaseResult]) -> int | None:
     """Return hundredths of a point, or None if a person must grade. A file's tests share its points."""

@@ -9,6 +9,7 @@ from lms_desktop.client.autograding.suites import CRITERION_IDS, check_suite, lo
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.grades import load_grading_roster
+from lms_desktop.client.grading.points import format_points_with_unit
 from lms_desktop.client.grading.rubrics import save_criterion_scores
 from lms_desktop.client.records import load_copyable_records, load_records
 from lms_desktop.demo.programming import SAMPLE_SUITE, seed_programming
@@ -57,6 +58,25 @@ def test_tests_are_autosaved_validated_and_added_to_the_rubric(grader: Actor, tm
     grader.press("suite.ok")
     grader.wait_until_closed("suite")
     grader.wait_for_text("Visible tests")
+    grader.choose_menu_item("grading.more", "grading.more.autograde")
+    grader.wait_for_text("Change the tests' points or the rubric")
+    grader.wait_for_text("Submissions scored")
+
+
+def test_imported_tests_replace_the_blank_one_and_get_readable_names(grader: Actor, tmp_path) -> None:
+    grader.choose_menu_item("grading.more", "grading.more.tests")
+    (tmp_path / "list_test.py").write_text("class TestList:\n    def test_empty_list(self): pass")
+    grader.choose_menu_item("suite.add", "suite.add.files")
+    grader.choose_file(tmp_path / "list_test.py")
+    grader.wait_for_text("File contents")
+    grader.choose_menu_item("suite.add", "suite.add.solution")
+    grader.press("suite.validate")
+    grader.wait_for_text("1 of 1 test passed")
+    assert grader.dialog("tests").results.table.rows.index(0, 0).data() == "empty list"
+
+
+def test_one_point_is_singular() -> None:
+    assert [format_points_with_unit(points) for points in (100, 150)] == ["1 point", "1.5 points"]
 
 
 @pytest.mark.parametrize(("grading", "points"), [(GradingType.POINTS, 100), (GradingType.UNGRADED, 0)])

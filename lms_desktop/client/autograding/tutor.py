@@ -27,5 +27,5 @@ async def draft_question(
     question, attachment = question_draft_names(course, assignment)
     await run_draft_io(session.drafts.save, attachment, TextDraft((code + failure).strip()))
     if await run_draft_io(session.drafts.load, question, TextDraft) is None:
-        text = _("Why does my program fail the test “{name}”?").format(name=result.name[:200])
+        text = _("Why does my program fail the test “{name}”?").format(name=result.title[:200])
         await run_draft_io(session.drafts.save, question, TextDraft(text))

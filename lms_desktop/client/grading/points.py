@@ -63,6 +63,11 @@ def format_points(points: int | None) -> str:
     return f"{sign}{whole}" + (f"{decimal_separator()}{fraction:02}".rstrip("0") if fraction else "")
 
 
+def format_points_with_unit(points: int | None) -> str:
+    """Format hundredths of a point as "1 point" or "7.5 points"."""
+    return _("1 point") if points == 100 else _("{points} points").format(points=format_points(points))
+
+
 def format_grade(points: int | None, grading: GradingType) -> str:
     """Format a grade, in hundredths of a point, as "7.5", "Complete", "Incomplete" or "Feedback"."""
     if points is None or grading is GradingType.UNGRADED:
@@ -76,7 +81,7 @@ def format_grading(content: Assignment) -> str:
     """Describe how an assignment is scored, such as "10 points" or "ungraded"."""
     if content.grading is GradingType.UNGRADED:
         return _("ungraded")
-    points = _("{points} points").format(points=format_points(content.points))
+    points = format_points_with_unit(content.points)
     if content.grading is GradingType.COMPLETION:
         return _("complete/incomplete, {points}").format(points=points)
     return points

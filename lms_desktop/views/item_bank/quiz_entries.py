@@ -18,7 +18,7 @@ from lms_desktop.assessment.quiz import (
     plan_slots,
 )
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.client.grading.points import format_points, format_points_with_unit, parse_points
 from lms_desktop.client.item_bank.bank import ItemBank
 from lms_desktop.i18n import _
 from lms_desktop.views.item_bank.browser import (
@@ -53,7 +53,7 @@ def plan_summary(plan: QuizPlan, items: Mapping[int, QuizItem]) -> str:
     draws = [entry for entry in plan.entries if isinstance(entry, RandomDraw)]
     points = sum(item.points for item in fixed) + sum(draw.count * draw.points for draw in draws)
     count = format_question_count(len(fixed) + sum(draw.count for draw in draws))
-    return "  ·  ".join((count, _("{points} points").format(points=format_points(points))))
+    return "  ·  ".join((count, format_points_with_unit(points)))
 
 
 class RandomDrawDialog(Dialog):

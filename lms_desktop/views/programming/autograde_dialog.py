@@ -35,6 +35,7 @@ class AutogradeDialog(Dialog):
         self._rubric = Rubric()
         self._lines: list[AutogradeLine] = []
         self._status = Banner(_("Running ..."))
+        self._mismatch = Banner()
         self._progress = named(QProgressBar(textVisible=False), "autograde.progress", _("Progress"))
         columns: list[Column[AutogradeLine]] = [
             Column(_("Student"), lambda line: line.row.name, width=240, strong=True),
@@ -58,11 +59,11 @@ class AutogradeDialog(Dialog):
             identity=lambda line: line.row.student,
             sortable=False,
         )
-        self._table.setFixedHeight(220)
+        self._table.setFixedHeight(200)
         results = CaseResultsView("autograde")
         results.setMinimumHeight(250)
         self._table.row_selected.connect(lambda line: results.set_results(line.results if line else ()))
-        self.add(self._status, self._progress, self._table, results)
+        self.add(self._status, self._mismatch, self._progress, self._table, results)
         self._replace = button(_("Re&place earlier scores"), "autograde.replace")
         self._replace.clicked.connect(lambda: self.tasks.start(self._overwrite(), busy=self._replace))
         self.footer.insertWidget(0, self._replace)
@@ -74,6 +75,12 @@ class AutogradeDialog(Dialog):
         self._rubric = await update_rubric(
             self._session, suite, course=roster.row.course, assignment=roster.row.assignment
         )
+        total, maximum = self._rubric.points, roster.row.content.points
+        if total and total != maximum:
+            text = _("The rubric adds up to {total} points, but the assignment is worth {maximum}.")
+            text = text.format(total=format_points(total), maximum=format_points(maximum))
+            advice = _("Change the tests' points or the rubric before you release grades.")
+            self._mismatch.set_message(f"{text} {advice}", "warning")
         rows = [row for row in roster.rows if row.current_version is not None and not row.exempt]
         self._progress.setMaximum(len(rows))
         with ProgramRunner(suite, self._status.set_message) as runner:

@@ -39,7 +39,7 @@ class CaseResultsView(QWidget):
     def __init__(self, area: str) -> None:
         super().__init__()
         columns: list[Column[CaseResult]] = [
-            Column(_("Test"), lambda row: row.name.split("::", 1)[-1], tip=lambda row: row.name),
+            Column(_("Test"), lambda row: row.title, tip=lambda row: row.name),
             Column(
                 _("Result"),
                 lambda row: _(_LABELS[row.status]),
@@ -50,7 +50,7 @@ class CaseResultsView(QWidget):
         self.table = Table(
             f"{area}.results", _("Test results"), columns, identity=lambda row: row.name, sortable=False
         )
-        self.table.setFixedWidth(340)
+        self.table.setMinimumWidth(340)
         self.table.row_selected.connect(self._show)
         self._input = OutputView(f"{area}.input", _("Input"))
         self._expected = OutputView(f"{area}.expected", _("Expected output"))
@@ -60,7 +60,10 @@ class CaseResultsView(QWidget):
         *fields, self._details = (form_field(view.accessibleName(), view) for view in self._views)
         fields[0].setMaximumWidth(160)
         self._comparison = wrap_layout(hbox(*fields))
-        self.setLayout(hbox(self.table, vbox(self._comparison, self._details), gap=16, stretch=1))
+        layout = hbox(self.table, vbox(self._comparison, self._details), gap=16)
+        layout.setStretch(0, 2)
+        layout.setStretch(1, 3)
+        self.setLayout(layout)
         self._show(None)
 
     def set_results(self, results: Sequence[CaseResult]) -> None:

@@ -203,7 +203,7 @@ class SuiteDialog(Dialog):
         with as_input_error():
             imported = await asyncio.to_thread(read_tests, paths)
         check_suite(CodeTestSuite(tuple(replace(case, kind=CaseKind.OUTPUT) for case in imported)))
-        cases = list(self._editor.cases)
+        cases = [case for case in self._editor.cases if case != _placeholder()]
         indexes = {case.name: index for index, case in enumerate(cases)}
         for case in imported:
             if (index := indexes.get(case.name)) is not None:
@@ -239,6 +239,10 @@ class SuiteDialog(Dialog):
         self.messages.success(_("Tests saved, waiting to sync") if result.is_pending else _("Tests saved"))
 
 
+def _placeholder() -> CodeTest:
+    return CodeTest(CaseKind.OUTPUT, _("Test {number}").format(number=1))
+
+
 def _address(item: AssignmentRow | Draft[Assignment]) -> dict[str, int]:
     if isinstance(item, Draft):
         return {"course": item.row.course, "assignment": item.row.stable_id}
@@ -248,5 +252,4 @@ def _address(item: AssignmentRow | Draft[Assignment]) -> dict[str, int]:
 async def edit_suite(page: Page, row: AssignmentRow | Draft[Assignment]) -> None:
     """Load an assignment's tests and open their editor."""
     suite = await load_suite(page.session, **_address(row))
-    first = CodeTest(CaseKind.OUTPUT, _("Test {number}").format(number=1))
-    SuiteDialog(page, row, suite if suite.cases else CodeTestSuite((first,))).open()
+    SuiteDialog(page, row, suite if suite.cases else CodeTestSuite((_placeholder(),))).open()

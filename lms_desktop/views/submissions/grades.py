@@ -12,7 +12,7 @@ from lms_desktop.client.gradebook.explanation import format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grade_history import HistoryEntry, load_grade_history
-from lms_desktop.client.grading.points import format_grade, format_points
+from lms_desktop.client.grading.points import format_grade, format_points, format_points_with_unit
 from lms_desktop.client.home import dashboard as dashboard_api
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
@@ -246,7 +246,7 @@ def history_card(history: tuple[HistoryEntry, ...], zone: str) -> Card:
                     label(
                         _("Feedback")
                         if entry.value.points is None
-                        else _("{points} points").format(points=format_points(entry.value.points)),
+                        else format_points_with_unit(entry.value.points),
                         "strong",
                     ),
                     None,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.rubrics import RubricAssessment
-from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.points import format_points, format_points_with_unit
 from lms_desktop.client.grading.regrade_requests import (
     Regrades,
     RegradeThread,
@@ -48,7 +48,7 @@ def rubric_card(assessment: RubricAssessment) -> Card:
     card = Card(label(_("Rubric"), "section"), gap=6)
     for criterion in assessment.rubric.criteria:
         selection, maximum = assessment.selection(criterion), format_points(criterion.points)
-        score = _("{points} points").format(points=maximum)
+        score = format_points_with_unit(criterion.points)
         if assessment.scores:
             score = f"{format_points(assessment.score(criterion))} / {maximum}"
         card.body.addWidget(divider())
