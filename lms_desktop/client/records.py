@@ -1,7 +1,7 @@
 """Saves, loads, releases and deletes the declared records of `school.records`."""
 
 import asyncio
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Generic, TypeVar
@@ -61,7 +61,7 @@ async def save_record(  # noqa: PLR0913
     slot: int = 0,
     replaces: int | None = None,
     release: bool = False,
-    linked_blobs: tuple[bytes, ...] = (),
+    linked_blobs: Mapping[bytes, int] | None = None,
     wait_s: float | None = None,
 ) -> WriteResult:
     """Save a new version of a record.
@@ -71,7 +71,7 @@ async def save_record(  # noqa: PLR0913
     Args:
         replaces: The version that the user edited. If another has superseded it, this one is flagged.
         release: Let `student` read it at once.
-        linked_blobs: See `RecordSave`.
+        linked_blobs: Sizes in bytes by manifest. See `RecordSave`.
         wait_s: See `Session.send`.
 
     Raises:
@@ -83,8 +83,15 @@ async def save_record(  # noqa: PLR0913
         rows = await session.query(get_stable_id, course, assignment)
         assignment = rows[0].stable_id if rows else assignment
     address, label = RecordAddress(course, assignment, student, slot), record_label(content.TYPE)
+    links = linked_blobs or {}
     build = await prepare_save(
-        session, content, address, replaces, release=release, linked_blobs=linked_blobs
+        session,
+        content,
+        address,
+        replaces,
+        release=release,
+        linked_blobs=tuple(links),
+        linked_bytes=sum(links.values()),
     )
     blob = _attached_blob(content)
     if blob is None:
@@ -104,6 +111,7 @@ async def prepare_save(
     *,
     release: bool,
     linked_blobs: tuple[bytes, ...] = (),
+    linked_bytes: int = 0,
 ) -> Callable[[CommandRef], RecordSave]:
     """Look up a record's recipients, and return a function that encrypts it for a command ID."""
     if content.padding_size > MAX_CONTENT_BYTES:
@@ -137,6 +145,7 @@ async def prepare_save(
             ),
             key if readers is Readers.EVERYONE else None,
             linked_blobs,
+            linked_bytes,
         )
 
     return build

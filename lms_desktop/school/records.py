@@ -198,6 +198,7 @@ class RecordSave(Command):
         groups: Only for types that all teaching assistants read.
         disclosed_key: The item key, only for public types.
         linked_blobs: The manifests of further blobs that `blob` refers to. Versions can share them.
+        linked_bytes: Their total size, for the quota. Rules cannot use the manifests, which are erasable.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -213,6 +214,7 @@ class RecordSave(Command):
     groups: Annotated[tuple[GroupItemKey, ...], length_range(0, limits.MAX_GROUPS)] = ()
     disclosed_key: ContentHash | None = None
     linked_blobs: Annotated[tuple[Hash, ...], length_range(0, MAX_LINKED_BLOBS), Erasable(())] = ()
+    linked_bytes: Annotated[int, Meta(ge=0, le=limits.STUDENT_QUOTA_BYTES)] = 0
 
     @property
     def address(self) -> RecordAddress:
@@ -265,7 +267,8 @@ CREATE TABLE IF NOT EXISTS school_records (
     slot INTEGER NOT NULL,
     position INTEGER NOT NULL,
     conflicting INTEGER NOT NULL,
-    is_released INTEGER NOT NULL
+    is_released INTEGER NOT NULL,
+    linked_bytes INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_records_address ON school_records (
     course, type, assignment, student, slot, position);
@@ -365,15 +368,22 @@ def _validate_recipients(db: Database, policy: RecordPolicy, command: RecordSave
         _validate_group_key(db, command.course, key.group, key.wrapped_key)
 
 
-def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, *, is_new: bool) -> None:
+def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, earlier: list[_Version]) -> None:
     require(command.blob is not None or not command.linked_blobs, Outcome.INVALID)
-    if is_new:
+    if not earlier:
         sql = f"SELECT count(DISTINCT slot) FROM school_records d WHERE {_IN_SCOPE}"
         slots = select_int(db, sql, (command.type, *command.address[:3]))
         require(slots < policy.max_slots, Outcome.TOO_MANY_RECORDS)
     if command.blob is not None and command.student is not None:
         used = select_int(db, "SELECT total(size) FROM school_items WHERE student = ?", (command.student,))
         require(used + command.blob.size <= limits.STUDENT_QUOTA_BYTES, Outcome.QUOTA_EXCEEDED)
+    if command.linked_bytes:  # A separate total, so that workspaces cannot block quiz answers or feedback.
+        pruned = earlier[-1].item if len(earlier) >= policy.versions else 0
+        sql = """
+            SELECT total(d.linked_bytes) FROM school_items i CROSS JOIN school_records d ON d.item = i.item
+            WHERE i.student = ? AND i.item <> ?"""
+        used = select_int(db, sql, (command.address.student, pruned))
+        require(used + command.linked_bytes <= limits.STUDENT_QUOTA_BYTES, Outcome.QUOTA_EXCEEDED)
 
 
 @rule(
@@ -392,7 +402,7 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
     _validate_address(db, policy, command)
     _validate_recipients(db, policy, command)
     earlier = _list_versions(db, command.type, address)
-    _check_limits(db, policy, command, is_new=not earlier)
+    _check_limits(db, policy, command, earlier)
     RECORD_TYPES[command.type].validate(db, command, ctx)
     item = require_new_item(db, ctx)
 
@@ -417,6 +427,7 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
         position=ctx.index,
         conflicting=conflicting,
         is_released=is_released,
+        linked_bytes=command.linked_bytes,
     )
     links = [(ctx.index, manifest) for manifest in command.linked_blobs]
     db.executemany("INSERT OR IGNORE INTO school_linked_blobs VALUES (?, ?)", links)

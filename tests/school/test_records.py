@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from lms_desktop.school import audit, rewrap
+from lms_desktop.school import audit, limits, rewrap
 from lms_desktop.school.drafts import DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.outcomes import Outcome
@@ -122,3 +122,15 @@ def test_erasure_covers_pruned_versions_and_replays_identically(classroom: Class
     assert visible(classroom, Mark, 0, history=True) == []
     assert encrypted_blob_manifests(world.db) == []
     assert replay_with_tombstones(world, entries).tables() == world.tables()
+
+
+def test_linked_blobs_of_kept_versions_count_towards_the_quota(classroom: Classroom) -> None:
+    world, staff, half = classroom.world, classroom.instructor, limits.STUDENT_QUOTA_BYTES // 2
+    address, blob = (classroom.course, classroom.assignment, classroom.ann, 0), AttachedBlob(seed("list"), 10)
+    command = RecordSave(Mark.TYPE, *address, None, fake_encrypted_item(), blob, linked_bytes=half)
+    for _ in range(3):  # The third takes the place of the first.
+        world.accept(staff, command)
+    assert world.reject(staff, replace(command, linked_bytes=half + 1)) is Outcome.QUOTA_EXCEEDED
+    assert world.reject(staff, replace(command, assignment=None, linked_bytes=1)) is Outcome.QUOTA_EXCEEDED
+    world.accept(staff, replace(command, assignment=None, linked_bytes=0))
+    world.accept(staff, replace(command, student=classroom.bo))

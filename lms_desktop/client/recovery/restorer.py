@@ -271,6 +271,7 @@ class _Restorer:
             command.replaces,
             release=release,
             linked_blobs=command.linked_blobs,
+            linked_bytes=command.linked_bytes,
         )
         return build(command_id)
 

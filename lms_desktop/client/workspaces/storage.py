@@ -98,7 +98,7 @@ async def save_checkpoint(session: Session, row: AssignmentRow, state: Workspace
         course=row.course,
         assignment=row.assignment,
         student=session.person.number,
-        linked_blobs=tuple(state.blobs),
+        linked_blobs=state.blobs,
         wait_s=0,
     )
 
