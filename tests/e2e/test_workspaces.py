@@ -31,7 +31,9 @@ from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.school.people import list_accounts
 from lms_desktop.trust.manifest import manifest_hash
 from tests.e2e.lab import Classroom, eventually, has_blob, new_assignment
+from tests.e2e.test_exams import wait_for_quorum
 from tests.support.exams import SkippingClock
+from tests.support.orphans import abandoned_history
 
 STARTER = {"main.py": "start", "data.txt": "1 2 3"}
 
@@ -414,5 +416,26 @@ def test_an_unexpected_failure_is_never_shown_as_synced(
         with pytest.raises(PermissionError):
             await workspace.sync()
         assert "could not be synced" in workspace.error
+
+    asyncio.run(run())
+
+
+@pytest.mark.slow
+def test_checkpoints_survive_a_recovery_that_lost_their_entries(seats: Seats) -> None:
+    async def run() -> None:
+        async with abandoned_history(seats.room):
+            workspace = await seats.open("1")
+            for text in ("old", "new"):
+                await save(workspace, {"main.py": text}, checkpoint=True)
+        await wait_for_quorum(seats.room.admin, True)
+        recovered = Workspace(await seats.sign_in("2"), workspace.row)
+
+        async def is_resent() -> bool:
+            return len(await recovered.history()) == 3
+
+        await eventually(is_resent)
+        await recovered.open()
+        assert contents(recovered) == STARTER | {"main.py": "new"}
+        assert b"old" in await restorable_versions(recovered, "main.py")
 
     asyncio.run(run())

@@ -6,18 +6,21 @@ from PySide6.QtTest import QTest
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
 from lms_desktop.client.autograding.suites import CRITERION_IDS, check_suite, load_suite, save_suite
-from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses import copy, drafts
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.grades import load_grading_roster
 from lms_desktop.client.grading.points import format_points_with_unit
 from lms_desktop.client.grading.rubrics import save_criterion_scores
+from lms_desktop.client.people import erasure
 from lms_desktop.client.records import load_copyable_records, load_records
 from lms_desktop.demo.programming import SAMPLE_SUITE, seed_programming
 from lms_desktop.demo.school import submit_file
-from lms_desktop.school.assignments import Assignment, GradingType
+from lms_desktop.school.assignments import Assignment, GradingType, list_assignments
 from lms_desktop.school.code_tests import StaffCodeTests, VisibleCodeTests
+from lms_desktop.school.courses import Course
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.views.screen.page import Route
+from tests.e2e.lab import eventually, has_blob
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.test_grading_page import GradingScenario, grader, intervals, scenario, school
@@ -185,3 +188,26 @@ def test_student_sees_a_diff_and_takes_it_to_the_tutor(open_app, scenario, assig
     assert "def search" in attached
     assert "Index: -1" in attached
     assert "Last item" in mia.page.composer.toPlainText()
+
+
+def test_tests_are_copied_with_the_course_and_can_be_erased(scenario, assignment: int, run) -> None:
+    room = scenario.classroom
+    staff, original = room.instructor, {"course": room.course, "assignment": assignment}
+    (record,) = run(load_records(staff, StaffCodeTests, **original))
+    plan = run(copy.preview_copy(staff, course=room.course, days=365))
+    course, _result = run(copy.copy_course(staff, plan=plan, content=Course("Next", "N", "")))
+
+    def copied_suites() -> list[CodeTestSuite]:
+        rows = run(staff.query(list_assignments, course))
+        return [run(load_suite(staff, course=course, assignment=row.assignment)) for row in rows]
+
+    async def is_deleted() -> bool:
+        return not has_blob(room.school.nodes[0], record.content.blob.manifest)
+
+    run(erasure.erase(room.admin, entries=[record.row.position], reason="Leaked"))
+    assert run(load_records(staff, StaffCodeTests, **original)) == []
+    assert SAMPLE_SUITE in copied_suites()
+    content = run(erasure.find_personal_content(room.admin, person=staff.person.number))
+    run(erasure.erase(room.admin, entries=content.own + content.published, reason="Left"))
+    run(eventually(is_deleted))
+    assert run(load_suite(room.students[0], **original)).cases == ()
