@@ -8,6 +8,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import copy, course, drafts, extensions, materials, staff
 from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.editing import parse_edit
 from lms_desktop.client.gradebook.loading import load_gradebook
@@ -18,8 +19,9 @@ from lms_desktop.client.home.inbox import load_inbox
 from lms_desktop.demo.school import submit_file
 from lms_desktop.school.assignments import Assignment, GradingType
 from lms_desktop.school.courses import Course
-from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
+from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, Timing
 from lms_desktop.views.grading.grading_status import grading_badge
+from lms_desktop.views.grading.resubmission import ResubmissionDialog
 from lms_desktop.views.screen.page import Route
 from tests.support.rubrics import RUBRIC
 from tests.views.accessibility import find_label_problems
@@ -201,3 +203,13 @@ def test_student_view_hides_drafts_and_cannot_submit(grader: Actor, scenario: Gr
     grader.press(f"course.assignment.{room.assignment}")
     assert not grader.find("submission.drop").isEnabled()
     assert grader.visible_text().count("Europe/Oslo") == 1, "the due date appears once"
+
+
+def test_returning_late_work_warns_that_its_penalty_ends(grader: Actor) -> None:
+    for timing in (Timing.ON_TIME, Timing.LATE):
+        row = replace(grader.page.form.row, timing=timing)
+        dialog = ResubmissionDialog(grader.page, row, GradeContent(feedback="Show your working"))
+        dialog.open()
+        grader.settle()
+        assert ("removes any late penalty" in grader.visible_text(dialog)) == (timing is Timing.LATE)
+        dialog.reject()

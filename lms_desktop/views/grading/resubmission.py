@@ -11,7 +11,7 @@ from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
-from lms_desktop.views.widgets.common import Card, label
+from lms_desktop.views.widgets.common import Banner, Card, label
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
 from lms_desktop.views.widgets.formatting import now_ms
@@ -61,6 +61,11 @@ class ResubmissionDialog(Dialog):
             zone, due = page.context.zone, None if has_passed(row.due, now_ms()) else row.due
             self._due = DueDateEdit("resubmission.due", _("Resubmit by"), zone, due)
             self.add(form_field(_("Resubmit &by"), self._due, zone_hint(zone)))
+        if row.is_late:
+            text = _(
+                "This work was late. The new due date removes any late penalty, even without a resubmission."
+            )
+            self.add(Banner(text, "warning"))
         self.on_submit = self._return
         FormAutosave(self, page.context, str(row.submission))
 
