@@ -10,6 +10,7 @@ from msgspec import structs
 from PySide6.QtTest import QTest
 
 from lms_desktop.client.home import dashboard
+from lms_desktop.client.machines import machines as machines_api
 from lms_desktop.client.machines.machines import create_provisioning_file
 from lms_desktop.client.people import people
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
@@ -305,3 +306,12 @@ def test_longest_address_fits_the_computers_table(ines: Actor) -> None:
         table.columnWidth(len(table.rows.columns) - 1)
         >= table.fontMetrics().horizontalAdvance(host) + 2 * PADDING
     )
+
+
+def test_dashboard_warns_while_storage_is_almost_full(ines: Actor, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(machines_api, "LOW_STORAGE_BYTES", 10**15)
+    ines.page.refresh()
+    ines.wait_for_text("Storage is almost full on A")
+    monkeypatch.setattr(machines_api, "LOW_STORAGE_BYTES", 0)
+    ines.page.refresh()
+    ines.wait_until(lambda: "almost full" not in ines.visible_text())

@@ -57,6 +57,7 @@ DAY_MS = 24 * 60 * 60 * 1000
 SAMPLE_QUESTION = N_("Where does a river begin?")
 SAMPLE_WAIT_MS = 2_000
 GUEST_EXPIRY_WARNING_MS = 30 * DAY_MS
+LOW_STORAGE_BYTES = 5_000_000_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,6 +148,17 @@ async def load_free_space(session: Session) -> dict[int, int]:
         return {row.storage_node: row.free_bytes for row in await session.link.call(ListStorageSpace())}
     except (NodeUnreachableError, NodeRequestError):
         return {}
+
+
+async def load_space_warning(session: Session) -> str:
+    """Return a warning that names the nearly full storage nodes, or "". As slow as `load_free_space`."""
+    low = {machine for machine, free in (await load_free_space(session)).items() if free < LOW_STORAGE_BYTES}
+    if not low:
+        return ""
+    return _(
+        "Storage is almost full on {names}. Free up disk space or raise the storage quota, "
+        "or new submissions may fail."
+    ).format(names=", ".join(row.name for row in await session.query(list_machines) if row.machine in low))
 
 
 def format_guest_warning(tokens: Sequence[TokenRow], now: int, zone: str) -> str:

@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QBoxLayout, QWidget
 from lms_desktop.client.courses.announcements import mark_seen
 from lms_desktop.client.grading.rewrap import RewrapApproval
 from lms_desktop.client.home import dashboard as api
+from lms_desktop.client.machines.machines import load_space_warning
 from lms_desktop.client.questions.discussions import ThreadSummary
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import deadlines
@@ -478,13 +479,22 @@ TILE_WIDTH = 110
 class AdministratorDashboard(TeachingDashboard):
     """Shows school totals, warnings and quick actions, and any courses the administrator teaches."""
 
+    _space_warning = ""
+
     async def load(self) -> None:
         pending = await self.context.rewrapper.pending_approvals()
         self.show_overview(await api.load_administrator_overview(self.session), pending)
+        self.tasks.start(self._check_space(), key="free_space")
+
+    async def _check_space(self) -> None:
+        """Separate from `load`, so that a storage node that is off cannot delay the page."""
+        if (warning := await load_space_warning(self.session)) != self._space_warning:
+            self._space_warning = warning
+            self.refresh()
 
     def show_overview(self, overview: api.AdministratorOverview, pending: tuple[RewrapApproval, ...]) -> None:
         """Rebuild the cards if the data has changed."""
-        if not self.needs_render(overview, pending):
+        if not self.needs_render(overview, pending, self._space_warning):
             return
         main: list[QWidget] = [self.build_restore_access_banner(rewrap) for rewrap in pending]
         if overview.backup_warning:
@@ -499,13 +509,13 @@ class AdministratorDashboard(TeachingDashboard):
                     ),
                 )
             )
-        if overview.machine_warnings:
+        if warnings := "\n".join(filter(None, (self._space_warning, *overview.machine_warnings))):
             review = button(
                 _("Review computers"),
                 "dashboard.to_machines",
                 on_click=lambda: self.navigate_to("machines", 0, _("Computers")),
             )
-            main.append(Banner("\n".join(overview.machine_warnings), "warning", review))
+            main.append(Banner(warnings, "warning", review))
         tile_layout = MasonryLayout(min_width=TILE_WIDTH)
         headings = {"people": _("People"), "machines": _("Computers")}
         for name, number, text, route in (
