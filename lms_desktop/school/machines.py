@@ -168,7 +168,7 @@ CREATE TABLE IF NOT EXISTS school_machines (
     room INTEGER,
     expires INTEGER
 );
-CREATE INDEX IF NOT EXISTS school_machines_guests ON school_machines (expires) WHERE expires IS NOT NULL;
+CREATE INDEX IF NOT EXISTS school_machines_guests ON school_machines (room, expires) WHERE room IS NOT NULL;
 CREATE TABLE IF NOT EXISTS school_former_guests (machine INTEGER PRIMARY KEY, name TEXT NOT NULL);
 """)
 INITIAL_STORAGE_NODES = 3
@@ -360,10 +360,11 @@ def _count_other_guests(db: Database, info: FirstMachine, ctx: CommandContext) -
 
 
 def _retire_guests(db: Database, info: FirstMachine, ctx: CommandContext) -> tuple[int, ...]:
-    """Retire and delete all expired guests, and this computer's identity from before it was reset."""
+    """Delete all expired and removed guests, and this computer's identity from before it was reset."""
     retired = db.execute(
         "SELECT machine FROM school_machines "
-        "WHERE expires IS NOT NULL AND (expires <= ? OR (room = ? AND hardware = ?)) ORDER BY machine",
+        "WHERE room IS NOT NULL AND (expires IS NULL OR expires <= ? OR (room = ? AND hardware = ?)) "
+        "ORDER BY machine",
         (ctx.timestamp, ctx.author, info.hardware),
     ).fetchall()
     for (machine,) in retired:

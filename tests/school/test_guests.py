@@ -117,3 +117,13 @@ def test_revoked_expired_or_duplicate_guest_token_is_rejected(world: World) -> N
     assert world.reject(ADMIN, past) is Outcome.TOKEN_EXPIRED
     taken = GuestTokenAdd("Twice", signing_key_for("Room 1").public, seed("x"), world.now + DAY)
     assert world.reject(ADMIN, taken) is Outcome.KEY_TAKEN
+
+
+def test_joining_deletes_removed_guests_but_not_removed_machines(world: World) -> None:
+    token = add_guest_room(world)
+    removed = world.add_machine(token, "PC 1"), world.add_machine(world.add_token(), "B")
+    for machine in removed:
+        world.accept(ADMIN, MachineUpdate(machine, None, None, None, True))
+    world.accept(token, join(world, token, "PC 2", "hardware 2"))
+    assert [row.name for row in machines.list_machines(world.db)] == ["A", "B", "PC 2"]
+    assert "PC 1" in [row.name for row in machines.list_machine_identities(world.db, removed)]
