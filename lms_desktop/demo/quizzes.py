@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from lms_desktop.assessment.prompts import Response
-from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
+from lms_desktop.assessment.quiz import MAX_ATTEMPTS, FixedQuestion, QuizPlan, QuizSettings
 from lms_desktop.client.item_bank.bank import ItemBank, random_id
 from lms_desktop.client.item_bank.quiz_drafts import build_key, save_quiz_draft
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -23,20 +23,21 @@ ESSAYS = (
 async def seed_quizzes(
     instructor: Session, students: Sequence[Session], course: int, due: int
 ) -> tuple[int, int]:
-    """Publish an exam, and a quiz that two `students` then take. Return the IDs of the exam and the quiz."""
+    """Publish an exam, a quiz that two `students` take, and a practice quiz. Return the first two IDs."""
     bank = ItemBank(instructor, course)
     await bank.load()
     published = []
     for title, settings in (
         ("Exam: searching and sorting", QuizSettings(minutes=20, exam_mode=True, shuffle_questions=True)),
         ("Quiz: check your understanding", QuizSettings(minutes=15)),
+        ("Practice: searching and sorting", QuizSettings(practice=True, attempts=MAX_ATTEMPTS)),
     ):
         plan = QuizPlan(tuple(map(FixedQuestion, bank.items)), settings)
         key = await build_key(bank, plan)
         content = Assignment(title, "Answer all questions on your own.", None, due, instructor.zone, 0)
         published.append(await publish_quiz(instructor, course, content, key))
         await save_quiz_draft(bank, random_id(), QuizDraft(title, content.text, due, plan, published[-1]))
-    exam, quiz = published
+    exam, quiz, _practice = published
     for mistakes, (student, essay) in enumerate(zip(students, ESSAYS, strict=True), 1):
         attempt = await start_attempt(student, quiz)
         for position, prompt in enumerate(attempt.prompts):

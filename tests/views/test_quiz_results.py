@@ -19,6 +19,9 @@ from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, star
 from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.quizzes.submitting import upload_response_file
 from lms_desktop.client.session import Session
+from lms_desktop.demo.quizzes import seed_quizzes
+from lms_desktop.school.assignments import list_assignments
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes import QuizRow
 from lms_desktop.school.submission_status import list_grading_summaries
 from lms_desktop.views.quiz_monitor.students import MonitorRow
@@ -148,6 +151,7 @@ def test_essay_and_upload_are_graded_released_and_reviewed(
     student.window.shell.navigate(Route("assignment", quiz.assignment))
     student.find("quiz.review")
     assert "Rubric" not in student.visible_text()
+    assert "No written feedback" not in student.visible_text()
     student.press("quiz.review")
     for text in ("4.5 of 6 points", "Partly correct: 1.5 / 2", "Say more"):
         assert text in student.visible_text()
@@ -236,3 +240,11 @@ def test_release_warns_about_answers_that_cannot_be_rescored(
     monkeypatch.setattr(collecting, "read_submitted_answers", unreachable)
     omar.press("monitor.release")
     omar.wait_for_text("their grades may be out of date")
+
+
+def test_demo_has_a_practice_quiz(school, run, mia: Session) -> None:
+    staff, *students = [run(open_session(school, name)) for name in ("omar", "yusuf", "zofia")]
+    course = next(row.course for row in run(list_courses(staff)) if "Algorithms" in row.content.title)
+    run(seed_quizzes(staff, students, course, NO_DUE_DATE))
+    (row,) = [row for row in run(mia.query(list_assignments, course)) if "Practice:" in row.content.title]
+    assert run(start_attempt(mia, row.assignment)).paper.answer_key is not None

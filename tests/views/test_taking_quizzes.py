@@ -172,3 +172,9 @@ def test_full_store_is_shown_and_the_attempt_can_still_be_submitted(mia: Actor) 
     submit(mia)
     (history,) = mia.run(load_attempt_histories(staff, quiz))
     assert history.submitted.save.answers.responses[0].value() == "tilt " * 3_000
+
+
+def test_added_time_is_announced(mia: Actor) -> None:
+    staff, quiz = begin(mia)
+    mia.run(proctoring.add_time(staff, quiz, [mia.window.session.person.number], 5))
+    mia.wait_for_text("Your instructor gave you 5 more minutes")

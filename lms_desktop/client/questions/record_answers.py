@@ -383,7 +383,7 @@ def _describe_feedback(state: _AssignmentState, details: AssignmentDetails) -> l
     if len(text) > MAX_FEEDBACK_CHARS:
         text = f"{text[:MAX_FEEDBACK_CHARS].rstrip()} ..."
     comment = _("{name} wrote: “{feedback}”").format(name=grade.row.author_name, feedback=text)
-    lines = [comment if text else _("No written feedback."), *_describe_grade(state, details)]
+    lines = [comment if text else _("No overall comment."), *_describe_grade(state, details)]
     if returned is not None:
         lines.append(_("Returned files: {name}").format(name=summarize_names(returned.names)))
     return lines

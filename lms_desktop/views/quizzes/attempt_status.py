@@ -7,7 +7,7 @@ from itertools import accumulate
 from PySide6.QtGui import QIcon
 
 from lms_desktop.client.quizzes.attempt import AttemptState, QuizAttempt
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.widgets.common import Card, button, label, restyle
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.layouts import MasonryLayout
@@ -91,7 +91,7 @@ def save_status(attempt: QuizAttempt) -> tuple[str, str]:
 
 
 def notice_for(attempt: QuizAttempt) -> tuple[str, str]:
-    """Return the text and tone of the banner above the question. The text is empty if all is well."""
+    """Return the text and tone of the banner above the question. The text may be empty."""
     if attempt.state is AttemptState.TAKEN_OVER:
         return _("You opened this quiz on another computer. Your answers from both are kept."), "warning"
     if attempt.error is not None:
@@ -114,4 +114,10 @@ def notice_for(attempt: QuizAttempt) -> tuple[str, str]:
         return _(
             "Your latest answers are only on this computer. Keep working, and do not turn it off."
         ), "warning"
+    if attempt.is_editable and (minutes := attempt.row.added_minutes + attempt.row.refunded_minutes):
+        return ngettext(
+            "Your instructor gave you {n} more minute. The timer includes it.",
+            "Your instructor gave you {n} more minutes. The timer includes them.",
+            minutes,
+        ).format(n=minutes), "accent"
     return "", "accent"

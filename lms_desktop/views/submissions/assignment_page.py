@@ -378,8 +378,10 @@ def grade_card(grade: ReleasedGrade, context: PageContext, files: FileActions) -
         None,
         *([pill(_("Regraded"), "accent")] if grade.is_regraded else []),
     )
-    feedback = RichTextLabel("grade.feedback", _("Feedback"), content.feedback or _("No written feedback."))
-    card = Card(header, ProseLayout(feedback), label(byline, "small"), gap=8)
+    card = Card(header, gap=8)
+    if content.feedback:
+        card.body.addLayout(ProseLayout(RichTextLabel("grade.feedback", _("Feedback"), content.feedback)))
+    card.body.addWidget(label(byline, "small"))
     for version in grade.annotated_versions:
         text = _("View annotations") if version.is_current else _("View annotations on version {number}")
         annotations_button = button(
