@@ -133,6 +133,7 @@ def test_essay_and_upload_are_graded_released_and_reviewed(
     omar.settle()
     assert mias_row(omar).grading.needs_grading
     omar.press("monitor.grade")
+    omar.wait_for_text("1 to grade  ·  0 to release")
     omar.press(f"item.{upload}.file.1.open")
     assert not omar.dialog("upload_preview").error_banner.text()
     confirm(omar, "upload_preview")

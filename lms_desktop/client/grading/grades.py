@@ -123,6 +123,12 @@ class GradingRow(SubmissionStatusRow):
         return self.saved_grade is not None and self.saved_grade != self.released_grade
 
     @property
+    def is_partly_graded(self) -> bool:
+        """Whether the latest grade is blank, or has rubric scores that are incomplete or disputed."""
+        grade = self.latest_grade
+        return grade is not None and (grade.is_blank or bool(_rubric_withhold_reason(self, grade)))
+
+    @property
     def over_maximum(self) -> bool:
         """Whether the saved score exceeds the maximum, which the author's app should have prevented."""
         return self.saved_grade is not None and (self.saved_grade.points or 0) > self.points

@@ -265,7 +265,7 @@ class GradingPage(Page):
         self._title.setText(roster.row.content.title)
         submitted = sum(bool(student.versions) for student in roster.rows)
         ungraded = sum(needs_grading(student, self.form.rubric.pinned_criterion) for student in roster.rows)
-        drafts = sum(student.has_unreleased_changes or student.has_local_draft for student in roster.rows)
+        drafts = [row for row in roster.rows if row.has_unreleased_changes or row.has_local_draft]
         self._subtitle.setText(
             _(
                 "{course_title}  ·  {submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} "
@@ -275,10 +275,10 @@ class GradingPage(Page):
                 submitted=submitted,
                 count=len(roster.rows),
                 waiting=ungraded,
-                drafts=drafts,
+                drafts=sum(not row.is_partly_graded for row in drafts),
             )
         )
-        self._release_button.setEnabled(drafts > 0)
+        self._release_button.setEnabled(bool(drafts))
         self._next_button.setEnabled(ungraded > 0)
         self.list.set_rows(roster.rows)
         if is_first_load and roster.rows:

@@ -36,7 +36,7 @@ from lms_desktop.views.widgets.dialogs import choose_save_path
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.formatting import format_datetime, format_size, now_ms
 from lms_desktop.views.widgets.layouts import FlowLayout
-from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.tables import ROW_HEIGHT, Column, Table
 
 MIN_SIDE_PANEL_WIDTH, SIDE_PANEL_WIDTH, MAX_SIDE_PANEL_WIDTH = 360, 440, 560
 
@@ -86,6 +86,8 @@ class SubmissionHistoryPage(Page):
             identity=lambda entry: entry.row.submission,
         )
         self.table.setTextElideMode(Qt.TextElideMode.ElideMiddle)  # Keep the version number visible.
+        self.table.setWordWrap(True)
+        self.table.verticalHeader().setDefaultSectionSize(ROW_HEIGHT + self.fontMetrics().lineSpacing())
         self.table.row_selected.connect(self._on_select)
         self.table.row_activated.connect(self.view_submission)
         self._detail = vbox(gap=14)
