@@ -14,7 +14,8 @@ from lms_desktop.assessment.interchange.moodle_export import MoodleExport
 from lms_desktop.assessment.interchange.reader import QuestionFileError, read_questions
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.text import item_plain_text, literal_text
-from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
+from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
+from lms_desktop.assessment.types.blanks import Blank, FillInBlanks, blank_marker
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.assessment.types.true_false import TrueFalse
@@ -240,3 +241,36 @@ def test_gift_title_or_category_after_the_answers_ends_the_question() -> None:
         ("Two", "A"),
         ("Three", "B"),
     ]
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "How many? {#1,500..2,500}",
+        """<questestinterop><item title="How many?"><presentation><response_num ident="n"/></presentation>
+        <resprocessing><respcondition><conditionvar><varequal respident="n">1,500</varequal></conditionvar>
+        <setvar>1</setvar></respcondition></resprocessing></item></questestinterop>""",
+    ],
+    ids=["range", "qti"],
+)
+def test_a_comma_that_may_separate_thousands_is_reported(source: str) -> None:
+    (result,) = read(source)
+    assert result.item is None
+    assert "can be read in two ways" in result.notes[0]
+
+
+def test_qti21_list_of_accepted_texts_is_kept() -> None:
+    item = only("""<assessmentItem title="t"><responseDeclaration identifier="R" baseType="string">
+        <correctResponse><value>grey</value></correctResponse></responseDeclaration>
+        <itemBody>Colour? <textEntryInteraction responseIdentifier="R"/></itemBody>
+        <responseProcessing><responseCondition><responseIf><member><variable identifier="R"/>
+        <multiple><baseValue>grey</baseValue><baseValue>gray</baseValue></multiple></member>
+        <setOutcomeValue identifier="SCORE"><baseValue baseType="float">1</baseValue></setOutcomeValue>
+        </responseIf></responseCondition></responseProcessing></assessmentItem>""")
+    assert [percent(item, text) for text in ("grey", "gray", "green")] == [100, 100, 0]
+
+
+def test_backslashes_in_a_blank_survive_export_and_import() -> None:
+    body = FillInBlanks((Blank(ShortAnswer((WeightedAnswer(r"a\"b\/c", FULL_CREDIT),))),))
+    data, _report = write_moodle_xml([QuizItem(f"Escape it: {blank_marker(1)}", body)])
+    assert only(data.decode()).body == body

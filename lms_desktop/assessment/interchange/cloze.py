@@ -11,7 +11,13 @@ from lms_desktop.assessment.interchange.conversion import percent_credit, range_
 from lms_desktop.assessment.interchange.html_text import TextImporter
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks, blank_marker
-from lms_desktop.assessment.types.numeric import ANY_NUMBER, Numeric, NumericAnswer, exact_number
+from lms_desktop.assessment.types.numeric import (
+    ANY_NUMBER,
+    Numeric,
+    NumericAnswer,
+    exact_number,
+    require_unambiguous,
+)
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 
@@ -57,6 +63,7 @@ def moodle_short_answer(answers: Sequence[WeightedAnswer], case_sensitive: bool 
 def read_numeric_answer(answer: WeightedAnswer) -> NumericAnswer:
     """Read `3.14`, `3.14:0.01` or `1..5`."""
     if ".." in answer.text:
+        require_unambiguous(*answer.text.split(".."))
         low, high = map(exact_number, answer.text.split(".."))
         return replace(range_answer(low, high), credit=answer.credit, feedback=answer.feedback)
     value, _colon, tolerance = map(str.strip, answer.text.partition(":"))

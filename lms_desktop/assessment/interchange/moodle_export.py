@@ -84,7 +84,7 @@ def _pattern(body: ShortAnswer, answer: WeightedAnswer) -> str:
 
 def _escape_cloze(html: str) -> str:
     """Moodle decodes entities after splitting, and has no backslash escape for a tilde."""
-    return re.sub(r"[}~]|(?<!&)#|\\$", lambda match: f"&#{ord(match[0])};", html)
+    return re.sub(r'[}~]|(?<!&)#|\\(?=[/"]|$)', lambda match: f"&#{ord(match[0])};", html)
 
 
 class _MoodleWriter:

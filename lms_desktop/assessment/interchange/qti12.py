@@ -26,7 +26,7 @@ from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.blanks import blank_marker
 from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.assessment.types.file_upload import FileUpload
-from lms_desktop.assessment.types.numeric import NumericAnswer, exact_number
+from lms_desktop.assessment.types.numeric import NumericAnswer, exact_number, require_unambiguous
 from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.i18n import _
 
@@ -317,6 +317,7 @@ def _is_number(text: str) -> bool:
 
 def _range(test: Element) -> NumericAnswer:
     """Return the range that a comparison, together with its opposite, describes."""
+    require_unambiguous(child_text(test, "."))
     if test.tag == "varequal":
         value, margin = exact_number(test.text or ""), exact_number(test.get("margin") or "0")
         margin *= value / 100 if test.get("margintype") == "percent" else 1

@@ -113,6 +113,7 @@ class _Qti21Parser:
             *part.correct,
             *map(str, declaration.xpath("mapping/*/@mapKey")),
             *(child_text(test, "baseValue") for test in tests),
+            *(str(key) for test in tests for key in test.xpath("multiple/baseValue/text()")),
         ]
         keys = list(dict.fromkeys(filter(None, map(str.strip, keys))))
         if declaration.get("baseType") == "string":

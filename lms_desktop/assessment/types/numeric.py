@@ -73,8 +73,8 @@ class Numeric(ItemBody, tag="numeric"):
         require_correct_answer(answer.credit for answer in self.answers)
         for answer in self.answers:
             answer.accepts(Fraction(0))
-            _require_unambiguous(answer.value, answer.tolerance)
-        _require_unambiguous(*(unit.multiplier for unit in self.units))
+            require_unambiguous(answer.value, answer.tolerance)
+        require_unambiguous(*(unit.multiplier for unit in self.units))
         if not all(unit.name.strip() and exact_number(unit.multiplier) > 0 for unit in self.units):
             raise InvalidItemError(_("Each unit needs a name and a multiplier above zero"))
 
@@ -100,7 +100,8 @@ class Numeric(ItemBody, tag="numeric"):
         return (f"{0 if value == ANY_NUMBER else value} {unit}".strip(),)
 
 
-def _require_unambiguous(*numbers: str) -> None:
+def require_unambiguous(*numbers: str) -> None:
+    """Raise `InvalidItemError` for a number such as 1,500, whose value depends on the language."""
     for text in numbers:
         if "," in text and parse_quantity(text) != parse_quantity(text, decimal_comma=True):
             raise InvalidItemError(
