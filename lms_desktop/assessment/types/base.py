@@ -5,8 +5,10 @@ from fractions import Fraction
 from typing import Annotated, ClassVar, Final, NamedTuple, Self
 
 from msgspec import Meta
+from msgspec.structs import replace
 
-from lms_desktop.assessment.prompts import AnswerField, Markdown, Response
+from lms_desktop.assessment.prompts import PARTS, AnswerField, Markdown, Response
+from lms_desktop.assessment.shuffling import shuffled
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.trust.wire import Record
@@ -78,6 +80,25 @@ class ItemBody(Record):
         return ()
 
 
+class ChoiceBody(ItemBody):
+    """Base class of the types in which students choose from one list of options."""
+
+    options: Annotated[tuple[WeightedAnswer, ...], PARTS] = ()
+    shuffle: bool = True
+
+    def fields(self) -> tuple[AnswerField, ...]:
+        texts = tuple(option.text for option in self.options)
+        return (AnswerField(self.kind(), options=texts, shuffle=self.shuffle),)
+
+    def validate(self, text: str) -> None:
+        if len(self.options) < 2 or not all(option.text.strip() for option in self.options):
+            raise InvalidItemError(_("An option is missing or empty"), hint=_("Enter at least two options."))
+        require_correct_answer(option.credit for option in self.options)
+
+    def scrambled(self, seed: bytes) -> Self:
+        return replace(self, options=shuffled(self.options, seed)) if self.shuffle else self
+
+
 def credit_fraction(credit: int) -> Fraction:
     """Convert a credit to a fraction, reading 33.33333% as a third."""
     exact = Fraction(credit, FULL_CREDIT)
@@ -88,9 +109,3 @@ def credit_fraction(credit: int) -> Fraction:
 def require_correct_answer(shares: Iterable[int]) -> None:
     if not any(credit > 0 for credit in shares):
         raise InvalidItemError(_("No answer is marked as correct"), hint=_("Give an answer some credit."))
-
-
-def validate_options(options: tuple[WeightedAnswer, ...]) -> None:
-    if len(options) < 2 or not all(option.text.strip() for option in options):
-        raise InvalidItemError(_("An option is missing or empty"), hint=_("Enter at least two options."))
-    require_correct_answer(option.credit for option in options)

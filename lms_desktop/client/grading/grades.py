@@ -380,6 +380,13 @@ async def save_grade_draft(
         InvalidInputError: The score is out of range or the feedback is too long.
     """
     content = GradeContent(points, feedback, returned, rubric=rubric)
+    return await save_grade_content(session, assignment=assignment, row=row, content=content)
+
+
+async def save_grade_content(
+    session: Session, *, assignment: int, row: GradingRow, content: GradeContent
+) -> WriteResult | None:
+    """Like `save_grade_draft`, for a whole grade."""
     async with _grade_lock(session, assignment, row) as local_draft:
         replaces = await _grade_to_replace(session, assignment, row)
         content = await _keep_scores(session, row, content)

@@ -25,7 +25,12 @@ from lms_desktop.assessment.quiz import QuizKey
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricSelection, set_score
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
-from lms_desktop.client.grading.grades import GradingRoster, GradingRow, load_grading_roster, save_grade_draft
+from lms_desktop.client.grading.grades import (
+    GradingRoster,
+    GradingRow,
+    load_grading_roster,
+    save_grade_content,
+)
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.grading.rubrics import RescoreLine
 from lms_desktop.client.quizzes.collecting import (
@@ -295,15 +300,7 @@ class QuizScorer:
         for row in roster.rows:
             if row.submission == scored.submission and not row.decryption_error:
                 grade = _grade_with(row, total, session.person.number)
-                sent = await save_grade_draft(
-                    session,
-                    assignment=assignment,
-                    row=row,
-                    points=grade.points,
-                    feedback=grade.feedback,
-                    returned=grade.returned,
-                    rubric=grade.rubric,
-                )
+                sent = await save_grade_content(session, assignment=assignment, row=row, content=grade)
                 return sent is None or not sent.is_pending
         return True
 

@@ -36,15 +36,7 @@ async def return_for_resubmission(
             _("Work cannot be returned while the school network is unavailable."),
             hint=_("Wait a moment and try again."),
         )
-    await grades.save_grade_draft(
-        session,
-        assignment=assignment,
-        row=row,
-        points=grade.points,
-        feedback=grade.feedback,
-        returned=grade.returned,
-        rubric=grade.rubric,
-    )
+    await grades.save_grade_content(session, assignment=assignment, row=row, content=grade)
     if await find_grade_conflict(session, assignment=assignment, student=row.student):
         raise InvalidInputError(
             _("A colleague has just changed this grade."), hint=_("Review it and try again.")

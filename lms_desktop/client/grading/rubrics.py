@@ -22,7 +22,7 @@ from lms_desktop.assessment.rubrics import (
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import GradingRoster, GradingRow, save_grade_draft
+from lms_desktop.client.grading.grades import GradingRoster, GradingRow, save_grade_content
 from lms_desktop.client.grading.rubric_scores import load_rubric, rescore_grade
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
@@ -111,15 +111,7 @@ async def save_criterion_scores(
         if {score.selection for score in merged if score.criterion == criterion} != {selection}:
             merged = set_score(merged, criterion, session.person.number, selection)
     grade = rescore_grade(grade, row.points, rubric, merged)
-    return await save_grade_draft(
-        session,
-        assignment=assignment,
-        row=row,
-        points=grade.points,
-        feedback=grade.feedback,
-        returned=grade.returned,
-        rubric=grade.rubric,
-    )
+    return await save_grade_content(session, assignment=assignment, row=row, content=grade)
 
 
 def hide_names(roster: GradingRoster) -> GradingRoster:

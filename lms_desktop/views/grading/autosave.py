@@ -118,14 +118,8 @@ class GradeAutosaver:
         """
         self._saves_in_flight += 1
         try:
-            await api.save_grade_draft(
-                self._context.session,
-                assignment=self._assignment,
-                row=row,
-                points=content.points,
-                feedback=content.feedback,
-                returned=content.returned,
-                rubric=content.rubric,
+            await api.save_grade_content(
+                self._context.session, assignment=self._assignment, row=row, content=content
             )
             self._acknowledged[row.student] = content
         finally:
