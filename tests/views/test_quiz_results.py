@@ -6,6 +6,7 @@ from pathlib import Path
 from unittest.mock import AsyncMock
 
 import pytest
+from PySide6.QtCore import Qt
 from shiboken6 import isValid
 
 from lms_desktop.assessment.prompts import Response
@@ -26,6 +27,7 @@ from lms_desktop.school.quizzes import QuizRow
 from lms_desktop.school.submission_status import list_grading_summaries
 from lms_desktop.views.quiz_monitor.students import MonitorRow
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH
 from tests.support.exams import EXAM, open_exam
 from tests.support.quiz_items import sample_quiz
 from tests.views.actor import Actor
@@ -243,9 +245,22 @@ def test_release_warns_about_answers_that_cannot_be_rescored(
     omar.wait_for_text("their grades may be out of date")
 
 
-def test_demo_has_a_practice_quiz(school, run, mia: Session) -> None:
+def test_demo_has_a_practice_quiz_and_its_titles_fit_my_submissions(
+    school, run, mia: Session, open_app
+) -> None:
     staff, *students = [run(open_session(school, name)) for name in ("omar", "yusuf", "zofia")]
     course = next(row.course for row in run(list_courses(staff)) if "Algorithms" in row.content.title)
     run(seed_quizzes(staff, students, course, NO_DUE_DATE))
     (row,) = [row for row in run(mia.query(list_assignments, course)) if "Practice:" in row.content.title]
     assert run(start_attempt(mia, row.assignment)).paper.answer_key is not None
+    yusuf = open_app("A").sign_in("yusuf")
+    yusuf.window.resize(1366, 768)
+    yusuf.press("nav.my_submissions")
+    table = yusuf.page.table
+    width, flags = (
+        table.columnWidth(0) - CELL_EXTRA_WIDTH,
+        Qt.TextFlag.TextWordWrap if table.wordWrap() else 0,
+    )
+    needed = table.fontMetrics().boundingRect(0, 0, width, 0, flags, table.rows.rows[0].name)
+    assert needed.width() <= width
+    assert needed.height() <= table.rowHeight(0)
