@@ -17,9 +17,19 @@ from pathlib import Path
 
 from PIL import Image
 from PySide6.QtCore import QPointF, QRectF, QSize, Qt, QTimer
-from PySide6.QtGui import QColor, QCursor, QFont, QGuiApplication, QImage, QPainter, QPolygonF
-from PySide6.QtWidgets import QPushButton
+from PySide6.QtGui import (
+    QColor,
+    QCursor,
+    QDesktopServices,
+    QFont,
+    QGuiApplication,
+    QImage,
+    QPainter,
+    QPolygonF,
+)
+from PySide6.QtWidgets import QPushButton, QRadioButton, QScrollArea, QWidget
 
+from lms_desktop.demo import programming
 from lms_desktop.demo.launcher import DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.resources import resource
@@ -32,15 +42,17 @@ from tests.e2e.gui_driver import (
     x_server,
     xdotool,
 )
+from tests.e2e.gui_starter_files import FakeFileManager, open_workspace
 from tests.views.school import WINDOW_SIZE, open_window
 
 FILM = "film.webp"
 FRAME_INTERVAL_MS = 200
-CAPTION_PAUSE_S = 4.5
+CAPTION_PAUSE_S = 3.5
 KEY_DELAY_MS = "35"
 CAPTION_HEIGHT = 56  # pixels
 POINTER = QPolygonF([QPointF(*at) for at in ((0, 0), (0, 17), (4, 13), (7, 19), (10, 18), (7, 12), (12, 12))])
 ASSIGNMENT = "Search by Halves"
+QUIZ = "Quiz: check your understanding"
 QUESTION = "i dont get why its so fast with a million numbers??"
 
 
@@ -108,6 +120,13 @@ class Actor(GuiDriver):
     async def type(self, text: str) -> None:
         await xdotool("type", "--delay", KEY_DELAY_MS, text)
 
+    async def click_on(self, widget: QWidget) -> None:
+        """Scroll a widget into view, and click it."""
+        for area in widget.window().findChildren(QScrollArea):
+            if area.isAncestorOf(widget):
+                area.ensureWidgetVisible(widget, 0, 0)
+        await super().click_on(widget)
+
 
 class Lesson:
     """The script of the video."""
@@ -115,11 +134,11 @@ class Lesson:
     def __init__(self, folder: Path, recorder: Recorder) -> None:
         self._folder = folder
         self._caption = recorder.show_caption
+        self._stop = recorder.stop
         self.school = DemoSchool(folder / "school")
         self._people: list[Actor] = []
 
     async def run(self) -> None:
-        self.school.with_quizzes = False
         await self.school.seed(lambda _step: None)
         launcher = DemoLauncherWindow(self.school)
         launcher.resize(*WINDOW_SIZE)
@@ -134,6 +153,10 @@ class Lesson:
         await zofia.wait_for_text("18 of 20")
         await self._caption("Zofia sees her grade immediately.")
         await self._ask(zofia)
+        mia = await self._sign_in("A", "mia", "Next door, Mia has a programming lesson.")
+        await self._run_tests(mia)
+        await self._take_quiz(mia)
+        self._stop()
         for person in self._people:
             await person.sign_out_and_close()
         launcher.shutdown()
@@ -182,10 +205,10 @@ class Lesson:
             await omar.press_keys("j")
             await omar.settle()
         await until(lambda: omar.page.reader.pages > 0, "the submission")
-        await self._caption("He grades the submission, adds feedback and releases the grade.")
-        await omar.press_keys("g")
-        await omar.type("18")
-        await omar.press_keys("Tab")
+        await self._caption("He grades with a rubric, one key per criterion, and releases the grade.")
+        for key in ("1", "1", "c"):
+            await omar.press_keys(key)
+            await asyncio.sleep(1)
         await omar.type("Every step is shown. Say why the loop ends.")
         await omar.press_keys("Escape")
         await omar.settle()
@@ -214,6 +237,27 @@ class Lesson:
         await zofia.settle()
         await self._caption("It can also look up due dates, submissions and grades.")
 
+    async def _run_tests(self, mia: Actor) -> None:
+        await mia.click("nav.student")
+        await mia.click_row(programming.TITLE)
+        await open_workspace(mia)
+        await self._caption("She writes Python in any editor. Her files follow her to every computer.")
+        await mia.click("code.test")
+        await mia.wait_for_text("2 of 3 tests passed")
+        await self._caption("The instructor's tests run in a sandbox and show what went wrong.")
+        await mia.click("tests.cancel")
+        await mia.activate()
+
+    async def _take_quiz(self, mia: Actor) -> None:
+        await mia.click("nav.student")
+        await mia.click_row(QUIZ)
+        await mia.click("quiz.start")
+        await mia.wait_for_text("Question 1 of")
+        await self._caption("Quizzes and exams need no server either.")
+        choices = [choice for choice in mia.page.findChildren(QRadioButton) if choice.isVisible()]
+        await mia.click_on(choices[0])
+        await self._caption("Answers are saved to other computers as she goes.")
+
 
 def main(arguments: list[str]) -> int:
     file = Path(arguments[0] if arguments else Path(__file__).parents[1] / "docs" / "images" / FILM).resolve()
@@ -233,7 +277,8 @@ def main(arguments: list[str]) -> int:
 async def _record(folder: Path, file: Path) -> None:
     (folder / "frames").mkdir()
     recorder = Recorder(folder / "frames")
-    lesson = Lesson(folder, recorder)
+    lesson, file_manager = Lesson(folder, recorder), FakeFileManager()
+    QDesktopServices.setUrlHandler("file", file_manager, "take")  # type: ignore[arg-type]  # wrong stub
     try:
         await lesson.run()
     finally:
