@@ -207,7 +207,9 @@ async def capture_tutor(camera: Camera, window: AppWindow, route: Route, materia
     """Capture the tutor page in each of its states."""
     await camera.capture_page("ask-empty", window, route)
     page = current_page(window)
-    for name, state in sample_conversations.states().items():
+    states = sample_conversations.states()
+    states["answered"] = states.pop("answered")  # last, so that it is shown beside the cited page
+    for name, state in states.items():
         page.new_conversation()
         await wait_for_render(window)
         page.show_tutor_state(TutorState("host", "B", "generative", "gpt2-sample", "ready", 0, 4, 4, ""))
