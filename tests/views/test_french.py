@@ -43,6 +43,11 @@ def find_clipped_text(root: QWidget) -> list[str]:
     return problems
 
 
+def find_problems(root: QWidget, where: object) -> list[str]:
+    """Report mnemonic clashes and clipped text, each prefixed with ``where``."""
+    return [f"{where}: {problem}" for problem in (*find_mnemonic_clashes(root), *find_clipped_text(root))]
+
+
 def test_student_sign_in_and_submission_in_french(open_app) -> None:
     actor: Actor = open_app("B")
     actor.wait_for_text("Nom d’&utilisateur")
@@ -69,21 +74,23 @@ def test_student_sign_in_and_submission_in_french(open_app) -> None:
 @pytest.mark.parametrize("username", MACHINE_BY_USER)
 def test_french_pages_have_unique_mnemonics_and_no_clipping(open_app, username: str) -> None:
     actor: Actor = open_app(MACHINE_BY_USER[username]).sign_in(username)
+    problems = []
     for route in reachable_routes(actor):
         actor.window.shell.navigate(route)
         actor.settle()
-        assert find_mnemonic_clashes(actor.window) == [], route
-        assert find_clipped_text(actor.window) == [], route
+        problems += find_problems(actor.window, route)
+    assert not problems, "\n".join(problems)
 
 
 @pytest.mark.parametrize("username", ["omar", "ines"])
 def test_french_dialogs_have_unique_mnemonics_and_no_clipping(open_app, username: str) -> None:
     actor: Actor = open_app(MACHINE_BY_USER[username]).sign_in(username)
+    problems = []
     for name, (owner, make_dialog) in DIALOGS.items():
         if owner == username:
             dialog = make_dialog(actor)
             dialog.open()
             actor.wait_until(lambda dialog=dialog: dialog.isVisible() and not dialog.tasks.running)
-            assert find_mnemonic_clashes(dialog) == [], name
-            assert find_clipped_text(dialog) == [], name
+            problems += find_problems(dialog, name)
             dialog.done(0)
+    assert not problems, "\n".join(problems)

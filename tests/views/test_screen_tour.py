@@ -23,7 +23,9 @@ from tests.views.runner import Runner
 
 SMALL = (960, 540)  # 1920x1080 at 200 %
 LARGE = (1920, 1080)
-TOUR_TIMEOUT_S = 500.0
+TOUR_TIMEOUT_S = 1500.0  # three times what the tour takes on a busy computer; each wait has its own limit
+
+pytestmark = pytest.mark.timeout(TOUR_TIMEOUT_S + 300)  # includes starting the school
 
 
 class Inspector(Camera):
