@@ -24,7 +24,7 @@ from lms_desktop.views.widgets.notifications import (
     describe_error,
 )
 from lms_desktop.views.widgets.tasks import TaskScope
-from tests.views.accessibility import find_label_problems
+from tests.views.accessibility import find_label_problems, find_mnemonic_clashes
 from tests.views.runner import Runner, find
 
 
@@ -63,6 +63,14 @@ def test_unexpected_error_hides_copyable_traceback_behind_details(window: QWidge
     find(window, "toast.copy").click()
     assert "KeyError: 'passport'" in QGuiApplication.clipboard().text()
     assert any(record.exc_info for record in caplog.records), "the error must also be logged"
+
+
+def test_error_toasts_take_no_mnemonic_from_the_page_or_each_other(window: QWidget, qtbot) -> None:
+    window.work.setText("&Create")
+    for source in ("first", "second"):
+        window.route.error(KeyError("passport"), source)
+    qtbot.waitUntil(lambda: [toast.isVisible() for toast in window.toasts.visible_toasts()] == [True, True])
+    assert find_mnemonic_clashes(window) == []
 
 
 def test_notices_expire_and_errors_persist(window: QWidget) -> None:

@@ -128,7 +128,7 @@ class Toast(QFrame):
         lines: list[Any] = [text]
         if message.hint:
             lines.append(label(message.hint, "muted", wrap=True))
-        buttons = []
+        buttons = []  # No mnemonics: they would clash with those of the page or another toast.
         if message.action:
             action = message.action
             buttons.append(
@@ -140,9 +140,9 @@ class Toast(QFrame):
             self._details.setFixedHeight(150)
             self._details.hide()
             lines.append(self._details)
-            buttons.append(button(_("&Details"), "toast.details", kind="link", on_click=self._toggle_details))
+            buttons.append(button(_("Details"), "toast.details", kind="link", on_click=self._toggle_details))
         if message.is_persistent:
-            buttons.append(button(_("&Copy"), "toast.copy", kind="link", on_click=self._copy))
+            buttons.append(button(_("Copy"), "toast.copy", kind="link", on_click=self._copy))
         tone = message.tone or "accent"
         layout = hbox(
             IconLabel(TONE_ICONS.get(tone, "info"), tone, 20),
