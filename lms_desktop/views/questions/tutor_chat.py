@@ -215,7 +215,7 @@ class TutorChatPage(Page):
         self.attachment = AttachmentEditor(self)
         self.attachment.edited.connect(self._update_controls)
         self.composer.installEventFilter(self.attachment)
-        show = button(_("Attach my &work"), "ask.attach", icon_name="file", on_click=self.attachment.expand)
+        show = button(_("Attach my &work"), "ask.attach", on_click=self.attachment.expand)
         self._footer = wrap_layout(
             vbox(
                 self._similar_box,
