@@ -242,11 +242,12 @@ def find_elided_titles(root: QWidget) -> list[str]:
             index = table.rows.index(row, column)
             padding = CELL_EXTRA_WIDTH if index.data(TONE_ROLE) is not None else 2 * PADDING
             font = index.data(Qt.ItemDataRole.FontRole) or table.font()
-            needed = QFontMetrics(font).horizontalAdvance(index.data()) + padding
-            if needed > table.columnWidth(column):
-                elided.append(
-                    (index.data(), f"{needed} in {table.columnWidth(column)} of {table.objectName()!r}")
-                )
+            for line in index.data().splitlines():
+                needed = QFontMetrics(font).horizontalAdvance(line) + padding
+                if needed > table.columnWidth(column):
+                    elided.append(
+                        (line, f"{needed} in {table.columnWidth(column)} of {table.objectName()!r}")
+                    )
     for item in root.findChildren(QPushButton):
         if item.isVisible() and item.text().endswith("…"):
             elided.append((item.toolTip(), f"in {item.objectName()!r}"))
