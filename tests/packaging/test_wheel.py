@@ -25,7 +25,8 @@ def wheel(tmp_path: Path) -> Path:
 def link_dependencies(environment: Path) -> None:
     """Give an environment the declared runtime dependencies, and nothing else, without a package index."""
     packages = Path(sysconfig.get_path("purelib", "venv", {"base": str(environment)}))
-    for distribution in map(metadata.distribution, contents.requirements() | contents.UNUSED_DEPENDENCIES):
+    required = contents.requirements(additional=contents.SANDBOX_BUILD_DEPENDENCIES)
+    for distribution in map(metadata.distribution, required | contents.UNUSED_DEPENDENCIES):
         for name in {file.parts[0] for file in distribution.files or ()} - {"..", "__pycache__"}:
             if not (packages / name).exists():
                 (packages / name).symlink_to(str(distribution.locate_file(name)))
