@@ -196,6 +196,7 @@ def test_every_acknowledged_answer_is_scored_and_released(
     omar.press("monitor.give_back")
     omar.wait_until(lambda: monitor_row(omar, 0).live.row.refunded_minutes)
     assert monitor_row(omar, 0).computer == back.name
+    omar.wait_for_text("1 of 12 submitted")  # the queued submission, which would otherwise be collected
     omar.press("monitor.end")
     confirm(omar, "end_exam")
     omar.wait_for_text("12 of 12 submitted")
