@@ -68,7 +68,8 @@ async def teach(school: DemoSchool) -> None:
     omar = await sit_down(school, "A", "omar")
     omar.shell.navigate(Route("live", assignment, TITLE))
     await until(
-        lambda: [(row.seat, row.tests) for row in omar.page.table.rows.rows] == [("D", (3, 3))], "Mia"
+        lambda: [(row.computer_name, row.tests) for row in omar.page.table.rows.rows] == [("D", (3, 3))],
+        "Mia",
     )
     await omar.click("live.collect")
     dialog: Any = await omar.find("collect")

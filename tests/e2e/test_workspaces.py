@@ -57,25 +57,27 @@ async def save(workspace: Workspace, files: Mapping[str, str], *, checkpoint: bo
         await workspace.session.wait_for_outcome(item, "")
 
 
-class Seats:
+class Computers:
     """Signs the first student in at computers that have separate app folders."""
 
     def __init__(self, room: Classroom, folder: Path) -> None:
         self.room, self.folder, self.clock = room, folder, SkippingClock()
         self.assignment = asyncio.run(new_assignment(room, paths=write(folder / "starter", STARTER)))
 
-    async def sign_in(self, seat: str, node: DemoNode | None = None) -> Session:
+    async def sign_in(self, computer: str, node: DemoNode | None = None) -> Session:
         link, passphrase = (node or self.room.school.nodes[0]).link, self.room.passphrase("mia")
-        return await signin.sign_in(link, username="mia", passphrase=passphrase, user_data=self.folder / seat)
+        return await signin.sign_in(
+            link, username="mia", passphrase=passphrase, user_data=self.folder / computer
+        )
 
-    async def open(self, seat: str, node: DemoNode | None = None) -> Workspace:
-        session = await self.sign_in(seat, node)
+    async def open(self, computer: str, node: DemoNode | None = None) -> Workspace:
+        session = await self.sign_in(computer, node)
         workspace = Workspace(session, await get_assignment(session, self.assignment), self.clock)
         await workspace.open()
         return workspace
 
-    def sweep(self, seat: str) -> None:
-        working_copies.sweep(self.folder / seat, lambda: None)
+    def sweep(self, computer: str) -> None:
+        working_copies.sweep(self.folder / computer, lambda: None)
 
     async def preview(self) -> CollectableWork:
         roster = await load_grading_roster(self.room.instructor, assignment=self.assignment)
@@ -84,39 +86,39 @@ class Seats:
 
 
 @pytest.fixture
-def seats(classroom: Classroom, tmp_path: Path) -> Seats:
-    return Seats(classroom, tmp_path)
+def computers(classroom: Classroom, tmp_path: Path) -> Computers:
+    return Computers(classroom, tmp_path)
 
 
-def test_edits_and_deletions_follow_the_student_and_nobody_else(seats: Seats) -> None:
+def test_edits_and_deletions_follow_the_student_and_nobody_else(computers: Computers) -> None:
     async def run() -> None:
-        first = await seats.open("1")
+        first = await computers.open("1")
         assert (contents(first), first.state.blobs) == (STARTER, {})
         (first.folder.path / "data.txt").unlink()
         files = {"main.py": "my secret", "lib/__init__.py": "", "lib/copy.py": "my secret"}
         await save(first, {**files, "__pycache__/a.pyc": "x"})
-        second = await seats.open("2")
+        second = await computers.open("2")
         assert contents(second) == files
         assert list(first.listing.excluded) == ["__pycache__/"]
         assert len(first.state.blobs | second.state.blobs) == 1
         await save(second, {"main.py": "better"})
         await first.open()
         assert (contents(first)["main.py"], first.conflicts) == ("better", [])
-        assert len(await storage.read_decrypted(seats.room.instructor, first.row, WorkspaceState)) == 1
-        assert await storage.read_decrypted(seats.room.students[1], first.row, WorkspaceState) == []
+        assert len(await storage.read_decrypted(computers.room.instructor, first.row, WorkspaceState)) == 1
+        assert await storage.read_decrypted(computers.room.students[1], first.row, WorkspaceState) == []
 
     asyncio.run(run())
-    stored = [path for path in (seats.room.school.nodes[0].data / "blobs").rglob("*") if path.is_file()]
+    stored = [path for path in (computers.room.school.nodes[0].data / "blobs").rglob("*") if path.is_file()]
     assert not any(b"my secret" in path.read_bytes() for path in stored)
 
 
-def test_concurrent_edits_keep_both_versions_and_converge(seats: Seats) -> None:
+def test_concurrent_edits_keep_both_versions_and_converge(computers: Computers) -> None:
     async def run() -> None:
-        first, second = await seats.open("1"), await seats.open("2")
+        first, second = await computers.open("1"), await computers.open("2")
         (first.folder.path / "data.txt").unlink()
         await save(first, {"main.py": "one", "Notes": "upper"})
         await save(second, {"main.py": "two", "data.txt": "edited", "notes": "lower"})
-        assert len((await seats.preview()).files) == 5
+        assert len((await computers.preview()).files) == 5
         for _round in range(2):
             await asyncio.gather(first.open(), second.open())
         assert contents(first) == contents(second)
@@ -129,45 +131,45 @@ def test_concurrent_edits_keep_both_versions_and_converge(seats: Seats) -> None:
     asyncio.run(run())
 
 
-def test_sign_out_leaves_nothing_and_a_later_save_loses_nothing(seats: Seats) -> None:
+def test_sign_out_leaves_nothing_and_a_later_save_loses_nothing(computers: Computers) -> None:
     async def run() -> None:
-        first = await seats.open("1")
+        first = await computers.open("1")
         await save(first, {"main.py": "mine"}, checkpoint=True)
-        seats.sweep("1")
-        assert (contents(first), list(seats.folder.rglob("*.enc"))) == ({}, [])
+        computers.sweep("1")
+        assert (contents(first), list(computers.folder.rglob("*.enc"))) == ({}, [])
         write(first.folder.path, {"main.py": "after sign-out"})
-        seats.sweep("1")
+        computers.sweep("1")
         assert contents(first) == {}
         history = await first.history()
-        again = await seats.open("1")
+        again = await computers.open("1")
         assert contents(again) == {**STARTER, "main.py": "after sign-out"}
         await again.restore(history[0])
         assert contents(again) == {**STARTER, "main.py": "mine"}
         shutil.rmtree(again.folder.path)
         await again.sync()
         await again.open()
-        assert contents(again) == contents(await seats.open("2")) == {**STARTER, "main.py": "mine"}
+        assert contents(again) == contents(await computers.open("2")) == {**STARTER, "main.py": "mine"}
 
     asyncio.run(run())
 
 
-def test_edits_left_by_a_crash_sync_at_the_next_sign_in(seats: Seats) -> None:
+def test_edits_left_by_a_crash_sync_at_the_next_sign_in(computers: Computers) -> None:
     async def run() -> None:
-        write((await seats.open("1")).folder.path, {"main.py": "unsynced"})
-        await save(await seats.open("2"), {"main.py": "retyped"})
-        manager = WorkspaceManager(await seats.sign_in("1"), lambda: None)
+        write((await computers.open("1")).folder.path, {"main.py": "unsynced"})
+        await save(await computers.open("2"), {"main.py": "retyped"})
+        manager = WorkspaceManager(await computers.sign_in("1"), lambda: None)
         await manager.recover()
         await manager.suspend()
-        assert sorted(contents(await seats.open("3")).values()) == ["1 2 3", "retyped", "unsynced"]
+        assert sorted(contents(await computers.open("3")).values()) == ["1 2 3", "retyped", "unsynced"]
 
     asyncio.run(run())
 
 
 def test_huge_and_locked_files_are_listed_and_hold_nothing_back(
-    seats: Seats, monkeypatch: pytest.MonkeyPatch
+    computers: Computers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def run() -> None:
-        workspace, real_open = await seats.open("1"), Path.open
+        workspace, real_open = await computers.open("1"), Path.open
         root = workspace.folder.path
         with (root / "film.mp4").open("wb") as film:
             film.truncate(200_000_000)
@@ -183,21 +185,21 @@ def test_huge_and_locked_files_are_listed_and_hold_nothing_back(
             patch.setattr(Path, "open", locked_open)
             await workspace.sync()
         assert workspace.unsynced.keys() == {"film.mp4", "data.txt"}
-        assert contents(await seats.open("2")) == {**STARTER, "main.py": "renamed"}
+        assert contents(await computers.open("2")) == {**STARTER, "main.py": "renamed"}
         await workspace.sync()
         assert [file.name for file in working_copies.list_edited_files(workspace.session)] == ["film.mp4"]
 
     asyncio.run(run())
 
 
-def test_checkpoints_are_ten_minutes_apart_and_the_last_twenty_can_be_restored(seats: Seats) -> None:
+def test_checkpoints_are_ten_minutes_apart_and_the_last_twenty_can_be_restored(computers: Computers) -> None:
     async def run() -> None:
-        workspace = await seats.open("1")
+        workspace = await computers.open("1")
         await save(workspace, {"main.py": "too soon"})
-        seats.clock.skipped_s = CHECKPOINT_INTERVAL_S
+        computers.clock.skipped_s = CHECKPOINT_INTERVAL_S
         await save(workspace, {"main.py": "due"})
         await save(workspace, {"main.py": "at sign-out"}, checkpoint=True)
-        await save(await seats.open("2"), {}, checkpoint=True)
+        await save(await computers.open("2"), {}, checkpoint=True)
         assert len(await workspace.history()) == 3
         for number in range(20):
             await save(workspace, {"main.py": str(number)}, checkpoint=True)
@@ -211,11 +213,11 @@ def test_checkpoints_are_ten_minutes_apart_and_the_last_twenty_can_be_restored(s
     asyncio.run(run())
 
 
-def test_homework_comes_back_without_overwriting_work_done_since(seats: Seats) -> None:
+def test_homework_comes_back_without_overwriting_work_done_since(computers: Computers) -> None:
     async def run() -> None:
-        workspace = await seats.open("1")
+        workspace = await computers.open("1")
         await save(workspace, {"both.py": "base"})
-        stick = await transfer.export_workspace(workspace, seats.folder)
+        stick = await transfer.export_workspace(workspace, computers.folder)
         write(stick, {"main.py": "home", "both.py": "home too", "new.py": "new"})
         await save(workspace, {"data.txt": "school", "both.py": "school too"})
         with pytest.raises(InvalidInputError, match="not the folder"):
@@ -228,26 +230,26 @@ def test_homework_comes_back_without_overwriting_work_done_since(seats: Seats) -
     asyncio.run(run())
 
 
-def test_collecting_is_labelled_repeatable_and_never_beats_a_later_submission(seats: Seats) -> None:
+def test_collecting_is_labelled_repeatable_and_never_beats_a_later_submission(computers: Computers) -> None:
     async def run() -> None:
-        staff = seats.room.instructor
-        assert (await seats.preview()).skip_reason == "No saved work"
-        workspace = await seats.open("1")
-        assert (await seats.preview()).skip_reason == "No changes yet"
+        staff = computers.room.instructor
+        assert (await computers.preview()).skip_reason == "No saved work"
+        workspace = await computers.open("1")
+        assert (await computers.preview()).skip_reason == "No changes yet"
         await save(workspace, {"main.py": "half done"})
-        await staff.wait_for_outcome(await collect_work(staff, await seats.preview()), "")
-        work = await seats.preview()
+        await staff.wait_for_outcome(await collect_work(staff, await computers.preview()), "")
+        work = await computers.preview()
         version = work.row.versions[0]
         assert (work.skip_reason, version.queued_at) == ("Already collected", workspace.state.time)
         stored = await open_submission(staff, version=version)
         assert {file.name: (await stored.read(file)).decode() for file in stored.files} == contents(workspace)
         await save(workspace, {"lib/main.py": "done"})
-        outdated, prepared = await seats.preview(), await transfer.prepare_workspace_submission(workspace)
+        outdated, prepared = await computers.preview(), await transfer.prepare_workspace_submission(workspace)
         assert {entry.file.name for entry in prepared.files} == set(contents(workspace))
-        item = await submit_files(workspace.session, assignment=seats.assignment, prepared=prepared)
+        item = await submit_files(workspace.session, assignment=computers.assignment, prepared=prepared)
         await workspace.session.wait_for_outcome(item, "")
         await staff.wait_for_outcome(await collect_work(staff, outdated), "")
-        assert (await seats.preview()).skip_reason == "Already submitted"
+        assert (await computers.preview()).skip_reason == "Already submitted"
 
     asyncio.run(run())
 
@@ -277,15 +279,15 @@ def test_hands_queue_in_order_of_arrival(classroom: Classroom) -> None:
     asyncio.run(run())
 
 
-def test_workspace_survives_a_key_reset(seats: Seats) -> None:
+def test_workspace_survives_a_key_reset(computers: Computers) -> None:
     async def run() -> None:
-        room = seats.room
-        await save(await seats.open("1"), {"main.py": "mine"}, checkpoint=True)
+        room = computers.room
+        await save(await computers.open("1"), {"main.py": "mine"}, checkpoint=True)
         (account,) = [row for row in await room.admin.query(list_accounts) if row.username == "mia"]
         await room.school.first_sign_in(
             room.school.nodes[0], await people.reinvite(room.admin, person=account)
         )
-        workspace = await seats.open("2")
+        workspace = await computers.open("2")
         await save(workspace, {"new.py": "meanwhile"}, checkpoint=True)
         await Rewrapper(room.instructor).run()
         await workspace.open()
@@ -294,16 +296,16 @@ def test_workspace_survives_a_key_reset(seats: Seats) -> None:
     asyncio.run(run())
 
 
-def test_backup_and_erasure_cover_the_files_of_every_checkpoint(seats: Seats) -> None:
+def test_backup_and_erasure_cover_the_files_of_every_checkpoint(computers: Computers) -> None:
     async def run() -> None:
-        room, workspace, blobs = seats.room, await seats.open("1"), set[bytes]()
+        room, workspace, blobs = computers.room, await computers.open("1"), set[bytes]()
         for text in ("old", "new"):
             await save(workspace, {"main.py": text}, checkpoint=True)
             blobs.update(workspace.state.blobs)
         assert len(await workspace.history()) == 3
         with closing(LedgerSource(room.school.nodes[0].data, 0)) as backup:
             assert blobs <= set(map(manifest_hash, backup.manifests()))
-        seats.sweep("1")
+        computers.sweep("1")
         student = workspace.session.person.number
         content = await erasure.find_personal_content(room.admin, person=student)
         await erasure.erase(room.admin, entries=content.own, reason="Asked", person=student)
@@ -312,7 +314,7 @@ def test_backup_and_erasure_cover_the_files_of_every_checkpoint(seats: Seats) ->
             return not any(has_blob(room.school.nodes[0], blob) for blob in blobs)
 
         await eventually(is_deleted)
-        assert contents(await seats.open("1")) == STARTER
+        assert contents(await computers.open("1")) == STARTER
 
     asyncio.run(run())
 
@@ -321,10 +323,10 @@ def test_backup_and_erasure_cover_the_files_of_every_checkpoint(seats: Seats) ->
 def test_work_survives_a_computer_killed_during_sync_and_continues_without_a_quorum(
     lab: Classroom, tmp_path: Path
 ) -> None:
-    seats, (a, b, c) = Seats(lab, tmp_path), lab.school.nodes
+    computers, (a, b, c) = Computers(lab, tmp_path), lab.school.nodes
 
     async def run() -> None:
-        first = await seats.open("C", c)
+        first = await computers.open("C", c)
         b.kill()
         await save(first, {"main.py": "stored"})
         assert not first.unsynced
@@ -332,13 +334,13 @@ def test_work_survives_a_computer_killed_during_sync_and_continues_without_a_quo
         write(first.folder.path, large)
         await first.sync(wait_s=0)
         c.kill()
-        second = await seats.open("A", a)
+        second = await computers.open("A", a)
         is_whole = contents(second) in ({**STARTER, "main.py": "stored"}, {**STARTER, **large})
         assert is_whole
         write(second.folder.path, {"main.py": "offline"})
         await second.sync(checkpoint=True, wait_s=0)
         assert "main.py" in second.unsynced
-        assert not (await seats.preview()).skip_reason
+        assert not (await computers.preview()).skip_reason
         await asyncio.gather(b.restart(), c.restart())
 
         async def is_merged() -> bool:
@@ -346,7 +348,7 @@ def test_work_survives_a_computer_killed_during_sync_and_continues_without_a_quo
             return "large.txt" in second.state.by_name and not second.unsynced
 
         await eventually(is_merged)
-        assert contents(await seats.open("B", b))["main.py"] == "offline"
+        assert contents(await computers.open("B", b))["main.py"] == "offline"
 
     asyncio.run(run())
 
@@ -357,20 +359,20 @@ async def restorable_versions(workspace: Workspace, name: str) -> list[bytes]:
     return [await storage.read_file(workspace.session, state.by_name[name]) for state in states]
 
 
-def test_a_file_emptied_by_a_power_cut_can_be_restored(seats: Seats) -> None:
+def test_a_file_emptied_by_a_power_cut_can_be_restored(computers: Computers) -> None:
     async def run() -> None:
-        crashed = await seats.open("1")
+        crashed = await computers.open("1")
         await save(crashed, {"main.py": "nine minutes of work"})
         write(crashed.folder.path, {"main.py": ""})
-        assert b"nine minutes of work" in await restorable_versions(await seats.open("1"), "main.py")
+        assert b"nine minutes of work" in await restorable_versions(await computers.open("1"), "main.py")
 
     asyncio.run(run())
 
 
-def test_merged_work_can_be_restored_after_an_open_editor_overwrites_it(seats: Seats) -> None:
+def test_merged_work_can_be_restored_after_an_open_editor_overwrites_it(computers: Computers) -> None:
     async def run() -> None:
-        first = await seats.open("1")
-        second = await seats.open("2")
+        first = await computers.open("1")
+        second = await computers.open("2")
         await save(second, {"main.py": "checkpointed"})
         await save(second, {"main.py": "only autosaved"})
         await first.open()
@@ -381,26 +383,26 @@ def test_merged_work_can_be_restored_after_an_open_editor_overwrites_it(seats: S
 
 
 def test_changing_the_case_of_a_name_syncs_where_names_ignore_case(
-    seats: Seats, monkeypatch: pytest.MonkeyPatch
+    computers: Computers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def run() -> None:
-        workspace, real_stat = await seats.open("1"), os.stat
+        workspace, real_stat = await computers.open("1"), os.stat
         old = workspace.folder.path / "main.py"
         new = old.rename(old.with_name("Main.py"))
         with monkeypatch.context() as patch:
             patch.setattr(os, "stat", lambda path, **flags: real_stat(new if path == old else path, **flags))
             await save(workspace, {})
         assert workspace.unsynced == {}
-        assert contents(await seats.open("2")) == {"Main.py": "start", "data.txt": "1 2 3"}
+        assert contents(await computers.open("2")) == {"Main.py": "start", "data.txt": "1 2 3"}
 
     asyncio.run(run())
 
 
-def test_a_leftover_folder_does_not_block_a_file_of_the_same_name(seats: Seats) -> None:
+def test_a_leftover_folder_does_not_block_a_file_of_the_same_name(computers: Computers) -> None:
     async def run() -> None:
-        first = await seats.open("1")
+        first = await computers.open("1")
         await save(first, {"game/.git/HEAD": "not synced"})
-        await save(await seats.open("2"), {"game": "a file"})
+        await save(await computers.open("2"), {"game": "a file"})
         await first.open()
         assert contents(first) == {**STARTER, "game": "a file", "game (2)/.git/HEAD": "not synced"}
 
@@ -408,10 +410,10 @@ def test_a_leftover_folder_does_not_block_a_file_of_the_same_name(seats: Seats) 
 
 
 def test_an_unexpected_failure_is_never_shown_as_synced(
-    seats: Seats, monkeypatch: pytest.MonkeyPatch
+    computers: Computers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def run() -> None:
-        workspace = await seats.open("1")
+        workspace = await computers.open("1")
         monkeypatch.setattr(workspace.folder, "scan", Mock(side_effect=PermissionError))
         with pytest.raises(PermissionError):
             await workspace.sync()
@@ -421,14 +423,14 @@ def test_an_unexpected_failure_is_never_shown_as_synced(
 
 
 @pytest.mark.slow
-def test_checkpoints_survive_a_recovery_that_lost_their_entries(seats: Seats) -> None:
+def test_checkpoints_survive_a_recovery_that_lost_their_entries(computers: Computers) -> None:
     async def run() -> None:
-        async with abandoned_history(seats.room):
-            workspace = await seats.open("1")
+        async with abandoned_history(computers.room):
+            workspace = await computers.open("1")
             for text in ("old", "new"):
                 await save(workspace, {"main.py": text}, checkpoint=True)
-        await wait_for_quorum(seats.room.admin, True)
-        recovered = Workspace(await seats.sign_in("2"), workspace.row)
+        await wait_for_quorum(computers.room.admin, True)
+        recovered = Workspace(await computers.sign_in("2"), workspace.row)
 
         async def is_resent() -> bool:
             return len(await recovered.history()) == 3

@@ -41,7 +41,7 @@ class LiveRow:
         return (_("Started"), "accent") if self.activity.presence.has_started else (_("Not started"), "")
 
     @property
-    def seat(self) -> str:
+    def computer_name(self) -> str:
         return self.activity.computer if self.activity.presence.is_present else _("Not here")
 
     @property
@@ -74,7 +74,7 @@ class LiveClassPage(Page):
                     tone=lambda row: "warning",
                     key=lambda row: row.queue_order,
                 ),
-                Column(_("Computer"), lambda row: row.seat, 120),
+                Column(_("Computer"), lambda row: row.computer_name, 120),
                 Column(_("Status"), lambda row: row.status[0], 130, tone=lambda row: row.status[1]),
                 Column(
                     _("Tests passed"),
@@ -155,7 +155,14 @@ class LiveClassPage(Page):
             return
         rows = [self._row(row) for row in self._roster.rows if row.student in self._activity]
         if self._is_projecting:  # Alphabetical order would give the names away.
-            rows.sort(key=lambda row: (not row.activity.presence.is_present, row.seat, row.status, row.saved))
+            rows.sort(
+                key=lambda row: (
+                    not row.activity.presence.is_present,
+                    row.computer_name,
+                    row.status,
+                    row.saved,
+                )
+            )
         self.table.set_rows(sorted(rows, key=lambda row: row.queue_order))
         text = _(
             "{present} of {count} here  ·  {started} started  ·  {submitted} submitted  ·  "
