@@ -13,7 +13,6 @@ from typing import NoReturn
 
 import platformdirs
 
-from lms_desktop.client.errors import ClientError
 from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.config import APP_NAME
 from lms_desktop.demo.console import report
@@ -21,6 +20,7 @@ from lms_desktop.demo.course import DemoCourse, SingleCourseSchool, folder_cours
 from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.school import NODE_NAMES, DemoSchool
 from lms_desktop.demo.tutoring import encoder_advice, has_encoder
+from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.system.qt_check import defer_signals, find_problem
 from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH
@@ -59,7 +59,7 @@ def main(arguments: Sequence[str], run_gui: GuiRunner = _run_gui) -> int:
                 _run_headless(folder, content, _new_run_folder(options.output), model)
                 return 0
             return _run_windowed(folder, content, run_gui, model)
-    except (ClientError, OSError) as error:
+    except (UserFacingError, OSError) as error:
         print(_("The demo failed. {error}").format(error=error), file=sys.stderr)
         return 1
 

@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.people.people import ROLE_LABELS
 from lms_desktop.demo.lab_group import ASSISTANT
+from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import N_, _
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
 from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label, pill, relabel, restyle, vbox
@@ -243,7 +244,7 @@ class DemoLauncherWindow(QWidget):
         self._poll(force=True)
 
     def _on_seed_error(self, error: Exception) -> bool:
-        is_expected = isinstance(error, ClientError)
+        is_expected = isinstance(error, UserFacingError)
         self._finish_seeding(
             _("The demo cannot continue. {error}").format(error=error) if is_expected else "", "danger"
         )

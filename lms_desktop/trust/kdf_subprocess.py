@@ -11,7 +11,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from lms_desktop.errors import translatable
+from lms_desktop.errors import UserFacingError, translatable
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.primitives import KEY_BYTES, KdfParams, derive_key
 from lms_desktop.trust.wire import DEFAULT_MAX_BYTES, Record, decode, encode
@@ -28,8 +28,8 @@ class DeriveRequest(Record):
     passes: int
 
 
-class KeyDerivationError(TrustError):
-    """The subprocess returned no key, because memory is low or the installation is damaged."""
+class KeyDerivationError(UserFacingError, TrustError):
+    """The subprocess returned no key, because it was killed, ran out of memory or could not start."""
 
 
 def kdf_command_line() -> list[str]:

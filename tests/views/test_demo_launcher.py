@@ -19,6 +19,7 @@ from lms_desktop.demo import school as demo
 from lms_desktop.demo.launcher import SEED_TASK, DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
+from lms_desktop.trust import kdf_subprocess, keyring
 from tests.views.runner import Runner, find
 
 
@@ -90,3 +91,14 @@ def test_ctrl_c_stops_all_demo_processes_and_cleans_up(tmp_path: Path, marker_fi
     assert "Traceback" not in output
     assert not psutil.wait_procs(children, timeout=30)[1]
     assert not list(tmp_path.glob("lms-demo-*")), "the demo folder was not deleted"
+
+
+def test_killed_key_derivation_is_explained_without_a_traceback(
+    launcher: DemoLauncherWindow, run: Runner, monkeypatch, caplog
+) -> None:
+    """Ctrl+C or a shortage of memory can end the subprocess while the app waits for it."""
+    monkeypatch.setattr(kdf_subprocess, "kdf_command_line", lambda: [sys.executable, "-c", "exit(1)"])
+    monkeypatch.setattr(keyring, "derive_key_in_subprocess", kdf_subprocess.derive_key_in_subprocess)
+    run.until(lambda: not launcher.tasks.is_running(SEED_TASK))
+    assert "Close other programs" in launcher.banner.text()
+    assert "Traceback" not in caplog.text

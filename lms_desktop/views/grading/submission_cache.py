@@ -7,11 +7,11 @@ from collections import OrderedDict
 from collections.abc import Sequence
 
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.errors import ClientError
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading.grades import open_submission
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
+from lms_desktop.errors import UserFacingError
 from lms_desktop.school.submissions import SubmissionRow
 from lms_desktop.views.viewer.file_pages import default_file
 
@@ -86,7 +86,7 @@ class SubmissionCache:
                 and sum(len(data) for *_, data in self._entries.values()) > MAX_CACHE_BYTES
             ):
                 self._entries.popitem(last=False)
-        elif not isinstance(error, ClientError):
+        elif not isinstance(error, UserFacingError):
             asyncio.get_event_loop().call_exception_handler(
                 {"message": "could not open a submission", "exception": error}
             )

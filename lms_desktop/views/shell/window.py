@@ -19,6 +19,7 @@ from PySide6.QtGui import QCloseEvent, QPaintEvent
 from PySide6.QtWidgets import QStackedWidget, QWidget
 
 from lms_desktop.client.errors import ClientError, FileWriteError, NodeUnreachableError
+from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.shell.catch_up import CatchUpBanner
@@ -236,12 +237,12 @@ class AppWindow(QWidget):
     def run_for_view(self, work: Callable[[], Coroutine[Any, Any, None]], view: Any) -> asyncio.Task[Any]:
         """Run `work` once the link exists, and pass any error to the view.
 
-        Errors other than ClientError are also shown as toasts.
+        Errors other than UserFacingError are also shown as toasts.
         """
 
         def on_error(error: Exception) -> bool:
             view.show_error(error)
-            return isinstance(error, ClientError)
+            return isinstance(error, UserFacingError)
 
         async def run() -> None:
             await self._started.wait()  # the sign-in form is usable before the link exists

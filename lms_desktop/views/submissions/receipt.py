@@ -6,10 +6,11 @@ from PySide6.QtCore import Qt, QTimer
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QGridLayout, QWidget
 
-from lms_desktop.client.errors import ClientError, SignedOutError
+from lms_desktop.client.errors import SignedOutError
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.submissions import receipts as api
+from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.submissions import SubmissionRow
@@ -75,7 +76,7 @@ class ReceiptBox(QWidget):
             self._show(ReceiptCard(self._context, self._tasks, receipt))
 
     def _on_load_error(self, error: Exception) -> bool:
-        if isinstance(error, SignedOutError) or not isinstance(error, ClientError):
+        if isinstance(error, SignedOutError) or not isinstance(error, UserFacingError):
             return False
         message = describe_error(error)
         self._show(None)

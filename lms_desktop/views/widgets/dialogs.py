@@ -26,7 +26,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from lms_desktop.client.errors import ClientError
+from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -260,8 +260,8 @@ class Dialog(QDialog):
             self.accept()
 
     def show_error(self, error: Exception) -> bool:
-        """Show a `ClientError` inline and return True. Return False for any other error."""
-        if not isinstance(error, ClientError):
+        """Show a `UserFacingError` inline and return True. Return False for any other error."""
+        if not isinstance(error, UserFacingError):
             return False
         message = describe_error(error)
         self.error_banner.set_message(f"{message.text} {message.hint}".strip(), "danger")

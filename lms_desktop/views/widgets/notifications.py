@@ -19,7 +19,8 @@ from PySide6.QtCore import QEvent, QObject, Qt, QTimer, Signal
 from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent, QGuiApplication, QKeyEvent
 from PySide6.QtWidgets import QFrame, QPlainTextEdit, QWidget
 
-from lms_desktop.client.errors import ClientError, NodeUnreachableError
+from lms_desktop.client.errors import NodeUnreachableError
+from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import TONE_ICONS, button, hbox, icon_button, label, named, vbox
 from lms_desktop.views.widgets.icons import IconLabel
@@ -64,10 +65,10 @@ class Notification:
 def describe_error(error: BaseException) -> Notification:
     """Convert an exception to a notification.
 
-    A `ClientError` supplies its own text. Anything else is a bug, and gets a generic message with the
+    A `UserFacingError` supplies its own text. Anything else is a bug, and gets a generic message with the
     traceback as details.
     """
-    if isinstance(error, ClientError):
+    if isinstance(error, UserFacingError):
         summary = (
             f"{error.message.removesuffix('.')} ({error.location})." if error.location else error.message
         )
