@@ -9,7 +9,7 @@ from tests.windows.computer import ROOT, Computer, windows_path
 
 pytestmark = pytest.mark.windows
 
-SUITES = ("trust", "school", "protocol", "node", "client", "backup", "tutor")
+SUITES = ("trust", "assessment", "school", "protocol", "node", "client", "backup", "tutor")
 PARALLEL = ("-n", "2", "--dist", "loadfile", "--max-worker-restart", "0")
 TEST_TIMEOUT_S = 120
 TOTAL_TIMEOUT_S = 1_800
