@@ -50,6 +50,11 @@ _EXPLANATIONS: Final = {
         "A function keeps calling itself. Check that it reaches its base case."
     ),
     ("NullPointerException",): N_("A variable is null. Check where it should get its value."),
+    ("AssertionError",): N_(
+        "The result is not what the test expects. Follow your code by hand with the test's values, and find "
+        "the first step that goes wrong."
+    ),
+    ("TimeoutError",): N_("The program ran for too long. Check that every loop reaches its end."),
 }
 
 
@@ -72,6 +77,11 @@ class Traceback:
     def summary(self) -> str:
         """The error's name and message, such as "KeyError: 'gold'"."""
         return f"{self.name}: {self.message}" if self.message else self.name
+
+    @property
+    def is_test_failure(self) -> bool:
+        """Whether the error only reports a wrong or missing result, and says nothing about the cause."""
+        return self.name in ("AssertionError", "TimeoutError")
 
     def explain(self) -> str:
         """Return translated plain text that says where the program stopped and what the error means."""

@@ -72,6 +72,7 @@ class QuestionRouter:
         traceback = find_traceback(request.text, request.attached_text)
         if traceback is not None and result.decision.reason != RelevanceReason.CLOSED:
             result = self._classify_error(request, traceback)
+            asks_for_solution |= traceback.is_test_failure and bool(request.assignment)
         elif request.attached_text and result.decision.verdict is not AnswerStatus.ANSWERED:
             result = self._classify_by_student_work(request, result)
         elif previous is not None:
@@ -87,8 +88,17 @@ class QuestionRouter:
         return apply_assignment_context(request, (), result)
 
     def _classify_error(self, request: AuthorisedQuestion, traceback: Traceback) -> Classification:
-        """Accept any traceback. The score still says whether the course covers the error."""
-        result = self._classify_text(request, traceback.summary)
+        """Accept any traceback. The score still says whether the course covers its topic.
+
+        A failed test names no topic, so the task that is closest to the program supplies it.
+        """
+        topic = traceback.summary
+        if traceback.is_test_failure:
+            topic = request.attached_text or request.text
+            if tasks := self.tasks.get(request.assignment):
+                vectors = self.classifier.encoder.encode([topic, *(task.text for task in tasks)])
+                topic = tasks[int((vectors[1:] @ vectors[0]).argmax())].text
+        result = self._classify_text(request, topic)
         return result._replace(
             decision=replace(result.decision, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.TRACEBACK)
         )

@@ -9,8 +9,11 @@ from typing import Any
 
 from PySide6.QtGui import QAction, QDesktopServices
 
+from lms_desktop.client.courses.course import add_material
 from lms_desktop.demo.programming import SOLUTION, STARTER, SUBMISSIONS, TITLE, seed_programming
 from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file
+from lms_desktop.resources import resource
+from lms_desktop.school.materials import Material
 from lms_desktop.views.screen.page import Route
 from tests.e2e.gui_driver import GuiDriver, run_in_qt_loop, until
 from tests.e2e.gui_starter_files import FakeFileManager, open_workspace
@@ -43,6 +46,12 @@ async def teach(school: DemoSchool) -> None:
     assignment = await seed_programming(
         room.instructor, (), room.course, due_in_days(1, "17:00"), submit_file
     )
+    await add_material(
+        room.instructor,
+        course=room.course,
+        content=Material("Searching"),
+        paths=[resource("courses", "searching.pdf")],
+    )
     await add_nodes(school, tuple("BCDE"))
     mia = await sit_down(school, "E", "mia")
     await edit(mia, STARTER, SUBMISSIONS[0])
@@ -53,7 +62,8 @@ async def teach(school: DemoSchool) -> None:
     await mia.settle()
     await mia.click("ask.question")
     await mia.press_keys("Return")
-    await until(lambda: mia.page._chat.states, "the question to be sent")
+    await mia.wait_for_text("Follow your code by hand")
+    await mia.find("ask.exchange.1.source.1")
     print("failed a test and asked the tutor", flush=True)
 
     mia.window.hide()

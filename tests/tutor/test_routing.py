@@ -122,6 +122,16 @@ def test_traceback_finds_passage_about_its_error(course: IndexedCourse) -> None:
         assert (reply.reason, reply.sources[0].document) == (RelevanceReason.TRACEBACK, ERRORS)
 
 
+@pytest.mark.parametrize("error", ["AssertionError: assert 900 == 9", "TimeoutError: one year"])
+def test_failed_test_finds_topic_of_program_but_no_solution(course: IndexedCourse, error: str) -> None:
+    program = "def simple_interest(money, rate, years):\n    return money * rate * years"
+    reply = converse(course, "Why does my program fail?", attached_text=f"{program}\n\n{error}")
+    assert (reply.reason, reply.sources[0].document) == (RelevanceReason.TRACEBACK, INTEREST)
+    reply.answer_filter.add_text("That makes 9 euros altogether.")
+    reply.answer_filter.flush()
+    assert "9" not in reply.answer_filter.text
+
+
 def test_error_that_course_does_not_cover_gets_no_quotes(course: IndexedCourse) -> None:
     reply = converse(course, f"{TRACEBACK}OSError: disk quota exceeded")
     assert (reply.is_answered, reply.reason, reply.sources) == (True, RelevanceReason.TRACEBACK, ())

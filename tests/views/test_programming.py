@@ -187,6 +187,7 @@ def test_student_sees_a_diff_and_takes_it_to_the_tutor(open_app, scenario, assig
     attached = mia.find("ask.attachment").toPlainText()
     assert "def search" in attached
     assert "Index: -1" in attached
+    assert attached.endswith("AssertionError: Last item")
     assert "Last item" in mia.page.composer.toPlainText()
 
 

@@ -5,8 +5,9 @@ from lms_desktop.client.drafts import TextDraft, run_draft_io
 from lms_desktop.client.questions.tutor import question_draft_names
 from lms_desktop.client.session import Session
 from lms_desktop.documents.text.encoding import decode_text
+from lms_desktop.formats.tracebacks import find_traceback
 from lms_desktop.i18n import _
-from lms_desktop.sandbox.autograder import CaseResult
+from lms_desktop.sandbox.autograder import CaseResult, CaseStatus
 from lms_desktop.trust.tutor_messages import MAX_ATTACHED_TEXT_LENGTH
 
 
@@ -22,7 +23,13 @@ async def draft_question(
             _("Actual output"): result.output,
         }
         parts = [f"{title}:\n{text.rstrip()[:400]}" for title, text in texts.items()]
-    failure = "\n\n".join(["", *parts, result.message[-1_200:]])
+    message = result.message[-1_200:]
+    # The tutor recognises a failure by the name of its exception.
+    if result.status is CaseStatus.TIMEOUT:
+        message = f"TimeoutError: {result.title[:200]}"
+    elif result.status is CaseStatus.FAILED and find_traceback(message) is None:
+        message = f"{message}\nAssertionError: {result.title[:200]}".strip()
+    failure = "\n\n".join(["", *parts, message])
     code = (decode_text(source) or "")[: MAX_ATTACHED_TEXT_LENGTH - len(failure)]
     question, attachment = question_draft_names(course, assignment)
     await run_draft_io(session.drafts.save, attachment, TextDraft((code + failure).strip()))
