@@ -255,7 +255,7 @@ class Lesson:
         await mia.wait_for_text("Question 1 of")
         await self._caption("Quizzes and exams need no server either.")
         choices = [choice for choice in mia.page.findChildren(QRadioButton) if choice.isVisible()]
-        await mia.click_on(choices[0])
+        await mia.click_on(next(choice for choice in choices if "log" in choice.accessibleName()))
         await self._caption("Answers are saved to other computers as she goes.")
 
 

@@ -91,7 +91,7 @@ def _format_prose(lines: list[str]) -> str:
             blocks.append(("", line.split()))
         elif line:
             blocks[-1][1].extend(line.split())
-        previous = line
+        previous = line[number.end() :].lstrip() if (number := _NUMBER.match(line)) else line
     return "\n\n".join(
         ("\n" if kind else "\n\n").join(marker + _escape(" ".join(words)) for marker, words in group)
         for kind, group in groupby(blocks, lambda block: block[0].lstrip("0123456789"))

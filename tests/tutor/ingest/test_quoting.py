@@ -137,3 +137,8 @@ def test_heading_without_blank_line_is_its_own_paragraph() -> None:
     first, second = "The search halves the range at every step, as shown by", "Knuth in his third volume."
     assert quote(f"The invariant\n{first}\n{second}") == f"The invariant\n\n{first} {second}"
     assert to_markdown("The invariant\nWhy is this correct?") == "The invariant\n\nWhy is this correct?"
+
+
+def test_numbered_heading_is_not_joined_to_its_paragraph() -> None:
+    assert to_markdown("2. Linear search\nThe list is read.") == "2. Linear search\n\nThe list is read."
+    assert to_markdown("2. Read the\nwhole list.") == "2. Read the whole list."
