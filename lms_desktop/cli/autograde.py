@@ -4,7 +4,7 @@ import argparse
 import json
 import sys
 from collections import Counter
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest
@@ -70,12 +70,30 @@ def _read_cases(folder: Path) -> list[CodeTest]:
     return cases
 
 
-def _warn_of_replaced_modules(student: str, files: ProgramFiles, cases: list[CodeTest]) -> None:
-    for case in cases:
-        is_module = case.kind is CaseKind.SUPPORT and case.name.endswith(".py")
-        if is_module and case.name in files and decode_text(files[case.name]) != case.text:
-            message = _("{student}: {name} from TESTS replaces theirs. If it is a model solution, move it.")
-            _note(message.format(student=student, name=case.name))
+def _replaced_modules(files: ProgramFiles, cases: list[CodeTest]) -> set[str]:
+    """Return the names of the support modules of which a submission has a different version."""
+    return {
+        case.name
+        for case in cases
+        if case.kind is CaseKind.SUPPORT and case.name.endswith(".py") and case.name != "conftest.py"
+        for name, data in files.items()
+        if name.rpartition("/")[2] == case.name and decode_text(data) != case.text
+    }
+
+
+def _without_solutions(cases: list[CodeTest], folders: list[Path]) -> list[CodeTest]:
+    """Leave out the modules of which at least half of the Python submissions have their own version."""
+    authors: Counter[str] = Counter()
+    programs = 0
+    for folder in folders:
+        with suppress(ProgramFilesError, OSError):  # reported when it is graded
+            files = read_program(folder)
+            programs += any(name.endswith(".py") for name in files)
+            authors.update(_replaced_modules(files, cases))
+    solutions = sorted(name for name, count in authors.items() if 2 * count >= programs)
+    for name in solutions:
+        _note(_("Ignored {name} in TESTS: students wrote their own.").format(name=name))
+    return [case for case in cases if case.is_scored or case.name not in solutions]
 
 
 def _grade(options: argparse.Namespace) -> None:
@@ -89,6 +107,7 @@ def _grade(options: argparse.Namespace) -> None:
         raise ProgramFilesError(_("There are no submissions."), location=str(options.submissions), hint=hint)
     if options.json:
         options.json.open("a").close()  # fail before the work
+    cases = _without_solutions(cases, folders)
     report = {}
     with closing(Sandbox(_note)) as sandbox:
         autograder = Autograder(sandbox, cases, ignore_prompts=not options.keep_prompts)
@@ -96,7 +115,11 @@ def _grade(options: argparse.Namespace) -> None:
             name = folder.name.encode(errors="replace").decode()
             try:
                 files = read_program(folder)
-                _warn_of_replaced_modules(name, files, cases)
+                for module in sorted(_replaced_modules(files, cases)):
+                    text = _(
+                        "{student}: {name} from TESTS replaces theirs. If it is a model solution, move it."
+                    )
+                    _note(text.format(student=name, name=module))
                 results = autograder.grade(files)
             except (ProgramFilesError, OSError) as error:
                 _note(f"{name}: {error}")

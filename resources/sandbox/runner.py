@@ -7,6 +7,7 @@ import atexit
 import builtins
 import contextlib
 import difflib
+import dis
 import errno
 import getpass
 import importlib.util
@@ -27,6 +28,10 @@ UNAVAILABLE = (
     "PIL bs4 bz2 ctypes curses cv2 flask guizero lzma matplotlib msvcrt numpy pandas pgzrun pygame requests "
     "scipy sklearn ssl sympy tkinter winsound "
     "httpx keyboard lxml mpmath psutil tomli ujson urllib3"  # these look like misspelt standard modules
+)
+TEST_PACKAGES = (
+    "approvaltests assertpy check50 ddt faker freezegun gradescope_utils hamcrest hypothesis mock nbgrader "
+    "nose otter parameterized pexpect pycodestyle pyfakefs pylint pytest_check pytest_mock timeout_decorator"
 )
 UNAVAILABLE_FUNCTIONS = "SIGALRM alarm fork getlogin getuid kill popen setitimer startfile thread_time tzset"
 SYSTEM_MODULES = {"asyncio", "concurrent", "multiprocessing", "socket", "subprocess", "threading", "urllib"}
@@ -131,9 +136,20 @@ def patch_time(interactive):
         setattr(time, name, advanced(getattr(time, name)))
 
 
+def reject_empty_path(function):
+    """WASI takes "" for the current folder, so a file name that the user left blank would exist."""
+
+    def checked(*args, **kwargs):
+        if args and args[0] == "":
+            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), "")
+        return function(*args, **kwargs)
+
+    return staticmethod(checked)
+
+
 def patch_open():
     """Remember open files. The interpreter never shuts down, so nothing else would flush them."""
-    real_open = open
+    real_open = reject_empty_path(open)
 
     def tracked_open(*args, **kwargs):
         file = real_open(*args, **kwargs)
@@ -159,6 +175,7 @@ def set_up(script, interactive):
     os.chdir(script.parent)
     os.environ.update(HOME="/work", TMPDIR="/tmp", USER="student", NO_COLOR="1")
     os.system = lambda command: 0  # programs clear the screen with it
+    os.stat = reject_empty_path(os.stat)
     os.get_terminal_size = lambda fd=1: os.terminal_size((80, 24))
     sys.path[:], sys.argv, sys.dont_write_bytecode = [str(script.parent)], [script.name], True
     sys.meta_path.insert(0, ImportHook())
@@ -204,7 +221,11 @@ def classify(error):
         known = [*sys.stdlib_module_names, *(file.stem for file in Path().iterdir())]
         is_typo = difflib.get_close_matches(error.name.partition(".")[0], known, cutoff=0.8)
         is_solution = own_files and own_files[-1].match("test_*.py")
-        is_unavailable = error.name in {*UNAVAILABLE.split(), *sys.stdlib_module_names}
+        is_unavailable = error.name in {
+            *UNAVAILABLE.split(),
+            *TEST_PACKAGES.split(),
+            *sys.stdlib_module_names,
+        }
         is_unsupported = is_unavailable or not (is_typo or is_solution)
     elif is_missing_from_wasi(error):
         is_unsupported = True
@@ -227,6 +248,19 @@ def format_error(error):
     return "".join(report.format()).replace('File "/work/', 'File "')
 
 
+def is_pause(error):
+    """Return whether the input ended at an input() whose answer is unused, as in "Press Enter to exit"."""
+    caller = error.__traceback__
+    while caller.tb_next and caller.tb_next.tb_frame.f_code.co_qualname != "patch_input.<locals>.read_line":
+        caller = caller.tb_next
+    if not (isinstance(error, EOFError) and caller.tb_next):
+        return False
+    code = dis.get_instructions(caller.tb_frame.f_code)
+    following = [instruction.opname for instruction in code if instruction.offset > caller.tb_lasti]
+    is_last_statement = following[1:3] == ["LOAD_CONST", "RETURN_VALUE"]
+    return following[0] == "POP_TOP" or (following[0] in ("STORE_NAME", "STORE_FAST") and is_last_statement)
+
+
 def run_script(script):
     unload_shadowed_modules()
     module = sys.modules["__main__"] = types.ModuleType("__main__")
@@ -240,9 +274,10 @@ def run_script(script):
     except MemoryError:
         return "memory"
     except BaseException as error:
-        flush_files()
-        sys.__stderr__.write(format_error(error))
-        return classify(error)
+        if not is_pause(error):
+            flush_files()
+            sys.__stderr__.write(format_error(error))
+            return classify(error)
     atexit._run_exitfuncs()
     return "ok"
 
