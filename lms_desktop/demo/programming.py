@@ -67,7 +67,7 @@ async def seed_programming(
         sent = await add_assignment(
             instructor, course=course, content=content, paths=[_write(folder, STARTER)]
         )
-        await save_suite(instructor, SAMPLE_SUITE, course=course, assignment=sent.record_id)
+        await save_suite(instructor, SAMPLE_SUITE, content, course=course, assignment=sent.record_id)
         for student, source in zip(students, SUBMISSIONS, strict=False):
             await submit(student, sent.record_id, _write(folder, source))
     return sent.record_id

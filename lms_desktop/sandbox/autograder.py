@@ -61,12 +61,16 @@ class CaseResult:
         return path.rpartition("::")[2].removeprefix("test_").replace("_", " ") + bracket + parameters
 
 
-def score(results: Sequence[CaseResult]) -> int | None:
-    """Return hundredths of a point, or None if a person must grade. A file's tests share its points."""
+def score(results: Sequence[CaseResult], maximum: int) -> int | None:
+    """Return the share of `maximum` earned, or None if a person must grade.
+
+    Cases are weighted by their points, which the tests in a file share equally.
+    """
     if any(result.status is CaseStatus.UNSUPPORTED for result in results):
         return None
     counts = Counter(result.case for result in results)
-    return round(sum(result.case.points / counts[result.case] for result in results if result.passed))
+    earned = sum(result.case.points / counts[result.case] for result in results if result.passed)
+    return round(maximum * earned / sum(case.points for case in counts)) if earned else 0
 
 
 class Autograder:
@@ -143,6 +147,9 @@ class Autograder:
             if normalize_output(case.expected) in map(normalize_output, (output, with_prompts)):
                 return CaseResult(case, case.name, CaseStatus.PASSED, output=output)
             if not run.text("missing"):
+                prompts = [event.text.strip() for event in run.events if event.kind == "prompt"]
+                if any(prompts) and all(prompt in case.expected for prompt in prompts):
+                    output = with_prompts  # otherwise the diff would blame the prompts
                 return CaseResult(case, case.name, CaseStatus.FAILED, output=output)
         return CaseResult(case, case.name, *_explain(run), output)
 

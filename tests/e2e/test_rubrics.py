@@ -171,7 +171,8 @@ def test_automatic_scores_and_plain_saves_keep_the_other_criteria(classroom: Cla
             session, assignment=assignment, row=(await rows(classroom))[0], points=1300, feedback=""
         )
         tests = Criterion(9, "Tests", CriterionKind.POINTS, 500)
-        rubric = await rubrics.ensure_criteria(session, assignment=assignment, criteria=[tests])
+        rubric = Rubric((*RUBRIC.criteria, tests))
+        await rubrics.save_rubric(session, course=classroom.course, assignment=assignment, rubric=rubric)
         for is_repeat in (False, True):
             sent = await rubrics.save_criterion_scores(
                 session,

@@ -49,7 +49,7 @@ def test_unit_tests_each_get_a_result(sandbox: Sandbox, subtests: pytest.Subtest
         with subtests.test(source):
             results = autograder.grade({"main.py": source.encode(), "test_a.py": b"", "conftest.py": b"1/0"})
             assert [result.status for result in results] == statuses.split(), [r.message for r in results]
-            assert ([result.name for result in results], score(results)) == (NAMES, points)
+            assert ([result.name for result in results], score(results, 300)) == (NAMES, points)
 
 
 def test_unit_tests_can_mock_input_and_read_unclosed_files(sandbox: Sandbox) -> None:
@@ -71,7 +71,7 @@ def test_a_visible_case_sees_no_answers_or_hidden_files(sandbox: Sandbox) -> Non
         CodeTest(CaseKind.SOLUTION, "model.py"),
     ]
     files = {"project/main.py": b"import os; print(*sorted(os.listdir()))"}
-    assert score(Autograder(sandbox, cases).grade(files)) == 100
+    assert score(Autograder(sandbox, cases).grade(files), 100) == 100
 
 
 def test_command_line_reports_every_folder(tmp_path: Path) -> None:
@@ -110,9 +110,9 @@ def test_unit_tests_can_capture_descriptors_and_logs(sandbox: Sandbox) -> None:
 def test_stray_copies_are_not_graded_in_place_of_the_work(sandbox: Sandbox) -> None:
     unit = CodeTest(CaseKind.UNIT, "test_a.py", "import shapes\ndef test_n(): assert shapes.n")
     files = {"shapes.py": b"n = 1", "old/main.py": b"", "old/shapes.py": b"n = 0"}
-    assert score(Autograder(sandbox, [unit]).grade(files)) == 100
+    assert score(Autograder(sandbox, [unit]).grade(files), 100) == 100
     files = {"app/main.py": b"import shapes", "app/shapes.py": b"print(1)", "shapes.py": b""}
-    assert score(Autograder(sandbox, [CodeTest(CaseKind.OUTPUT, "a", expected="1")]).grade(files)) == 100
+    assert score(Autograder(sandbox, [CodeTest(CaseKind.OUTPUT, "a", expected="1")]).grade(files), 100) == 100
 
 
 def test_command_line_warns_of_stray_files_among_the_tests(
@@ -126,3 +126,44 @@ def test_command_line_warns_of_stray_files_among_the_tests(
     assert main(["autograde", str(tmp_path / "tests"), str(tmp_path / "submissions")]) == 0
     errors = capsys.readouterr().err
     assert all(text in errors for text in ("Ignored Thumbs.db", "wrong: shapes.py from TESTS replaces"))
+
+
+def test_command_line_never_grades_a_model_solution(tmp_path: Path) -> None:
+    for name, text in {
+        "tests/a.out": "1",
+        "tests/shapes.py": "print(1)",
+        "class/right/shapes.py": "print(2 - 1)",
+        "class/wrong/app/shapes.py": "print(0)",
+        **{f"class/{folder}/main.py": "import shapes" for folder in ("right", "wrong/app", "absent")},
+    }.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    report = tmp_path / "out.json"
+    assert main(["autograde", str(tmp_path / "tests"), str(tmp_path / "class"), "--json", str(report)]) == 0
+    statuses = json.loads(report.read_bytes())
+    assert [name for name in statuses if statuses[name]["a"] == "passed"] == ["right"]
+
+
+def test_a_final_pause_is_not_an_error(sandbox: Sandbox) -> None:
+    autograder = Autograder(sandbox, [CodeTest(CaseKind.OUTPUT, "a", "1", "1")])
+    for source, status in {
+        "print(input()); input('Press Enter'); exit()": "passed",
+        "def main(): print(input()); key = input('Press Enter')\nmain()": "passed",
+        "n = 0\ntry:\n while True: input(); n += 1\nexcept EOFError: print(n)": "passed",
+        "print(input() * 2); input('Press Enter')": "failed",
+        "while True: line = input(); print(line)": "error",
+        "print(1); raise EOFError": "error",
+    }.items():
+        assert autograder.grade({"main.py": source.encode()})[0].status == status, source
+
+
+def test_a_failure_shows_the_prompts_if_the_expected_output_has_them(sandbox: Sandbox) -> None:
+    cases = [CodeTest(CaseKind.OUTPUT, expected, "1", expected) for expected in ("2", "Number? 2")]
+    results = Autograder(sandbox, cases).grade({"main.py": b"print(input('Number? '))"})
+    assert [result.output for result in results] == ["1\n", "Number? 1\n"]
+
+
+def test_tests_that_need_a_testing_package_do_not_score_zero(sandbox: Sandbox) -> None:
+    source = "from gradescope_utils.autograder_utils import decorators\nimport main\ndef test_a(): pass"
+    results = Autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)]).grade({"main.py": b""})
+    assert [result.status for result in results] == ["unsupported"]

@@ -30,6 +30,7 @@ def test_everyday_programs_work(sandbox: Sandbox, subtests: pytest.Subtests) -> 
         "import os; print(os.listdir())": "['main.py']\n",
         "try:\n while True: print(input('?'))\nexcept EOFError: print('end')": "é\nend\n",
         "import io, sys; sys.stdout = io.TextIOWrapper(sys.stdout.buffer); print(input('?'))": "é\n",
+        "import os\ntry: open('')\nexcept FileNotFoundError: print(os.path.exists(''))": "False\n",
         "print(open(0).read())": "é\n",
     }.items():
         with subtests.test(source):

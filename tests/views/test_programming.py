@@ -1,19 +1,29 @@
 """Writing tests, running programs and autograding, in real windows."""
 
 import pytest
+from msgspec.structs import replace
 from PySide6.QtCore import Qt, QUrl
 from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QScrollArea
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
-from lms_desktop.client.autograding.suites import CRITERION_IDS, check_suite, load_suite, save_suite
+from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
+from lms_desktop.client.autograding.running import choose_script
+from lms_desktop.client.autograding.suites import (
+    CRITERION_IDS,
+    check_suite,
+    fit_rubric,
+    load_suite,
+    save_suite,
+)
 from lms_desktop.client.courses import copy, drafts
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
-from lms_desktop.client.grading.grades import load_grading_roster
+from lms_desktop.client.grading.grades import load_grading_roster, save_grade_draft
 from lms_desktop.client.grading.points import format_points_with_unit
-from lms_desktop.client.grading.rubrics import save_criterion_scores
+from lms_desktop.client.grading.rubrics import save_criterion_scores, save_rubric
 from lms_desktop.client.people import erasure
 from lms_desktop.client.records import load_copyable_records, load_records
-from lms_desktop.demo.programming import SAMPLE_SUITE, seed_programming
+from lms_desktop.demo.programming import SAMPLE_SUITE, STARTER, seed_programming
 from lms_desktop.demo.school import submit_file
 from lms_desktop.school.assignments import Assignment, GradingType, list_assignments
 from lms_desktop.school.code_tests import StaffCodeTests, VisibleCodeTests
@@ -27,6 +37,8 @@ from tests.views.test_grading_page import GradingScenario, grader, intervals, sc
 
 __all__ = ["grader", "intervals", "scenario", "school"]
 
+TEN_POINTS = Assignment("Loops", "", None, NO_DUE_DATE, "UTC", 1_000)
+
 
 @pytest.fixture
 def assignment(scenario: GradingScenario, run) -> int:
@@ -37,6 +49,15 @@ def assignment(scenario: GradingScenario, run) -> int:
 def open_page(actor: Actor, route: Route) -> None:
     actor.page.context.navigate(route)
     actor.settle()
+
+
+def autograde(grader: Actor, assignment: int) -> list[int | None]:
+    """Autograde, leave the dialog open and return everybody's points."""
+    open_page(grader, Route("grading", assignment))
+    grader.choose_menu_item("grading.more", "grading.more.autograde")
+    grader.wait_for_text("Submissions scored")
+    roster = grader.run(load_grading_roster(grader.page.session, assignment=assignment))
+    return [row.latest_grade and row.latest_grade.points for row in roster.rows if row.versions]
 
 
 def test_tests_are_autosaved_validated_and_added_to_the_rubric(grader: Actor, tmp_path) -> None:
@@ -61,9 +82,9 @@ def test_tests_are_autosaved_validated_and_added_to_the_rubric(grader: Actor, tm
     grader.press("suite.ok")
     grader.wait_until_closed("suite")
     grader.wait_for_text("Visible tests")
-    grader.choose_menu_item("grading.more", "grading.more.autograde")
-    grader.wait_for_text("Change the tests' points or the rubric")
-    grader.wait_for_text("Submissions scored")
+    roster = grader.run(load_grading_roster(grader.page.session, assignment=grader.page.assignment_id))
+    assert roster.rubric.points == roster.row.content.points
+    autograde(grader, roster.row.assignment)
 
 
 def test_imported_tests_replace_the_blank_one_and_get_readable_names(grader: Actor, tmp_path) -> None:
@@ -121,7 +142,7 @@ def test_students_get_only_visible_tests_and_copies_get_all(scenario, assignment
     assert run(load_suite(mia, **where)).cases == SAMPLE_SUITE.cases[:3]
     assert run(load_records(mia, StaffCodeTests, **where)) == []
     with pytest.raises(CommandRejectedError):
-        run(save_suite(mia, CodeTestSuite(), **where))
+        run(save_suite(mia, CodeTestSuite(), TEN_POINTS, **where))
     assert run(load_suite(scenario.colleague, **where)) == SAMPLE_SUITE
     copied = {type(record.content) for record in run(load_copyable_records(room.instructor, **where))}
     assert {StaffCodeTests, VisibleCodeTests} <= copied
@@ -212,3 +233,79 @@ def test_tests_are_copied_with_the_course_and_can_be_erased(scenario, assignment
     run(erasure.erase(room.admin, entries=content.own + content.published, reason="Left"))
     run(eventually(is_deleted))
     assert run(load_suite(room.students[0], **original)).cases == ()
+
+
+@pytest.mark.parametrize(("style", "expected"), [(0, [333, 667]), (400, [200, 400]), (1_000, [100, 200])])
+def test_tests_share_the_points_that_other_criteria_leave(style: int, expected: list[int]) -> None:
+    suite = CodeTestSuite(tuple(CodeTest(CaseKind.OUTPUT, name, hidden=name != "a") for name in "abc"))
+    manual = Rubric((Criterion(1, "Style", CriterionKind.POINTS, style),))
+    rubric = fit_rubric(manual, suite, TEN_POINTS)
+    assert [criterion.points for criterion in rubric.criteria] == [style, *expected]
+    assert fit_rubric(rubric, suite, replace(TEN_POINTS, grading=GradingType.UNGRADED)) == manual
+
+
+@pytest.mark.parametrize(("maxima", "partial"), [((300, 700), 550), ((100, 100), 600)])
+def test_an_edited_rubric_is_kept_if_it_adds_up(grader: Actor, assignment: int, maxima, partial) -> None:
+    session = grader.page.session
+    roster = grader.run(load_grading_roster(session, assignment=assignment))
+    pairs = zip(roster.rubric.criteria, maxima, strict=True)
+    rubric = Rubric(tuple(replace(criterion, points=points) for criterion, points in pairs))
+    grader.run(save_rubric(session, course=roster.row.course, assignment=assignment, rubric=rubric))
+    assert autograde(grader, assignment) == [partial, 1_000, None]
+
+
+def test_an_overfull_rubric_is_reported_and_only_the_panes_scroll(grader, scenario, assignment) -> None:
+    rubric = Rubric((Criterion(1, "Style", CriterionKind.POINTS, 1_000),))
+    course = scenario.classroom.course
+    grader.run(save_rubric(grader.page.session, course=course, assignment=assignment, rubric=rubric))
+    grader.window.resize(1366, 700)
+    autograde(grader, assignment)
+    grader.wait_for_text("Correct the rubric")
+    grader.find("autograde.students").selectRow(2)
+    grader.settle()
+    assert grader.find("autograde.message").isVisible()
+    assert not grader.dialog("autograde").findChild(QScrollArea).verticalScrollBar().isVisible()
+
+
+@pytest.mark.slow
+def test_a_resubmission_replaces_only_an_automatic_grade(grader, scenario, assignment, tmp_path) -> None:
+    session = grader.page.session
+    autograde(grader, assignment)
+    grader.press("autograde.ok")
+    row = grader.run(load_grading_roster(session, assignment=assignment)).rows[0]
+    grader.run(save_grade_draft(session, assignment=assignment, row=row, points=900, feedback=""))
+    (tmp_path / "main.py").write_text(STARTER)
+    for student in scenario.classroom.students[:2]:
+        grader.run(submit_file(student, assignment, tmp_path / "main.py"))
+    open_page(grader, Route("course", scenario.classroom.course, "Course"))
+    assert autograde(grader, assignment) == [900, 400, None]
+    assert grader.run(load_grading_roster(session, assignment=assignment)).rows[0].is_outdated
+
+
+def test_editor_keeps_imports_intact_and_notices_a_colleagues_save(grader, scenario, tmp_path) -> None:
+    where = {"course": scenario.classroom.course, "assignment": scenario.classroom.assignment}
+    source = "price = '5\xa0€'\n"
+    grader.choose_menu_item("grading.more", "grading.more.tests")
+    grader.choose_menu_item("suite.add", "suite.add.unit")
+    assert [case.name for case in grader.find("suite.cases").cases] == ["test_1.py"]
+    for name in ("1_test.py", "data.py"):
+        (tmp_path / name).write_text(source, "utf-8")
+        grader.choose_menu_item("suite.add", "suite.add.files")
+        grader.choose_file(tmp_path / name)
+    grader.wait_for_text("Students must submit: data.py")
+    grader.find("suite.solution").click()
+    grader.find("suite.hidden").click()
+    grader.run(save_suite(grader.page.session, SAMPLE_SUITE, TEN_POINTS, **where))
+    grader.press("suite.ok")
+    grader.wait_for_text("Someone else changed these tests")
+    grader.press("suite.ok")
+    grader.wait_until_closed("suite")
+    assert grader.run(load_suite(grader.page.session, **where)).cases == (
+        CodeTest(CaseKind.UNIT, "test_1.py", source),
+        CodeTest(CaseKind.SUPPORT, "data.py", source, points=0),
+    )
+
+
+def test_run_prefers_the_program_to_backups_and_tests() -> None:
+    assert choose_script({"backup/main.py": b"", "a.py": b"", "main.py": b""}, "main.py") == "main.py"
+    assert choose_script({"test_words.py": b"", "words.py": b""}, "main.py") == "words.py"

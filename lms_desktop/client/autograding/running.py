@@ -76,6 +76,16 @@ def is_python(name: str) -> bool:
     return name.lower().endswith(".py")
 
 
+def choose_script(files: ProgramFiles, preferred: str) -> str:
+    """Return the outermost Python file named `preferred`, or else the likeliest other program."""
+
+    def rank(path: str) -> tuple[bool, bool, int, str]:
+        name = path.rpartition("/")[2]
+        return name != preferred, name.startswith(("test_", "__init__")), path.count("/"), path
+
+    return min(filter(is_python, files), key=rank)
+
+
 def check_program(sizes: dict[str, int]) -> None:
     """Raise `InvalidInputError` unless files with these names and sizes in bytes can be run."""
     if not any(map(is_python, sizes)):

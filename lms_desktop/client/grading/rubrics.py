@@ -3,7 +3,7 @@
 import hashlib
 import re
 import unicodedata
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 from dataclasses import replace as replace_fields
 
@@ -14,16 +14,14 @@ from lms_desktop.assessment.rubrics import (
     MAX_ITEMS,
     MAX_RUBRIC_BYTES,
     MAX_TEXT_LENGTH,
-    Criterion,
     Rubric,
     RubricSelection,
     set_score,
 )
-from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow, save_grade_content
-from lms_desktop.client.grading.rubric_scores import load_rubric, rescore_grade
+from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
@@ -75,19 +73,6 @@ def preview_rescore(roster: GradingRoster, rubric: Rubric) -> list[RescoreLine]:
             if after != row.latest_grade.points:
                 lines.append(RescoreLine(row, (row.released_grade or row.latest_grade).points, after))
     return sorted(lines, key=lambda line: line.row.released is None)
-
-
-async def ensure_criteria(session: Session, *, assignment: int, criteria: Sequence[Criterion]) -> Rubric:
-    """Add criteria to an assignment's rubric, or replace those with the same IDs, and return the rubric.
-
-    It is saved only if that changes it, with the errors of `save_rubric`.
-    """
-    course = (await get_assignment(session, assignment)).course
-    current = await load_rubric(session, course=course, assignment=assignment) or Rubric()
-    rubric = Rubric(tuple({criterion.id: criterion for criterion in (*current.criteria, *criteria)}.values()))
-    if rubric != current:
-        await save_rubric(session, course=course, assignment=assignment, rubric=rubric)
-    return rubric
 
 
 async def save_criterion_scores(

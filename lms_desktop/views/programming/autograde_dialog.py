@@ -1,17 +1,16 @@
 """Autogrades a class, and shows each student's results."""
 
-from PySide6.QtWidgets import QProgressBar
+from PySide6.QtWidgets import QProgressBar, QSizePolicy
 
 from lms_desktop.assessment.code_tests import CodeTestSuite
 from lms_desktop.assessment.rubrics import Rubric
 from lms_desktop.client.autograding import drafts
 from lms_desktop.client.autograding.drafts import AutogradeLine, AutogradeState
 from lms_desktop.client.autograding.running import ProgramRunner
-from lms_desktop.client.autograding.suites import update_rubric
+from lms_desktop.client.autograding.suites import prepare_rubric
 from lms_desktop.client.grading.grades import GradingRoster
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import N_, _
-from lms_desktop.sandbox.autograder import score
 from lms_desktop.views.programming.results import CaseResultsView
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import Banner, button, named, relabel
@@ -42,7 +41,7 @@ class AutogradeDialog(Dialog):
             Column(_("Result"), lambda line: line.problem or drafts.format_pass_count(line.results)),
             Column(
                 _("Points"),
-                lambda line: format_points(score(line.results) if line.results else None),
+                lambda line: format_points(drafts.total_points(line.results, self._rubric)),
                 width=80,
             ),
             Column(
@@ -59,11 +58,14 @@ class AutogradeDialog(Dialog):
             identity=lambda line: line.row.student,
             sortable=False,
         )
-        self._table.setFixedHeight(200)
+        self._table.setMinimumHeight(100)
+        self._table.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Ignored)
         results = CaseResultsView("autograde")
-        results.setMinimumHeight(250)
         self._table.row_selected.connect(lambda line: results.set_results(line.results if line else ()))
         self.add(self._status, self._mismatch, self._progress, self._table, results)
+        self.body.setStretchFactor(self._table, 2)
+        self.body.setStretchFactor(results, 3)
+        self.setMinimumHeight(min(680, self._available_size().height()))
         self._replace = button(_("Re&place earlier scores"), "autograde.replace")
         self._replace.clicked.connect(lambda: self.tasks.start(self._overwrite(), busy=self._replace))
         self.footer.insertWidget(0, self._replace)
@@ -72,14 +74,12 @@ class AutogradeDialog(Dialog):
         self.tasks.start(self._grade(roster, suite), busy=self.submit_button, on_error=self._on_error)
 
     async def _grade(self, roster: GradingRoster, suite: CodeTestSuite) -> None:
-        self._rubric = await update_rubric(
-            self._session, suite, course=roster.row.course, assignment=roster.row.assignment
-        )
+        self._rubric = await prepare_rubric(self._session, suite, roster)
         total, maximum = self._rubric.points, roster.row.content.points
         if total and total != maximum:
             text = _("The rubric adds up to {total} points, but the assignment is worth {maximum}.")
             text = text.format(total=format_points(total), maximum=format_points(maximum))
-            advice = _("Change the tests' points or the rubric before you release grades.")
+            advice = _("Correct the rubric, then autograde again.")
             self._mismatch.set_message(f"{text} {advice}", "warning")
         rows = [row for row in roster.rows if row.current_version is not None and not row.exempt]
         self._progress.setMaximum(len(rows))

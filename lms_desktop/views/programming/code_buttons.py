@@ -4,7 +4,7 @@ from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.code_tests import CodeTestSuite
-from lms_desktop.client.autograding.running import check_program, is_python
+from lms_desktop.client.autograding.running import check_program, choose_script, is_python
 from lms_desktop.client.autograding.suites import load_suite
 from lms_desktop.client.autograding.tutor import draft_question
 from lms_desktop.client.courses.course import get_assignment
@@ -67,9 +67,7 @@ class CodeButtons(QWidget):
         if (result := dialog.results.table.selected_row()) is None:
             return
         session, files = self._page.session, await self._read()
-        script = min(
-            filter(is_python, files), key=lambda name: not f"/{name}".endswith(f"/{self._suite.script}")
-        )
+        script = choose_script(files, self._suite.script)
         row = await get_assignment(session, self._assignment)
         await draft_question(session, result, files[script], course=row.course, assignment=self._assignment)
         dialog.accept()

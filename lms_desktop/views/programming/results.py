@@ -5,7 +5,7 @@ from difflib import SequenceMatcher
 
 from PySide6.QtCore import Signal
 from PySide6.QtGui import QTextCursor
-from PySide6.QtWidgets import QProgressBar, QWidget
+from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite, normalize_output
 from lms_desktop.client.autograding.drafts import format_pass_count
@@ -64,6 +64,9 @@ class CaseResultsView(QWidget):
         layout.setStretch(0, 2)
         layout.setStretch(1, 3)
         self.setLayout(layout)
+        # The panes scroll, so they shrink rather than make the dialog scroll too.
+        self.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Ignored)
+        self.setMinimumHeight(200)
         self._show(None)
 
     def set_results(self, results: Sequence[CaseResult]) -> None:
@@ -119,8 +122,9 @@ class RunTestsDialog(Dialog):
         self._status = Banner()
         self._progress = named(QProgressBar(maximum=0, textVisible=False), "tests.progress", _("Progress"))
         self.results = CaseResultsView("tests")
-        self.results.setMinimumHeight(360)
         self.add(self._status, self._progress, self.results)
+        self.body.setStretchFactor(self.results, 1)
+        self.setMinimumHeight(min(560, self._available_size().height()))
         relabel(self.cancel_button, _("Close"))
         self.submit()
 

@@ -11,7 +11,7 @@ from PySide6.QtGui import QKeyEvent, QTextCursor
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite
-from lms_desktop.client.autograding.running import ProgramRunner, is_python
+from lms_desktop.client.autograding.running import ProgramRunner, choose_script, is_python
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.messages import RunEvent, RunOutcome, TurtleDrawing
 from lms_desktop.sandbox.process import ProgramFiles, describe_outcome
@@ -90,9 +90,7 @@ class RunDialog(Dialog):
         names = sorted(filter(is_python, self._files))
         script = self._scripts.currentText()
         if script not in names:
-            script = next(
-                (name for name in names if posixpath.basename(name) == self._suite.script), names[0]
-            )
+            script = choose_script(self._files, self._suite.script)
         self._scripts.clear()
         self._scripts.addItems(names)
         self._scripts.setCurrentText(script)

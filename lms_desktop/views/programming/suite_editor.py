@@ -9,14 +9,14 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 from PySide6.QtCore import Signal
-from PySide6.QtWidgets import QCheckBox, QDoubleSpinBox, QLabel, QWidget
+from PySide6.QtWidgets import QCheckBox, QDoubleSpinBox, QLabel, QPlainTextEdit, QWidget
 
 from lms_desktop.assessment.code_tests import UNIT_TEST_TEMPLATE, CaseKind, CodeTest, CodeTestSuite
 from lms_desktop.client.autograding.suites import check_suite, load_suite, save_suite
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.grading.grades import save_rescored_drafts
-from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.points import format_points, format_points_with_unit
 from lms_desktop.i18n import N_, _
 from lms_desktop.sandbox.folders import read_tests
 from lms_desktop.sandbox.process import ProgramFiles
@@ -62,6 +62,9 @@ class CaseListEditor(QWidget):
         self._name = line_edit("suite.name", _("Name"), "", 100)
         self._points = named(QDoubleSpinBox(maximum=1_000), "suite.points", _("Points"))
         self._hidden = named(QCheckBox(_("Hidden from students")), "suite.hidden", _("Hidden from students"))
+        caption = _("Students write this file themselves")
+        self._solution = named(QCheckBox(caption), "suite.solution", caption)
+        self._solution.clicked.connect(self._set_solution)
         self._text = text_edit("suite.text", _("Input"), "", 240)
         self._expected = text_edit("suite.expected", _("Expected output"), "", 240)
         for edit in (self._text, self._expected):
@@ -74,7 +77,12 @@ class CaseListEditor(QWidget):
             for field in (self._name, self._points, self._text, self._expected)
         )
         self._form = wrap_layout(
-            vbox(hbox(name, points, stretch=0), hbox(text, expected), self._hidden, stretch=1)
+            vbox(
+                hbox(name, points, stretch=0),
+                hbox(text, expected),
+                hbox(self._hidden, self._solution, None),
+                stretch=1,
+            )
         )
         left = wrap_layout(vbox(self._table, hbox(add_button, self._remove, None)))
         self.setLayout(hbox(left, self._form, gap=16, stretch=1))
@@ -96,9 +104,15 @@ class CaseListEditor(QWidget):
         self.draft_changed.emit()
 
     def append(self, case: CodeTest) -> None:
-        """Add a case and start editing it."""
-        self.set_cases([*self.cases, case], len(self.cases))
+        """Add a case and start editing it. Unit tests replace the initial blank test."""
+        kept = [other for other in self.cases if case.kind is not CaseKind.UNIT or other != _placeholder()]
+        self.set_cases([*kept, case], len(kept))
         self._text.setFocus()
+
+    def _set_solution(self, is_solution: bool) -> None:
+        kind = CaseKind.SOLUTION if is_solution else CaseKind.SUPPORT
+        self.cases[self._index] = replace(self.cases[self._index], kind=kind, hidden=True)
+        self.set_cases(self.cases, self._index)
 
     def _remove_selected(self) -> None:
         self.set_cases([case for index, case in enumerate(self.cases) if index != self._index], self._index)
@@ -113,6 +127,8 @@ class CaseListEditor(QWidget):
         self._points.parentWidget().setVisible(case.is_scored)
         self._hidden.setChecked(case.hidden)
         self._hidden.setEnabled(case.kind is not CaseKind.SOLUTION)
+        self._solution.setChecked(case.kind is CaseKind.SOLUTION)
+        self._solution.setVisible(not case.is_scored)
         self._text.setPlainText(case.text)
         self._text.setAccessibleName(_("Input") if case.kind is CaseKind.OUTPUT else _("File contents"))
         self._text.parentWidget().findChild(QLabel).setText(self._text.accessibleName())
@@ -125,8 +141,8 @@ class CaseListEditor(QWidget):
             self.cases[self._index] = case = CodeTest(
                 self.cases[self._index].kind,
                 self._name.text().strip(),
-                self._text.toPlainText(),
-                self._expected.toPlainText(),
+                _exact_text(self._text),
+                _exact_text(self._expected),
                 round(self._points.value() * 100),
                 self._hidden.isChecked(),
             )
@@ -140,7 +156,7 @@ class SuiteDialog(Dialog):
     def __init__(self, page: Page, row: AssignmentRow | Draft[Assignment], suite: CodeTestSuite) -> None:
         title = _("Python tests for “{title}”").format(title=row.content.title)
         super().__init__(page, "suite", title, _("Save"), page.messages, risk="visible", width=1100)
-        self._page, self._row = page, row
+        self._page, self._row, self._base = page, row, suite
         self._has_points = row.content.grading is GradingType.POINTS
         self._script = line_edit("suite.script", _("File to run"), suite.script, 100)
         text = _("Ignore input() prompts when comparing output")
@@ -150,7 +166,9 @@ class SuiteDialog(Dialog):
             (kind.name.lower(), "plus", _(name), partial(self._add, kind)) for kind, name in _KINDS.items()
         ]
         entries.append(("files", "upload", _("From files ..."), partial(self._choose_files)))
-        self._editor = CaseListEditor(suite.cases, menu_button("suite.add", _("&Add"), entries))
+        self._editor = CaseListEditor(
+            suite.cases or [_placeholder()], menu_button("suite.add", _("&Add"), entries)
+        )
         self._total = label("", "muted", wrap=True)
         self._editor.draft_changed.connect(self._show_total)
         self._show_total()
@@ -167,13 +185,13 @@ class SuiteDialog(Dialog):
         return CodeTestSuite(tuple(cases), self._script.text().strip(), self._prompts.isChecked())
 
     def _show_total(self) -> None:
-        total = format_points(sum(case.points for case in self._editor.cases))
-        text = _(
-            "The tests are worth {total} of the assignment's {points} points, and are part of its rubric."
-        )
+        text = _("Points are scaled so that the tests and any other rubric criteria add up to {points}.")
         if not self._has_points:
             text = _("This assignment is not graded with points, so its tests give only feedback.")
-        self._total.setText(text.format(total=total, points=format_points(self._row.content.points)))
+        text = text.format(points=format_points_with_unit(self._row.content.points))
+        if names := [case.name for case in self._editor.cases if case.kind is CaseKind.SOLUTION]:
+            text += " " + _("Students must submit: {names}").format(names=", ".join(names))
+        self._total.setText(text)
 
     def _add(self, kind: CaseKind) -> None:
         script, names = self._suite().script, {case.name for case in self._editor.cases}
@@ -205,17 +223,9 @@ class SuiteDialog(Dialog):
         check_suite(CodeTestSuite(tuple(replace(case, kind=CaseKind.OUTPUT) for case in imported)))
         cases = [case for case in self._editor.cases if case != _placeholder()]
         indexes = {case.name: index for index, case in enumerate(cases)}
-        for case in imported:
+        for case in map(_classify_import, imported):
             if (index := indexes.get(case.name)) is not None:
                 cases[index] = replace(cases[index], text=case.text, expected=case.expected)
-            elif case.name.endswith("_test.py"):
-                cases.append(
-                    CodeTest(CaseKind.UNIT, f"test_{case.name.removesuffix('_test.py')}.py", case.text)
-                )
-            elif case.kind is CaseKind.SUPPORT and case.name.endswith(".py") and case.name != "conftest.py":
-                cases.append(
-                    replace(case, kind=CaseKind.SOLUTION, hidden=True)
-                )  # never publish it by mistake
             else:
                 cases.append(case)
         self._editor.set_cases(cases, len(cases))
@@ -232,11 +242,33 @@ class SuiteDialog(Dialog):
         RunTestsDialog(self, self.messages, read_solution, suite).open()
 
     async def _save(self) -> None:
-        row = self._row
-        result = await save_suite(self._page.session, self._suite(), **_address(row))
+        row, session, suite = self._row, self._page.session, self._suite()
+        seen, self._base = self._base, await load_suite(session, **_address(row))
+        if self._base not in (seen, suite):
+            raise InvalidInputError(
+                _("Someone else changed these tests while you were editing."),
+                hint=_("Save again to replace their version, or discard your changes to keep it."),
+            )
+        result, hint = await save_suite(session, suite, row.content, **_address(row)), ""
         if not (result.is_pending or isinstance(row, Draft)):
-            await save_rescored_drafts(self._page.session, assignment=row.assignment)
-        self.messages.success(_("Tests saved, waiting to sync") if result.is_pending else _("Tests saved"))
+            roster = await save_rescored_drafts(session, assignment=row.assignment)
+            if suite.has_tests and any(student.saved_grade for student in roster.rows):
+                hint = _("Autograde to update the existing grades.")
+        text = _("Tests saved, waiting to sync") if result.is_pending else _("Tests saved")
+        self.messages.success(text, hint=hint)
+
+
+def _exact_text(edit: QPlainTextEdit) -> str:
+    """Unlike `toPlainText`, keep no-break spaces."""
+    return edit.document().toRawText().replace("\u2029", "\n").replace("\u2028", "\n")
+
+
+def _classify_import(case: CodeTest) -> CodeTest:
+    if case.kind is not CaseKind.SUPPORT or not case.name.endswith(".py") or case.name == "conftest.py":
+        return case
+    if case.name.endswith("_test.py"):
+        return CodeTest(CaseKind.UNIT, f"test_{case.name.removesuffix('_test.py')}.py", case.text)
+    return replace(case, kind=CaseKind.SOLUTION, hidden=True)  # never publish it by mistake
 
 
 def _placeholder() -> CodeTest:
@@ -252,4 +284,4 @@ def _address(item: AssignmentRow | Draft[Assignment]) -> dict[str, int]:
 async def edit_suite(page: Page, row: AssignmentRow | Draft[Assignment]) -> None:
     """Load an assignment's tests and open their editor."""
     suite = await load_suite(page.session, **_address(row))
-    SuiteDialog(page, row, suite if suite.cases else CodeTestSuite((_placeholder(),))).open()
+    SuiteDialog(page, row, suite).open()
