@@ -17,11 +17,13 @@ from lms_desktop.client.autograding.suites import (
     save_suite,
 )
 from lms_desktop.client.courses import copy, drafts
+from lms_desktop.client.drafts import TextDraft
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.grades import load_grading_roster, save_grade_draft
 from lms_desktop.client.grading.points import format_points_with_unit
 from lms_desktop.client.grading.rubrics import save_criterion_scores, save_rubric
 from lms_desktop.client.people import erasure
+from lms_desktop.client.questions.tutor import question_draft_names
 from lms_desktop.client.records import load_copyable_records, load_records
 from lms_desktop.demo.programming import SAMPLE_SUITE, STARTER, seed_programming
 from lms_desktop.demo.school import submit_file
@@ -204,8 +206,11 @@ def test_student_sees_a_diff_and_takes_it_to_the_tutor(open_app, scenario, assig
     mia.wait_for_text("2 of 3 tests passed")
     assert mia.find("tests.expected").toPlainText() == "  Searching 3 numbers\n≠ Index: 2\n"
     assert mia.find("tests.actual").toPlainText() == "  Searching 3 numbers\n≠ Index: -1\n"
+    _question, draft = question_draft_names(scenario.classroom.course, assignment)
+    mia.page.session.drafts.save(draft, TextDraft("My plan"))
     mia.press("tests.ask")
     attached = mia.find("ask.attachment").toPlainText()
+    assert attached.startswith("My plan")
     assert "def search" in attached
     assert "Index: -1" in attached
     assert attached.endswith("AssertionError: Last item")

@@ -14,7 +14,10 @@ from lms_desktop.trust.tutor_messages import MAX_ATTACHED_TEXT_LENGTH
 async def draft_question(
     session: Session, result: CaseResult, source: bytes, *, course: int, assignment: int
 ) -> None:
-    """Attach a failure and the program to the student's unsent question. Nothing is sent."""
+    """Attach a failure and the program to the student's unsent question. Nothing is sent.
+
+    They replace an earlier failure, and follow anything else that the student has attached.
+    """
     parts = []
     if result.case.kind is CaseKind.OUTPUT:
         texts = {
@@ -30,9 +33,14 @@ async def draft_question(
     elif result.status is CaseStatus.FAILED and find_traceback(message) is None:
         message = f"{message}\nAssertionError: {result.title[:200]}".strip()
     failure = "\n\n".join(["", *parts, message])
-    code = (decode_text(source) or "")[: MAX_ATTACHED_TEXT_LENGTH - len(failure)]
     question, attachment = question_draft_names(course, assignment)
-    await run_draft_io(session.drafts.save, attachment, TextDraft((code + failure).strip()))
+    draft = await run_draft_io(session.drafts.load, attachment, TextDraft)
+    own_work = draft.text if draft and find_traceback(draft.text) is None else ""
+    work = f"{own_work}\n\n{decode_text(source) or ''}"
+    attached = work[: max(len(own_work), MAX_ATTACHED_TEXT_LENGTH - len(failure))] + failure
+    await run_draft_io(
+        session.drafts.save, attachment, TextDraft(attached[:MAX_ATTACHED_TEXT_LENGTH].strip())
+    )
     if await run_draft_io(session.drafts.load, question, TextDraft) is None:
         text = _("Why does my program fail the test “{name}”?").format(name=result.title[:200])
         await run_draft_io(session.drafts.save, question, TextDraft(text))
