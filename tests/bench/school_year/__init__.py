@@ -14,6 +14,7 @@ Metrics:
     gradebook_submission_ms, course_submission_ms: One incoming submission while that page is open.
     unrelated_submission_ms: The same for another instructor's course. The node still has to apply it.
     *_queries: The number of queries that the window makes for one such submission.
+    *_reloads: How often the whole page was reloaded during all of them. It should be 0.
 """
 
 import asyncio
@@ -23,6 +24,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Mapping
 from contextlib import closing
 from pathlib import Path
@@ -30,7 +32,7 @@ from pathlib import Path
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import create_demo_nodes
 from tests.bench.against import ROOT
-from tests.bench.school_year.builder import FULL, QUICK, YearSize, build_school
+from tests.bench.school_year.builder import DUE_AFTER_MS, FULL, QUICK, YearSize, build_school
 from tests.bench.school_year.school import NODE_COMMAND, TIMEOUT_S, SchoolYear, cpu_ms, running_leader
 from tests.support.fast_kdf import derive_quickly, use_kdf
 
@@ -44,12 +46,17 @@ def measure(quick: bool) -> Mapping[str, float]:
 
 
 def ensure_school(cache: Path, size: YearSize) -> Path:
-    """Return the folder of this build's school in `cache`, building it unless it is complete."""
+    """Return the folder of this build's school in `cache`, building it unless it is complete.
+
+    Waits until the minute of its last due date has ended, because that reloads any open page.
+    """
     tree = subprocess.check_output(("git", "rev-parse", "HEAD:lms_desktop"), cwd=ROOT, text=True)
     folder = cache / f"{tree[:12]}-week-{size.weeks}"
     if not (folder / SchoolYear.FILE).exists():
         shutil.rmtree(folder, ignore_errors=True)
         asyncio.run(build_school(folder, size))
+    settled_at = (folder / SchoolYear.FILE).stat().st_mtime + DUE_AFTER_MS / 1000 + 60
+    time.sleep(max(0, settled_at - time.time()))
     return folder
 
 

@@ -59,6 +59,7 @@ from tests.bench.school_year.school import (
 )
 
 CLASSES = 6
+DUE_AFTER_MS = 60_000
 SNAPSHOT_INTERVAL = 2_000
 """Repeated here so that a baseline without snapshots gets a log of the same length."""
 
@@ -137,7 +138,7 @@ class _YearBuilder:
         commands = [sign(self._sessions[name], GradeSeen(grade)) for name, grade in course.drafts.items()]
         material = await self._add_material(course, week)
         revision = (await courses.get_material(instructor, material)).revision
-        content = Assignment(f"Work {week}", prose(80), None, now_ms() + 60_000, instructor.zone, 2000)
+        content = Assignment(f"Work {week}", prose(80), None, now_ms() + DUE_AFTER_MS, instructor.zone, 2000)
         course.assignment = (
             await courses.add_assignment(instructor, course=course.course, content=content)
         ).record_id

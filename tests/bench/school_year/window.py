@@ -115,7 +115,12 @@ class _GuestWindow:
             commands.append(sign_submission(student, course, staff, machine))
             student.sign_out()
         await self._settle()
-        with patch.object(session.link, "query", wraps=session.link.query) as query:
+        page = self._shell.page
+        assert page is not None
+        with (
+            patch.object(session.link, "query", wraps=session.link.query) as query,
+            patch.object(page, "load", wraps=page.load) as load,
+        ):
             started = self._cpu_ms()
             for command in commands:
                 index = await commit(leader, self._folder, [command])
@@ -125,6 +130,7 @@ class _GuestWindow:
             return {
                 f"{name}_submission_ms": (self._cpu_ms() - started) / SUBMISSIONS,
                 f"{name}_submission_queries": query.call_count / SUBMISSIONS,
+                f"{name}_submission_reloads": load.call_count,
             }
 
 
