@@ -19,6 +19,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from subprocess import PIPE
+from typing import IO
 
 ROOT = Path(__file__).resolve().parents[2]
 PAIRS, PAIRS_QUICK = 5, 3
@@ -139,22 +140,28 @@ def _run_interleaved(baseline: Path, name: str, options: Sequence[str]) -> list[
         build: (sys.executable, "-P", str(_turns_script(name, build)), *options) for build in (ROOT, baseline)
     }
     with contextlib.ExitStack() as stack:
+        logs = {build: stack.enter_context(tempfile.TemporaryFile()) for build in commands}
         running = {
             build: stack.enter_context(
-                subprocess.Popen(command, cwd=build, env=environment(build), stdin=PIPE, stdout=PIPE)
+                subprocess.Popen(
+                    command, cwd=build, env=environment(build), stdin=PIPE, stdout=PIPE, stderr=logs[build]
+                )
             )
             for build, command in commands.items()
         }
         pairs: list[Pair] = []
         while True:
-            results = {build: _next_turn(build, running[build]) for build in random.sample(list(running), 2)}
+            results = {
+                build: _next_turn(build, running[build], logs[build])
+                for build in random.sample(list(running), 2)
+            }
             now, before = results[ROOT], results[baseline]
             if now is None or before is None:
                 return pairs
             pairs.append((now, before))
 
 
-def _next_turn(build: Path, process: subprocess.Popen[bytes]) -> dict[str, float] | None:
+def _next_turn(build: Path, process: subprocess.Popen[bytes], stderr: IO[bytes]) -> dict[str, float] | None:
     """Return the metrics of the next turn, or None after the last."""
     assert process.stdin is not None
     assert process.stdout is not None
@@ -162,7 +169,9 @@ def _next_turn(build: Path, process: subprocess.Popen[bytes]) -> dict[str, float
         os.write(process.stdin.fileno(), b"\n")
     line = next((line for line in process.stdout if line.startswith(b"{")), None)
     if line is None and process.wait():
-        raise MeasurementError(f"a turn failed in {build}", build)
+        stderr.seek(0)
+        output = stderr.read().decode("utf-8", "replace").strip()
+        raise MeasurementError(f"a turn failed in {build}:\n{output[-2_000:]}", build)
     return None if line is None else dict(json.loads(line))
 
 

@@ -72,7 +72,9 @@ def test_incompatible_baseline_falls_back_to_its_own_benchmark(
 
 
 @pytest.mark.parametrize("extra_code", ["", "assert SECONDS < 2"], ids=["by this benchmark", "by its own"])
-def test_long_running_builds_are_measured_alternately(repository: Path, extra_code: str) -> None:
+def test_long_running_builds_are_measured_alternately(
+    repository: Path, extra_code: str, capfd: pytest.CaptureFixture[str]
+) -> None:
     _build(repository, seconds=1.0, key="new_s", extra_code=extra_code)
     (repository / "tests/bench/x_turns.py").write_text(TURNS, "ascii")
     comparison = against.compare("x", "HEAD", pairs=2)
@@ -80,6 +82,14 @@ def test_long_running_builds_are_measured_alternately(repository: Path, extra_co
         "start_s": (0.25,) * 4,
         "memory_mb": (1.0,) * 2,
     }
+    assert "Traceback" not in "".join(capfd.readouterr())
+
+
+def test_failed_turn_of_current_build_reports_its_cause(repository: Path) -> None:
+    _build(repository, seconds=1.0, key="new_s", extra_code="assert SECONDS > 2, 'too fast'")
+    (repository / "tests/bench/x_turns.py").write_text(TURNS, "ascii")
+    with pytest.raises(against.MeasurementError, match="too fast"):
+        against.compare("x", "HEAD", pairs=1)
 
 
 def test_ratio_is_median_of_paired_ratios() -> None:
