@@ -1,6 +1,8 @@
 """Whether the lab is safe to shut down, given each machine's reported state."""
 
-from lms_desktop.client.machines.machines import MachinesOverview, check_lab_shutdown
+from msgspec.structs import replace
+
+from lms_desktop.client.machines.machines import MachinesOverview, check_lab_shutdown, check_machine_shutdown
 from lms_desktop.protocol.local import MachineInfo, NodeStatus
 
 STATUS = NodeStatus("learner", 1, 1, 5, 5, b"", b"", 0, True, ())
@@ -22,3 +24,17 @@ def test_unseen_machines_are_reported_as_unknown() -> None:
     assert text_of(on, off) == "Yes, all work is synced."
     assert text_of(on, silent) == f"Yes, for the computers that could be checked. {unknown}"
     assert text_of(machine("PC-01", unsynced=1), silent) == (f"Not yet: PC-01 has 1 unsynced item. {unknown}")
+
+
+def test_storage_computers_must_stay_on_even_if_quorum_would_survive() -> None:
+    storage = [
+        replace(machine(f"PC-{number}"), machine=number, role=role, storage_node=True)
+        for number, role in enumerate(("leader", "voter", "voter", "learner"), 2)
+    ]
+    overview = MachinesOverview((machine("PC-1"), *storage), (), STATUS)
+    checks = [check_machine_shutdown(row, overview) for row in overview.machines]
+    assert [(check.safe, check.text) for check in checks] == [
+        (True, "Yes"),
+        *[(False, "No: must stay on")] * 4,
+    ]
+    assert check_lab_shutdown(overview).stay_on == ("PC-2", "PC-3", "PC-4", "PC-5")

@@ -51,6 +51,7 @@ def test_rename_machine_and_check_shutdown_safety(ines: Actor) -> None:
     ines.press_keys("Alt+S")
     dialog = ines.dialog("shutdown_check")
     assert "Yes, all work is synced." in dialog.answer.text()
+    assert "Leave the storage computers on: PC-02 <b>" in dialog.stay_on.text()
     press_dialog_keys(ines, "shutdown_check", "Return")
     ines.wait_until_closed("shutdown_check")
     overview = ines.freeze_page()._overview

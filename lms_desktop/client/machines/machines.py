@@ -360,16 +360,18 @@ class LabShutdownCheck:
         text: The answer and its reason, for display.
         needed: The names of offline machines to turn on first.
         unknown: The names of machines not seen since the node started, which may also hold unsynced work.
+        stay_on: The names of the storage nodes.
     """
 
     safe: bool
     text: str
     needed: tuple[str, ...]
     unknown: tuple[str, ...]
+    stay_on: tuple[str, ...]
 
 
 def check_machine_shutdown(machine: MachineInfo, overview: MachinesOverview) -> MachineShutdownCheck:
-    """Check whether shutting a machine down would strand work or lose quorum."""
+    """Check whether shutting a machine down would strand work, lose quorum or reduce redundancy."""
     if not machine.online:
         return MachineShutdownCheck(None, "")
     if machine.unsynced:
@@ -378,9 +380,11 @@ def check_machine_shutdown(machine: MachineInfo, overview: MachinesOverview) -> 
         )
     if _holds_lost_entries(machine, overview):
         return MachineShutdownCheck(False, _("No: needed for recovery"))
-    if has_quorum_without(overview, machine):
-        return MachineShutdownCheck(True, _("Yes"))
-    return MachineShutdownCheck(False, _("No: syncing would stop"))
+    if not has_quorum_without(overview, machine):
+        return MachineShutdownCheck(False, _("No: syncing would stop"))
+    if machine.storage_node:
+        return MachineShutdownCheck(False, _("No: must stay on"))
+    return MachineShutdownCheck(True, _("Yes"))
 
 
 def _holds_lost_entries(machine: MachineInfo, overview: MachinesOverview) -> bool:
@@ -411,17 +415,18 @@ def check_lab_shutdown(overview: MachinesOverview) -> LabShutdownCheck:
         for item in unsynced
     )
     unseen = tuple(item.name for item in overview.members if not item.online and item.last_seen_ms is None)
+    stay_on = tuple(item.name for item in overview.members if item.storage_node)
     unseen_note = ""
     if unseen:
         names = ", ".join(unseen)
         unseen_note = " " + _("Not seen since this computer started: {names}.").format(names=names)
     if not lines:
         text = _("Yes, for the computers that could be checked.") if unseen else _("Yes, all work is synced.")
-        return LabShutdownCheck(True, text + unseen_note, (), unseen)
+        return LabShutdownCheck(True, text + unseen_note, (), unseen, stay_on)
     storage_nodes = tuple(item.name for item in overview.machines if item.storage_node and not item.online)
     offline = tuple(item.name for item in unsynced if not item.online and item.name not in storage_nodes)
     text = _("Not yet: {what}.").format(what="; ".join(lines))
-    return LabShutdownCheck(False, text + unseen_note, (*offline, *storage_nodes), unseen)
+    return LabShutdownCheck(False, text + unseen_note, (*offline, *storage_nodes), unseen, stay_on)
 
 
 def _describe_unsynced(number: int) -> str:

@@ -238,20 +238,12 @@ class LabShutdownDialog(Dialog):
             )
         if not check.safe:
             self.add(label(_("Work syncs automatically, usually within seconds."), wrap=True))
-        online = [item for item in overview.machines if item.online]
-        self.add(
-            label(
-                ngettext(
-                    "{n} computer is online. Storage computers can be shut down with the rest. Syncing "
-                    "resumes once most of them are back on.",
-                    "{n} computers are online. Storage computers can be shut down with the rest. Syncing "
-                    "resumes once most of them are back on.",
-                    len(online),
-                ).format(n=len(online)),
-                "muted",
-                wrap=True,
-            )
+        advice = _(
+            "Leave the storage computers on: {names}. If you must shut them down, syncing resumes once most "
+            "of them are back on."
         )
+        self.stay_on = label(advice.format(names=", ".join(check.stay_on)), wrap=True)
+        self.add(self.stay_on)
 
 
 def _format_remaining_uses(file: TokenRow) -> str:
