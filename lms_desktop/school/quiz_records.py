@@ -61,7 +61,10 @@ class ExtraTime(RecordContent):
 
 
 class AttemptCheckpoint(RecordContent):
-    """A signed autosave of the student's open attempt, copied into the log so that backups contain it."""
+    """A signed autosave of the student's open attempt, copied into the log so that backups contain it.
+
+    The command links the uploaded files, which are kept until the attempt is submitted.
+    """
 
     TYPE = "attempt-checkpoint"
     POLICY = RecordPolicy(

@@ -27,6 +27,8 @@ from lms_desktop.school.encrypted_items import (
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.overrides import ExtensionPermit, verify_extension_permit
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.quiz_records import AttemptCheckpoint
+from lms_desktop.school.records import RecordAddress, unlink_blobs
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -304,6 +306,9 @@ def close_attempt(db: Database, attempt: int, assignment: int, student: int, ctx
     if not select_int(db, "SELECT count(*) FROM school_attempts WHERE attempt = ?", (attempt,)):
         _insert_attempt(db, attempt, assignment, student, ctx)
     db.execute("UPDATE school_attempts SET submission = ? WHERE attempt = ?", (ctx.record_id, attempt))
+    rows = list_attempts(db, assignment, student)
+    if rows and all(row.submission for row in rows):  # Submissions have their own copies of the uploads.
+        unlink_blobs(db, AttemptCheckpoint.TYPE, RecordAddress(rows[0].course, assignment, student, 0))
 
 
 def is_attempt_submitted(db: Database, attempt: int) -> bool:

@@ -197,7 +197,7 @@ class RecordSave(Command):
         replaces: The version that this one is based on.
         groups: Only for types that all teaching assistants read.
         disclosed_key: The item key, only for public types.
-        linked_blobs: The manifests of further blobs that `blob` refers to. Versions can share them.
+        linked_blobs: The manifests of further blobs that the record refers to. Versions can share them.
         linked_bytes: Their total size, for the quota. Rules cannot use the manifests, which are erasable.
     """
 
@@ -311,6 +311,13 @@ def linked_blob_manifests(db: Database, after: int = 0) -> list[bytes]:
     return list(dict.fromkeys(manifest for (manifest,) in rows))
 
 
+def unlink_blobs(db: Database, record_type: str, address: RecordAddress) -> None:
+    """Stop keeping the blobs that a record's versions link to."""
+    for version in _list_versions(db, record_type, address):
+        db.execute("DELETE FROM school_linked_blobs WHERE position = ?", (version.position,))
+        db.execute("UPDATE school_records SET linked_bytes = 0 WHERE item = ?", (version.item,))
+
+
 def _erase_records(db: Database, positions: Sequence[int]) -> None:
     erase_items(db, positions)
     execute_for_entries(db, "DELETE FROM school_linked_blobs WHERE position", positions)
@@ -369,7 +376,6 @@ def _validate_recipients(db: Database, policy: RecordPolicy, command: RecordSave
 
 
 def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, earlier: list[_Version]) -> None:
-    require(command.blob is not None or not command.linked_blobs, Outcome.INVALID)
     if not earlier:
         sql = f"SELECT count(DISTINCT slot) FROM school_records d WHERE {_IN_SCOPE}"
         slots = select_int(db, sql, (command.type, *command.address[:3]))

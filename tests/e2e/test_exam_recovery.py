@@ -2,6 +2,8 @@
 
 import asyncio
 import dataclasses
+import sqlite3
+from contextlib import closing
 from pathlib import Path
 from unittest.mock import AsyncMock
 
@@ -9,7 +11,7 @@ import pytest
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.people import people
+from lms_desktop.client.people import erasure, people
 from lms_desktop.client.quizzes import autosaves, proctoring
 from lms_desktop.client.quizzes.attempt import ACK_WAIT_S, SAVE_INTERVAL_S, resume_attempt, start_attempt
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers
@@ -29,6 +31,8 @@ from lms_desktop.node.latest_values.replicator import FALLBACK_DELAY_S
 from lms_desktop.protocol.latest_values import GetValues, ReadValues
 from lms_desktop.school.deadlines import HOUR
 from lms_desktop.school.people import list_accounts
+from lms_desktop.school.quiz_records import AttemptCheckpoint
+from lms_desktop.school.records import linked_blob_manifests, list_records
 from tests.e2e.lab import Classroom, eventually, sign_in
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.test_exams import begin, essay, history_of, texts, wait_for_quorum
@@ -66,7 +70,7 @@ def test_backup_restores_submitted_and_open_attempts(
             file = await upload_response_file(student, quiz, drawing, ())
             attempt.answer(Response(attempt.prompts[-2].item, files=(file,)))
             write_essay(attempt, text)
-            await (attempt.checkpoint() if text == "open" else attempt.submit())
+            await (attempt.tick() if text == "open" else attempt.submit())
             await drain_outbox(student)
         await back_up(classroom.admin, share)
         school.nodes[0].kill()
@@ -75,7 +79,9 @@ def test_backup_restores_submitted_and_open_attempts(
         await restore_latest(machine, share, key, classroom.passphrase("ines"))
         staff, student = [await sign_in(school, name, machine) for name in ("omar", "mia")]
         resumed = await resume_attempt(student, quiz.assignment)
-        assert resumed.has_unreachable_uploads
+        assert (resumed.is_autosave_missing, resumed.has_unreachable_uploads) == (True, False)
+        (restored,) = resumed.responses[resumed.prompts[-2].item].files
+        assert await read_response_file(student, restored) == b"a cell"
         await student.wait_for_outcome(await resumed.submit(), "")
         first, second = await load_attempt_histories(staff, quiz)
         assert (texts(first), texts(second)) == (["open"], ["submitted"])
@@ -87,6 +93,42 @@ def test_backup_restores_submitted_and_open_attempts(
         asyncio.run(run())
     finally:
         machine.close()
+
+
+@pytest.mark.parametrize("ending", ["submitted", "erased"])
+def test_checkpoint_keeps_an_upload_until_it_is_submitted_or_erased(
+    classroom: Classroom, drawing: Path, ending: str
+) -> None:
+    (node,), student = classroom.school.nodes, classroom.students[0]
+
+    async def linked_blobs() -> list[bytes]:
+        await drain_outbox(student)
+        await student.query(list_records, AttemptCheckpoint.TYPE, 0, classroom.course)  # Commits the ledger.
+        with closing(sqlite3.connect(node.data / "ledger.db")) as db:
+            return linked_blob_manifests(db)
+
+    async def run() -> None:
+        quiz = await open_exam(classroom.instructor, classroom.course, [student])
+        attempt = await start_attempt(student, quiz.assignment)
+        file = await upload_response_file(student, quiz, drawing, ())
+        attempt.answer(Response(attempt.prompts[-2].item, files=(file,)))
+        (blob,) = uploaded_blobs(attempt.responses.values())
+        await attempt.checkpoint()  # There is no autosave, so nothing else refers to the file.
+        assert await linked_blobs() == [blob]
+
+        async def is_deleted() -> bool:
+            return not stored_path(node.data / "blobs", "manifests", blob).exists()
+
+        if ending == "submitted":
+            await student.wait_for_outcome(await attempt.submit(), "")
+        else:
+            person = student.person.number
+            content = await erasure.find_personal_content(classroom.admin, person=person)
+            await erasure.erase(classroom.admin, entries=content.own, reason="Asked", person=person)
+            await eventually(is_deleted)
+        assert await linked_blobs() == []
+
+    asyncio.run(run())
 
 
 @pytest.mark.slow

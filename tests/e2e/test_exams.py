@@ -179,13 +179,15 @@ def test_attempt_continues_from_its_checkpoint_if_every_autosave_is_lost(classro
         await attempt.checkpoint()
         for item in await student.pending():
             await student.wait_for_outcome(item, "")
+        assert not (await resume_attempt(student, quiz.assignment)).is_autosave_missing
         (node,) = classroom.school.nodes
         node.kill()
         for path in node.data.glob("values-*"):
             path.unlink()
         await node.restart()
         await wait_for_quorum(student, True)
-        assert essay(await resume_attempt(student, quiz.assignment)) == "tilt"
+        resumed = await resume_attempt(student, quiz.assignment)
+        assert (essay(resumed), resumed.is_autosave_missing) == ("tilt", True)
 
     asyncio.run(run())
 

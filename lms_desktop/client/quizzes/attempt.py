@@ -15,6 +15,7 @@ from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.overrides import get_own_permit
 from lms_desktop.client.encryption import encrypt_item
 from lms_desktop.client.errors import ClientError, CommandRejectedError, InvalidInputError, NodeRequestError
+from lms_desktop.client.files.blobs import fetch_blob
 from lms_desktop.client.latest_values import ReceivedValue, ValueWriter, put_value, read_values
 from lms_desktop.client.quizzes import autosaves
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers, AttemptPresence, SignedAnswers
@@ -52,6 +53,7 @@ INTERRUPTION_MS: Final = 3 * HEARTBEAT_INTERVAL_MS
 CHECKPOINT_INTERVAL_MS: Final = 20 * MINUTE
 CHECKPOINT_BUDGET_BYTES: Final = 6_000
 """Larger autosaves are checkpointed proportionally less often, which bounds the log's growth."""
+UPLOAD_FETCH_TIMEOUT_S: Final = 15.0
 PADDING_PER_QUESTION: Final = 32
 
 
@@ -82,7 +84,7 @@ class QuizAttempt:
     Attributes:
         page: The position in `prompts` that the student is looking at.
         ack: How far the last save has been replicated, or None before the first.
-        is_autosave_missing: No saved answers could be reached although the attempt started earlier.
+        is_autosave_missing: The attempt started earlier, but at most a checkpoint of it could be reached.
     """
 
     def __init__(
@@ -96,7 +98,9 @@ class QuizAttempt:
         self._error: ClientError | None = None
         self._session, self._key = session, point.key
         now, machine = clock.now_ms(), (session.link.node and session.link.node.machine) or 0
-        self.is_autosave_missing = point.save is None and now - self.row.started > INTERRUPTION_MS
+        self.is_autosave_missing = (
+            now - self.row.started > INTERRUPTION_MS if point.save is None else point.save.is_only_in_log
+        )
         self._answers = AttemptAnswers(machine, self.row.started, 0, self.row.number)
         self._presence = AttemptPresence(machine, now, 0)
         # Cluster time also orders this takeover after those whose saves cannot be reached.
@@ -314,12 +318,15 @@ class QuizAttempt:
                 self._acknowledged = save.answers
             return self.ack
 
-    async def _sign_uploads(self, answers: AttemptAnswers) -> LatestValue | None:
-        blobs = {
+    def _reachable_uploads(self, answers: AttemptAnswers) -> dict[bytes, int]:
+        return {
             blob: size
             for blob, size in uploaded_blobs(answers.responses).items()
             if blob not in self._unreachable_blobs
         }
+
+    async def _sign_uploads(self, answers: AttemptAnswers) -> LatestValue | None:
+        blobs = self._reachable_uploads(answers)
         if blobs and (self._uploads is None or self._uploads.blobs != tuple(blobs)):
             self._uploads = await self._uploads_writer.sign(b"", blobs)
         return self._uploads if blobs else None
@@ -359,15 +366,22 @@ class QuizAttempt:
         (checkpointed_at, responses), size = self._checkpointed, len((await self._sign()).value.raw)
         interval_ms = CHECKPOINT_INTERVAL_MS * max(1, size / CHECKPOINT_BUDGET_BYTES)
         is_due = self.clock.now_ms() - checkpointed_at >= interval_ms and responses != self._answers.responses
-        if is_due and self.is_editable and size <= MAX_CHECKPOINT_BYTES:
+        new_uploads = uploaded_blobs(self._answers.responses).keys() - uploaded_blobs(responses)
+        if (is_due or new_uploads) and self.is_editable and size <= MAX_CHECKPOINT_BYTES:
             await self.checkpoint()
 
     async def checkpoint(self) -> None:
-        """Queue a copy of the current answers for the log."""
-        row, record = self.row, AttemptCheckpoint((await self._sign()).value.raw)
-        self._checkpointed = self.clock.now_ms(), self._answers.responses
+        """Queue a copy of the current answers for the log, with links to their files."""
+        row, save = self.row, await self._sign()
+        self._checkpointed = self.clock.now_ms(), save.answers.responses
         await save_record(
-            self._session, record, course=row.course, assignment=row.assignment, student=row.student, wait_s=0
+            self._session,
+            AttemptCheckpoint(save.value.raw),
+            course=row.course,
+            assignment=row.assignment,
+            student=row.student,
+            linked_blobs=self._reachable_uploads(save.answers),
+            wait_s=0,
         )
 
     async def submit(self) -> OutboxItem:
@@ -475,7 +489,15 @@ async def _reachable_blobs(session: Session, save: SignedAnswers | None) -> froz
     if save is None or not uploaded_blobs(save.answers.responses):
         return frozenset()
     values = await read_values(session, autosaves.UPLOADS_TOPIC, save.value.subject, author=save.value.author)
-    return frozenset(blob for received in values for blob in received.value.blobs)
+    blobs = {blob for received in values for blob in received.value.blobs}
+    if save.is_only_in_log:  # A restored backup has the files, but no value that lists them.
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(UPLOAD_FETCH_TIMEOUT_S):
+                for blob in uploaded_blobs(save.answers.responses).keys() - blobs:
+                    with contextlib.suppress(NodeRequestError):
+                        await fetch_blob(session.link, blob)
+                        blobs.add(blob)
+    return frozenset(blobs)
 
 
 async def _open_attempt(

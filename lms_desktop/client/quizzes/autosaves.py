@@ -109,6 +109,7 @@ class SignedAnswers:
     Attributes:
         age_ms: The time since a storage node received it, or None if that is unknown.
         checkpointed: When the log received it, or None.
+        is_only_in_log: No reachable computer has it as an autosave, so later ones may be missing too.
     """
 
     value: LatestValue
@@ -116,6 +117,7 @@ class SignedAnswers:
     answers: AttemptAnswers
     age_ms: int | None = None
     checkpointed: int | None = None
+    is_only_in_log: bool = False
 
     def covers(self, other: "SignedAnswers") -> bool:
         """Return whether `other` adds nothing: this continues it, or has every one of its answers."""
@@ -157,6 +159,7 @@ async def read_autosaves(
     """Return each attempt's reachable autosaves and checkpoints."""
     student = _only_student(attempts)
     values = await read_values(session, AttemptAnswers.TOPIC, quiz.assignment, author=student)
+    autosaved = {received.value.raw for received in values}
     checkpoints = []
     logged: dict[bytes, int] = {}
     for record in await load_records(
@@ -177,7 +180,14 @@ async def read_autosaves(
     for received, answers in await asyncio.to_thread(_decrypt_all, values, attempts, AttemptAnswers):
         value, age_ms = received.value, received.age_ms if received.witnessed else None
         saves[value.attempt].append(
-            SignedAnswers(value, attempts[value.attempt].key, answers, age_ms, logged.get(value.raw))
+            SignedAnswers(
+                value,
+                attempts[value.attempt].key,
+                answers,
+                age_ms,
+                logged.get(value.raw),
+                value.raw not in autosaved,
+            )
         )
     return {attempt: saves[attempt] for attempt in attempts}
 

@@ -15,6 +15,7 @@ names the same command (`PurgeLookahead`). Until then it waits for either the pu
 full entry.
 """
 
+import contextlib
 import sqlite3
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Final, Protocol
@@ -164,9 +165,12 @@ class LogHistory:
             return None
         self._unerased.add(index)
         blob = attached_blob(envelope)
-        if blob is not None:
-            linked = decode(RecordSave, envelope.body).linked_blobs if envelope.kind in RECORD_KINDS else ()
-            self._manifests[index] = b"".join((blob[0], *linked))
+        manifests = [] if blob is None else [blob[0]]
+        if envelope.kind in RECORD_KINDS:
+            with contextlib.suppress(TrustError):
+                manifests += decode(RecordSave, envelope.body).linked_blobs
+        if manifests:
+            self._manifests[index] = b"".join(manifests)
         recorded = self._client_sessions.outcome_at(index)
         tombstone = None
         if (

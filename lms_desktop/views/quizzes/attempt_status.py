@@ -100,15 +100,15 @@ def notice_for(attempt: QuizAttempt) -> tuple[str, str]:
         return _(
             "Time is up. If you were interrupted, ask your instructor for more time before you submit."
         ), "warning"
-    if attempt.is_autosave_missing:
-        return _(
-            "Your earlier answers are on computers that cannot be reached. They are not lost. "
-            "Tell your instructor, and keep working."
-        ), "warning"
     if attempt.has_unreachable_uploads:
         return _(
             "A file that you attached on another computer cannot be reached. "
             "Remove it and attach it again, or tell your instructor."
+        ), "warning"
+    if attempt.is_autosave_missing:
+        return _(
+            "Your latest answers may be missing because a computer is off or a backup was restored. "
+            "Tell your instructor, check your answers and files, and keep working."
         ), "warning"
     if attempt.ack is not None and attempt.ack.copies < 2 and not attempt.ack.durable:
         return _(
