@@ -11,6 +11,7 @@ from itertools import islice
 from lms_desktop.node.blobs.store import BlobStore, UnreadableManifestsError
 from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.errors import NodeError
+from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.peer_selector import PeerSupplier
 
 MAX_CONCURRENT_FETCHES = 2
@@ -74,9 +75,7 @@ class BlobReconciler:
 
     async def close(self) -> None:
         """Stop the background tasks."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(*self._tasks)
 
     def wake(self) -> None:
         """Check for missing blobs now. Call this when the ledger references new ones."""

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from lms_desktop.errors import translatable
 from lms_desktop.node.blobs.store import BlobError, BlobStore, HashMismatchError
 from lms_desktop.node.errors import PeerError
+from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.peer_selector import INVALID_DATA_BACKOFF_S, PeerSelector, PeerSupplier
 from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
 from lms_desktop.protocol.peers import GetChunk, GetChunkBitmap, GetManifest
@@ -145,9 +146,7 @@ class Swarm:
     async def close(self) -> None:
         """Cancel all transfers, keeping the chunks already stored."""
         tasks = [transfer.task for transfer in self._transfers.values()]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(*tasks)
 
     def _on_transfer_done(self, digest: bytes, task: "asyncio.Task[Manifest]") -> None:
         del self._transfers[digest]
@@ -249,9 +248,7 @@ class _Download:
                         hint=UNAVAILABLE_HINT,
                     )
         finally:
-            for task in downloads | bitmap_requests:
-                task.cancel()
-            await asyncio.gather(*downloads, *bitmap_requests, return_exceptions=True)
+            await cancel_and_wait(*downloads, *bitmap_requests)
         return manifest
 
     async def _wait_for_any(

@@ -29,11 +29,12 @@ def seconds_to_next_tick(period_s: float) -> float:
 SYSTEM_CLOCK = Clock(lambda: time.monotonic_ns() // 1_000_000, lambda: time.time_ns() // 1_000_000)
 
 
-async def cancel_and_wait(task: asyncio.Task[Any] | None) -> None:
-    """Cancel `task`, if given, and wait for it to finish. Any exception it raises is discarded."""
-    if task is not None:
+async def cancel_and_wait(*tasks: asyncio.Future[Any] | None) -> None:
+    """Cancel the tasks that are not None and wait for them to finish. Their exceptions are discarded."""
+    started = [task for task in tasks if task is not None]
+    for task in started:
         task.cancel()
-        await asyncio.gather(task, return_exceptions=True)
+    await asyncio.gather(*started, return_exceptions=True)
 
 
 class Listeners(list[Callable[..., object]]):

@@ -108,9 +108,7 @@ class BlobReplicator:
         """Cancel all replication jobs. Their progress stays on disk."""
         await cancel_and_wait(self._watcher)
         tasks = [job.task for job in self._jobs.values()]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(*tasks)
 
     # --- Requesting node ---
 
@@ -388,9 +386,7 @@ class _ReplicationJob:
         except Exception:
             _log.exception("blob replication failed")
         finally:
-            for task in uploads.values():
-                task.cancel()
-            await asyncio.gather(*uploads.values(), return_exceptions=True)
+            await cancel_and_wait(*uploads.values())
             if self._replicator._jobs.get(self._item) is self:
                 del self._replicator._jobs[self._item]
 

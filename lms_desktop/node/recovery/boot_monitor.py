@@ -27,7 +27,7 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine import boots
 from lms_desktop.node.machine import identity as identities
-from lms_desktop.node.machine.runtime import seconds_to_next_tick
+from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
 from lms_desktop.node.raft.configuration import quorum_size
 from lms_desktop.node.recovery.majority_rollback import MajorityRollbackDetector
 from lms_desktop.node.transport.cluster_file import LocalMachine
@@ -73,9 +73,7 @@ class BootMonitor:
 
     async def close(self) -> None:
         """Stop the tasks and save the known boots."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(*self._tasks)
         await self._save()
 
     # --- Serving ---

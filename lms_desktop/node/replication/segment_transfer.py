@@ -313,9 +313,7 @@ class _PayloadDownload:
         try:
             await asyncio.gather(*tasks)
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await cancel_and_wait(*tasks)
         return self._configurations
 
     async def _worker(self) -> None:

@@ -20,6 +20,7 @@ from typing import Final
 from zeroconf import IPVersion, ServiceStateChange, Zeroconf
 from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
 
+from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 
 SERVICE_TYPE: Final = "_lms-desktop._tcp.local."
@@ -116,9 +117,7 @@ class Discovery:
     async def close(self) -> None:
         """Stop browsing and advertising, and close the mDNS sockets."""
         await self.stop_browsing()
-        for task in self._resolve_tasks:
-            task.cancel()
-        await asyncio.gather(*self._resolve_tasks, return_exceptions=True)
+        await cancel_and_wait(*self._resolve_tasks)
         zeroconf, self._zeroconf = self._zeroconf, None
         if zeroconf is not None:
             await zeroconf.async_close()

@@ -21,6 +21,7 @@ import zmq
 from lms_desktop.errors import as_text, translatable
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.data_dir import write_atomically
+from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.authenticator import LOCAL_DOMAIN
 from lms_desktop.node.transport.sockets import NOBLOCK, SNDMORE, Context, RouterSocket
 from lms_desktop.protocol.local import (
@@ -136,9 +137,7 @@ class LocalServer:
     async def close(self) -> None:
         """Stop serving and delete `link.json`, so that apps do not wait for this node."""
         filesystem.remove(self._path, missing_ok=True)
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(*self._tasks)
         self._flush()
         if self._retry is not None:
             self._retry.cancel()

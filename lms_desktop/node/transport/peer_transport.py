@@ -28,7 +28,7 @@ from lms_desktop.node.errors import PeerError, RequestRejectedError
 from lms_desktop.node.machine.alarms import AlarmRegistry
 from lms_desktop.node.machine.boots import BootRecord, BootRegistry, BootStatus
 from lms_desktop.node.machine.identity import MachineIdentity
-from lms_desktop.node.machine.runtime import Listeners
+from lms_desktop.node.machine.runtime import Listeners, cancel_and_wait
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.transport.authenticator import FILES_DOMAIN, PEER_DOMAIN, Authenticator
 from lms_desktop.node.transport.connections import IncomingConnections
@@ -572,9 +572,7 @@ class PeerTransport:
 
     async def close(self) -> None:
         """Cancel running request handlers and close all sockets."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(*self._tasks)
         for machine in list(self._peers):
             self._close_outgoing(machine)
         for listener in self._listeners.values():
