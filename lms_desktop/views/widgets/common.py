@@ -219,16 +219,22 @@ def add_to_layout(box: QBoxLayout, items: tuple[LayoutItem, ...]) -> None:
 Margins = tuple[int, int, int, int]
 
 
-def hbox(
-    *items: LayoutItem, gap: int = 8, margins: Margins = (0, 0, 0, 0), stretch: int | None = None
-) -> QHBoxLayout:
-    """Create a horizontal layout (see `add_to_layout`). The item at index `stretch` expands."""
-    box = QHBoxLayout()
+def _fill_box(
+    box: QBoxLayout, items: tuple[LayoutItem, ...], gap: int, margins: Margins, stretch: int | None
+) -> None:
     box.setContentsMargins(*margins)
     box.setSpacing(gap)
     add_to_layout(box, items)
     if stretch is not None:
         box.setStretch(stretch, 1)
+
+
+def hbox(
+    *items: LayoutItem, gap: int = 8, margins: Margins = (0, 0, 0, 0), stretch: int | None = None
+) -> QHBoxLayout:
+    """Create a horizontal layout (see `add_to_layout`). The item at index `stretch` expands."""
+    box = QHBoxLayout()
+    _fill_box(box, items, gap, margins, stretch)
     return box
 
 
@@ -237,11 +243,7 @@ def vbox(
 ) -> QVBoxLayout:
     """Create a vertical layout (see `add_to_layout`). The item at index `stretch` expands."""
     box = QVBoxLayout()
-    box.setContentsMargins(*margins)
-    box.setSpacing(gap)
-    add_to_layout(box, items)
-    if stretch is not None:
-        box.setStretch(stretch, 1)
+    _fill_box(box, items, gap, margins, stretch)
     return box
 
 
