@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from lms_desktop.client.errors import FileWriteError
+from lms_desktop.client.files.open_files import probably_open
 from lms_desktop.client.submissions import temp_files, working_copies
 from lms_desktop.trust.errors import DecryptionError
 from lms_desktop.trust.file_encryption import decrypt_file, encrypt_file
@@ -120,6 +121,17 @@ def test_writes_through_an_open_handle_are_kept(tmp_path: Path, mia: Any, sheet:
     with sheet.open("r+b") as handle:
         sweep(tmp_path)
         handle.write(b"Mars")
+    sweep(tmp_path)
+    assert restored(mia) == {"week/planets.txt": b"Mars"}
+
+
+def test_swap_file_names_its_document_and_does_not_come_back(tmp_path: Path, mia: Any, sheet: Path) -> None:
+    swap = sheet.with_name(".planets.txt.swp")
+    with swap.open("wb"):
+        assert probably_open([sheet, swap]) == {sheet}
+        sweep(tmp_path)
+    sheet.write_bytes(b"Mars")
+    swap.unlink()
     sweep(tmp_path)
     assert restored(mia) == {"week/planets.txt": b"Mars"}
 

@@ -5,6 +5,7 @@ An editor that reads a file into memory and closes it leaves no trace, except pe
 
 import contextlib
 import os
+import re
 import time
 from collections.abc import Collection
 from pathlib import Path
@@ -14,6 +15,7 @@ import psutil
 from lms_desktop.system import filesystem
 
 STALE_LOCK_S = 12 * 3600
+_SWAP_FILE = re.compile(r"^\.(.+)\.(?:sw[nop]|kate-swp)$")
 
 
 def is_lock_file(path: Path) -> bool:
@@ -35,14 +37,18 @@ def being_edited(paths: Collection[Path]) -> set[Path]:
 
 
 def probably_open(paths: Collection[Path]) -> set[Path]:
-    """Return the paths that are being edited, or with which a running program was started."""
+    """Return the paths that are being edited, or with which a running program was started.
+
+    An open swap file is reported as the document that it belongs to.
+    """
     if not paths:
         return set()
     arguments: set[str] = set()
     for process in psutil.process_iter():
         with contextlib.suppress(psutil.Error, OSError):
             arguments.update(process.cmdline())
-    return being_edited(paths) | {path for path in paths if {str(path), path.absolute().as_uri()} & arguments}
+    edited = {path.parent / _SWAP_FILE.sub(r"\1", path.name) for path in being_edited(paths)}
+    return edited | {path for path in paths if {str(path), path.absolute().as_uri()} & arguments}
 
 
 def _has_lock_file(path: Path, oldest: float) -> bool:

@@ -31,7 +31,7 @@ import psutil
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.files import open_files
 from lms_desktop.client.files.file_names import portable_name
-from lms_desktop.client.files.generated_files import GeneratedKind, classify_paths
+from lms_desktop.client.files.generated_files import GeneratedKind, classify_paths, is_lock_file
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.session import Session
 from lms_desktop.documents.archives import is_os_metadata
@@ -286,6 +286,8 @@ def _sweep_folder(folder: Path, settle_s: float) -> None:
         try:
             before, is_edited = path.stat(), _is_edited(folder, name, original)
             stays = in_use or (is_edited and abs(time.time() - before.st_mtime) < settle_s)
+            if stays and is_lock_file(name):  # Restoring a swap file would make the editor report a crash.
+                continue
             stem = _fingerprint(name, b"")[:16]
             if is_edited:
                 target = vault / f"{stem}-{max(before.st_mtime_ns, 0):020}.enc"
