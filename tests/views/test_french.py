@@ -11,9 +11,16 @@ from lms_desktop import i18n
 from lms_desktop.resources import resource
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import ElidedLabel
+from lms_desktop.views.widgets.tables import PADDING, Table
+from tests.screens.attempts import capture_attempt
+from tests.screens.item_bank import item_bank_screens
+from tests.screens.quiz_results import quiz_result_screens
+from tests.screens.workspace import workspace_screens
 from tests.views.accessibility import find_mnemonic_clashes
 from tests.views.actor import Actor
+from tests.views.school import SEED_TIMEOUT_S, WINDOW_SIZE
 from tests.views.test_accessibility import DIALOGS, MACHINE_BY_USER, first_course, reachable_routes
+from tests.views.test_screen_tour import Inspector, format_problems
 
 pytestmark = pytest.mark.slow
 
@@ -40,6 +47,22 @@ def find_clipped_text(root: QWidget) -> list[str]:
             needed = widget.heightForWidth(widget.width())
             if needed > widget.height() + TOLERANCE_PX:
                 problems.append(f"{widget.text()!r}: {needed} in the height of {widget.height()}")
+    return problems
+
+
+def find_clipped_columns(root: QWidget) -> list[str]:
+    """Report clipped table headers, and clipped cells in columns of a fixed width."""
+    problems = []
+    for table in filter(Table.isVisible, root.findChildren(Table)):
+        for number, column in enumerate(table.rows.columns):
+            texts = [column.text(row) for row in table.rows.rows if column.width]
+            cells = max(map(table.fontMetrics().horizontalAdvance, texts), default=0) + 2 * PADDING
+            needed, width = (
+                max(cells, table.title_width(number)),
+                table.columnWidth(number),
+            )
+            if not table.isColumnHidden(number) and needed > width + TOLERANCE_PX:
+                problems.append(f"column {column.title!r}: {needed} in {width}")
     return problems
 
 
@@ -94,3 +117,28 @@ def test_french_dialogs_have_unique_mnemonics_and_no_clipping(open_app, username
             problems += find_problems(dialog, name)
             dialog.done(0)
     assert not problems, "\n".join(problems)
+
+
+class FrenchInspector(Inspector):
+    """Checks scenes of the screenshot tour, including their tables."""
+
+    def find_problems(self, root: QWidget) -> list[str]:
+        return [*find_mnemonic_clashes(root), *find_clipped_text(root), *find_clipped_columns(root)]
+
+
+TOURS = {
+    "exam": lambda camera, actor: capture_attempt(camera, actor.school),
+    "quiz results": lambda camera, actor: quiz_result_screens(camera, actor.school),
+    "item bank": lambda camera, actor: item_bank_screens(camera, actor.window),
+    "workspace and live class": lambda camera, actor: workspace_screens(
+        camera, actor.school, actor.window, first_course(actor).row.course
+    ),
+}
+
+
+@pytest.mark.parametrize("tour", TOURS)
+def test_french_lessons_have_unique_mnemonics_and_no_clipping(open_app, tour: str) -> None:
+    actor, camera = open_app("C").sign_in("omar"), FrenchInspector(WINDOW_SIZE)
+    actor.run(TOURS[tour](camera, actor), timeout_s=SEED_TIMEOUT_S)
+    assert camera.visited
+    assert not camera.problems, format_problems(camera)

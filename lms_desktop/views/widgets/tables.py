@@ -336,8 +336,8 @@ class Table(QTableView, Generic[Row]):
         """Grow fixed-width columns to fit their text, using the spare width.
 
         If not everything fits, no column grows by more than half, and muted columns give up to half their
-        width to stretch columns. An untitled column fits its content. Columns that the user has resized are
-        left alone.
+        width to stretch columns. A titled column always fits its title, and an untitled one its content.
+        Columns that the user has resized are left alone.
         """
         header, columns = self.horizontalHeader(), self.rows.columns
         available = self.viewport().width()
@@ -349,8 +349,10 @@ class Table(QTableView, Generic[Row]):
         self._preferred_width = sum(min(width, MAX_PREFERRED_WIDTH) for width in preferred)
         max_growth = MAX_RESIZE_FRACTION if sum(preferred) > available else available
         base_widths = [
-            column.width if column.title else min(need, round(column.width * (1 + MAX_RESIZE_FRACTION)))
-            for column, need in zip(columns, needed, strict=True)
+            max(column.width, self.title_width(number))
+            if column.title and column.width
+            else min(need, round(column.width * (1 + MAX_RESIZE_FRACTION)))
+            for number, (column, need) in enumerate(zip(columns, needed, strict=True))
         ]
         spare = available - sum(
             width or min(need, MIN_STRETCH_WIDTH) for width, need in zip(base_widths, needed, strict=True)
@@ -361,7 +363,7 @@ class Table(QTableView, Generic[Row]):
                 delta = 0
                 if column.title and spare > 0:
                     delta = max(
-                        0, min(needed[number] - column.width, round(column.width * max_growth), spare)
+                        0, min(needed[number] - base_widths[number], round(column.width * max_growth), spare)
                     )
                 elif column.muted and column.tone is None and squeezed:
                     min_width = max(round(column.width * MAX_RESIZE_FRACTION), header.sectionSizeHint(number))
@@ -369,6 +371,12 @@ class Table(QTableView, Generic[Row]):
                 spare -= delta
                 self._widths[number] = base_widths[number] + delta
                 header.resizeSection(number, self._widths[number])
+
+    def title_width(self, number: int) -> int:
+        """Return the pixels that a column's title needs, without the square that Qt adds for a sort arrow."""
+        header = self.horizontalHeader()
+        arrow = header.sizeHint().height() if header.isSortIndicatorShown() else 0
+        return header.sectionSizeHint(number) - arrow
 
     def _content_width(self, column: Column[Row]) -> int:
         """Measure a column's text directly. Qt's own measurement queries a dozen roles per cell."""
