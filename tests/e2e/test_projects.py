@@ -120,6 +120,8 @@ def test_project_settings_are_not_reported_as_duplicates(classroom: Classroom, t
         assert [
             duplicate.own.name for duplicate in DuplicateIndex(roster).find_duplicates(roster.rows[0])
         ] == ["p/Assets/A.cs"]
+        unpacked = next(iter(roster.files.values()))
+        assert DuplicateIndex(roster, unpacked).find_duplicates(roster.rows[0]) == ()
 
     asyncio.run(run())
 

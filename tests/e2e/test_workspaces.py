@@ -3,6 +3,7 @@
 import asyncio
 import os
 import shutil
+import zipfile
 from collections.abc import Mapping
 from contextlib import closing
 from pathlib import Path
@@ -221,11 +222,56 @@ def test_homework_comes_back_without_overwriting_work_done_since(computers: Comp
         write(stick, {"main.py": "home", "both.py": "home too", "new.py": "new"})
         await save(workspace, {"data.txt": "school", "both.py": "school too"})
         with pytest.raises(InvalidInputError, match="not the folder"):
-            await transfer.import_workspace(workspace, stick.parent)
-        await transfer.import_workspace(workspace, stick)
+            await transfer.import_workspace(workspace, Path(stick.anchor))
+        await transfer.import_workspace(workspace, stick.parent)
         assert sorted(contents(workspace).values()) == ["home", "home too", "new", "school", "school too"]
         await save(workspace, {"main.py": "later"})
         assert await transfer.import_workspace(workspace, stick) == ([], {})
+        write(stick, {"lib/util.py": "util"})
+        assert await transfer.import_workspace(workspace, stick / "lib") == (["lib/util.py"], {})
+        await transfer.export_workspace(workspace, stick.parent)
+        with pytest.raises(InvalidInputError, match="several copies"):
+            await transfer.import_workspace(workspace, stick.parent)
+
+    asyncio.run(run())
+
+
+def test_starter_zips_are_unpacked_without_being_stored_again(computers: Computers) -> None:
+    archives = {
+        "a.zip": {"main.py": "start " * 50, "lib/__init__.py": "", "out/": "", "__MACOSX/._main.py": "x"},
+        "b.zip": {"main.py": "other"},
+        "c.zip": {"../outside.py": "stays packed"},
+    }
+    for name, members in archives.items():
+        with zipfile.ZipFile(computers.folder / name, "w", zipfile.ZIP_DEFLATED) as archive:
+            for member, text in members.items():
+                archive.writestr(member, text)
+
+    async def run() -> None:
+        paths = [computers.folder / name for name in archives]
+        computers.assignment = await new_assignment(computers.room, paths=paths)
+        first = await computers.open("1")
+        (first.folder.path / "c.zip").unlink()
+        assert contents(first) == {"main.py": "start " * 50, "lib/__init__.py": "", "b/main.py": "other"}
+        assert (first.folder.path / "out").is_dir()
+        assert first.state.blobs == {}
+        await save(first, {"main.py": "mine"})
+        assert contents(await computers.open("2")) == contents(first)
+        assert (await transfer.prepare_workspace_submission(first)).unmodified_starter_files == ("b/main.py",)
+        collected = (await computers.preview()).files[0]
+        assert await storage.read_file(computers.room.instructor, collected) == b"other"
+
+    asyncio.run(run())
+
+
+def test_oversized_file_is_named_and_does_not_block_submitting(computers: Computers) -> None:
+    async def run() -> None:
+        workspace = await computers.open("1")
+        os.truncate(write(workspace.folder.path, {"log.txt": ""})[0], 21_000_000)
+        prepared = await transfer.prepare_workspace_submission(workspace)
+        assert {entry.file.name for entry in prepared.files} == set(STARTER)
+        (error,) = prepared.rejected
+        assert (error.location, error.hint) == ("log.txt", "Your files can total 20 MB.")
 
     asyncio.run(run())
 

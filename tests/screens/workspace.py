@@ -8,6 +8,7 @@ from lms_desktop.demo.programming import TITLE, seed_programming, start_workspac
 from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.submissions.workspace_dialogs import WorkspaceFilesDialog, WorkspaceHistoryDialog
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session, open_window, sign_in
 
@@ -32,6 +33,10 @@ async def workspace_screens(camera: Camera, school: DemoSchool, window: AppWindo
     workspace, _reporter = await current_page(student_window).context.workspaces.attend(assignment)
     await workspace.open()
     await camera.capture_page("workspace", student_window, Route("assignment", assignment, TITLE))
+    page = current_page(student_window)
+    await camera.capture_dialog("workspace-files", student_window, WorkspaceFilesDialog(page, workspace))
+    history = WorkspaceHistoryDialog(page, workspace, await workspace.history())
+    await camera.capture_dialog("workspace-history", student_window, history)
     await student_window.shutdown()
     student_window.close()
     await archive_assignment(staff, assignment=assignment)

@@ -23,6 +23,7 @@ from lms_desktop.client.node_client import ConnectionChanged
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.demo.school import due_in_days
 from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.materials import Material
 from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
 from lms_desktop.views.courses.dialogs import StaffDialog
 from lms_desktop.views.courses.material_dialogs import MaterialFilesDialog, PageDialog
@@ -31,7 +32,7 @@ from lms_desktop.views.shell import desktop_activity
 from lms_desktop.views.widgets.dialogs import Dialog
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.school import get_demo_person
+from tests.views.school import get_demo_person, open_session
 
 OpenApp = Callable[[str], Actor]
 
@@ -82,17 +83,14 @@ def navigate(actor: Actor, name: str, key: int = 0) -> None:
     actor.settle()
 
 
-def open_from_archive(actor: Actor, folder: Path) -> int:
-    """Open planets.txt as a working copy that belongs to no workspace, and return its assignment."""
-    with zipfile.ZipFile(folder / "task.zip", "w") as archive:
-        archive.writestr("planets.txt", "content")
-    assignment = publish(actor, [folder / "task.zip"])
-    navigate(actor, "attachments", assignment)
-    listing = actor.page.file.view
-    listing.itemActivated.emit(listing.topLevelItem(0), 0)
-    actor.settle()
+def open_material(actor: Actor, folder: Path) -> None:
+    """Open planets.txt as a working copy that belongs to no workspace."""
+    omar, paths = actor.run(open_session(actor.school, "omar")), [write(folder / "planets.txt")]
+    course = actor.run(courses_api.list_courses(omar))[0].course
+    sent = actor.run(courses_api.add_material(omar, course=course, content=Material("Sheet"), paths=paths))
+    omar.sign_out()
+    navigate(actor, "material", sent.record_id)
     actor.press("reader.outside")
-    return assignment
 
 
 def sign_out(actor: Actor, reminder: str = "") -> None:
@@ -239,7 +237,8 @@ def test_edits_are_encrypted_offered_and_submitted(
     open_app: OpenApp, tmp_path: Path, opened: list[Path]
 ) -> None:
     zofia = open_app("A").sign_in("zofia")
-    assignment = open_from_archive(zofia, tmp_path)
+    assignment = publish(zofia)
+    open_material(zofia, tmp_path)
     (sheet,) = opened
     lock = write(sheet.with_name(".~lock.planets.txt#"))
     sign_out(zofia, "Still open in another program: planets.txt")
@@ -271,7 +270,7 @@ def test_status_and_reminder_say_how_to_submit_edits(
     open_app: OpenApp, tmp_path: Path, opened: list[Path]
 ) -> None:
     zofia = open_app("A").sign_in("zofia")
-    open_from_archive(zofia, tmp_path)
+    open_material(zofia, tmp_path)
     write(opened[0].with_name(".~lock.planets.txt#"))
     write(opened[0], "Mars")
     zofia.wait_until(lambda: "1 edited file" in zofia.window.shell.status.text())

@@ -2,6 +2,7 @@
 
 import os
 import tempfile
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -35,10 +36,54 @@ def test_work_follows_the_student_and_is_submitted_in_one_click(
     zofia.wait_for_text("RECEIPT")
     assert zofia.run(zofia.page.workspace_panel.read_files()) == {"main.py": b"print(1)"}
     zofia.choose_menu_item("workspace.more", "workspace.history")
-    zofia.dialog("workspace_history").table.selectRow(1)
+    table = zofia.dialog("workspace_history").table
+    zofia.wait_until(lambda: table.rows.index(0, 1).data() == "main.py")
+    table.selectRow(1)
     zofia.press("workspace_history.ok")
     zofia.wait_until_closed("workspace_history")
     assert zofia.run(zofia.page.workspace_panel.read_files()) == {"main.py": b"content"}
+
+
+def test_student_is_told_about_changes_since_submitting(open_app: OpenApp, opened: list[Path]) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    program = write(start_working(zofia, publish(zofia)) / "main.py")
+    zofia.press("workspace.submit")
+    zofia.wait_for_text("RECEIPT")
+    assert "Changed since" not in zofia.visible_text()
+    write(program, "print(2)")
+    zofia.wait_for_text("Changed since you submitted: main.py.")
+    zofia.press("workspace.submit")
+    zofia.wait_for_text("Version 2")
+    zofia.wait_until(lambda: "Changed since" not in zofia.visible_text())
+
+
+@pytest.mark.parametrize(("attached", "name"), [("task/a.zip", "one.txt"), ("task", "task/a/one.txt")])
+def test_zip_member_opens_from_the_workspace_even_after_it_was_deleted(
+    open_app: OpenApp, tmp_path: Path, opened: list[Path], attached: str, name: str
+) -> None:
+    with zipfile.ZipFile(write(tmp_path / "task" / "a.zip"), "w") as archive:
+        archive.writestr("one.txt", "1")
+        archive.writestr("two.txt", "2")
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia, [tmp_path / attached])
+    path = start_working(zofia, assignment) / name
+    navigate(zofia, "attachments", assignment)
+    listing = zofia.page.file.view
+    listing.itemActivated.emit(listing.topLevelItem(0), 0)
+    zofia.settle()
+
+    def open_member() -> str:
+        opened.clear()
+        zofia.press("reader.outside")
+        zofia.wait_until(lambda: opened)
+        assert opened == [path]
+        return path.read_text()
+
+    assert (open_member(), path.with_name("two.txt").read_text()) == ("1", "2")
+    write(path, "edited")
+    assert open_member() == "edited"
+    path.unlink()
+    assert open_member() == "1"
 
 
 def test_attachment_that_is_saved_after_sign_out_is_encrypted_and_then_synced(

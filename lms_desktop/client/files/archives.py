@@ -4,13 +4,16 @@ Archives are untrusted. Entry names are never used as paths, extraction stops at
 oversized central directory is rejected before it is parsed.
 """
 
+import hashlib
+import io
 import stat
+import struct
 import zipfile
 import zlib
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath, PureWindowsPath
-from typing import IO
+from typing import IO, NamedTuple
 
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.documents.archives import (
@@ -21,12 +24,15 @@ from lms_desktop.documents.archives import (
 )
 from lms_desktop.i18n import _, format_decimal
 from lms_desktop.school import limits
+from lms_desktop.trust.receipts import FileEntry
 
 MAX_FILES = 200_000
 MAX_DIRECTORY_BYTES = 32 * 1024 * 1024  # ZIP central directory
 MAX_TOTAL_BYTES = 4_000_000_000
 _CHUNK_BYTES = 1024 * 1024
 _ENCRYPTED = 0x1
+_CENTRAL_HEADER = b"PK\x01\x02"
+_LOCAL_HEADER = struct.Struct("<26xHH")  # ends with the lengths of the name and of the extra field
 _JUNCTION = 0xA0000003  # IO_REPARSE_TAG_MOUNT_POINT
 
 
@@ -161,6 +167,47 @@ class ZipSource:
     def close(self) -> None:
         """Close the archive."""
         self._zip.close()
+
+
+class PackedFile(NamedTuple):
+    """A file at `offset` in a larger one. `deflated_size` is its size there, or 0 if it is not compressed."""
+
+    entry: FileEntry
+    offset: int
+    deflated_size: int
+
+
+def index_zip(data: bytes, max_files: int, max_bytes: int) -> tuple[list[PackedFile], list[str]]:
+    """Hash and locate the members of a ZIP archive, so that each can be read on its own. Blocking.
+
+    Returns:
+        The files and the folder names, not yet sanitised. Both are empty if any member is unusable or the
+        extracted files would exceed a limit.
+    """
+    if data.count(_CENTRAL_HEADER) > MAX_FILES:
+        return [], []
+    try:
+        with zipfile.ZipFile(io.BytesIO(data)) as archive:
+            infos = {zip_entry_name(info): info for info in archive.infolist()}
+            members = {name: info for name, info in infos.items() if is_file_entry(name)}
+            if (
+                len(members) > max_files
+                or sum(info.file_size for info in members.values()) > max_bytes
+                or any(_find_problem(info, name) for name, info in members.items())
+            ):
+                return [], []
+            files = []
+            for name, info in members.items():
+                with archive.open(info) as member:
+                    content = member.read(info.file_size + 1)
+                executable = bool(info.external_attr >> 16 & stat.S_IXUSR)
+                entry = FileEntry(name, len(content), hashlib.sha256(content).digest(), executable=executable)
+                header = _LOCAL_HEADER.size + sum(_LOCAL_HEADER.unpack_from(data, info.header_offset))
+                deflated_size = info.compress_size if info.compress_type == zipfile.ZIP_DEFLATED else 0
+                files.append(PackedFile(entry, info.header_offset + header, deflated_size))
+    except (zipfile.BadZipFile, zlib.error, EOFError, RuntimeError, ValueError, OverflowError):
+        return [], []
+    return files, [name for name in infos if name.endswith("/") and not is_os_metadata(name)][:max_files]
 
 
 def is_link(path: Path) -> bool:

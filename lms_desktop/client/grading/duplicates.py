@@ -1,5 +1,6 @@
 """Finds identical files in different students' submissions."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from lms_desktop.client.files.blobs import FileEntry
@@ -17,12 +18,14 @@ class DuplicateFile:
 class DuplicateIndex:
     """Finds identical files in current submissions, ignoring empty, starter and generated files."""
 
-    def __init__(self, roster: GradingRoster) -> None:
+    def __init__(self, roster: GradingRoster, unpacked: Iterable[FileEntry] = ()) -> None:
+        """`unpacked` adds the members of starter ZIP files, which the roster does not list."""
         self._files = roster.files
         self._generated = roster.generated
         self._by_hash: dict[bytes, list[tuple[GradingRow, FileEntry]]] = {}
         starter_files = roster.row.content.files
         starter_hashes = {file.sha256 for file in starter_files.files} if starter_files is not None else set()
+        starter_hashes.update(file.sha256 for file in unpacked)
         for student in roster.rows:
             for file in {file.sha256: file for file in self._files_of(student)}.values():
                 if file.size and file.sha256 not in starter_hashes:

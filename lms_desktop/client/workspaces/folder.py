@@ -36,12 +36,14 @@ class FolderListing:
     Attributes:
         files: What can be synced.
         problems: Why each other file of the student's cannot.
+        oversized: The `problems` that are due to the assignment's size limit.
         excluded: The kind of each generated file or folder.
         respelled: Old names of files that were renamed only in case, on a file system that ignores case.
     """
 
     files: dict[str, FileEntry] = field(default_factory=dict)
     problems: dict[str, str] = field(default_factory=dict)
+    oversized: set[str] = field(default_factory=set)
     excluded: dict[str, str] = field(default_factory=dict)
     respelled: set[str] = field(default_factory=set)
 
@@ -95,6 +97,7 @@ class WorkspaceFolder:
                     listing.files[name] = old.entry
                 elif status.st_size > space:
                     listing.problems[name] = _("Over the assignment's size limit.")
+                    listing.oversized.add(name)
                 else:
                     executable = bool(old and old.entry.executable)
                     listing.files[name] = FileEntry(

@@ -8,13 +8,13 @@ replaced or deleted that file. Every sign-in is a new replica, so a disk that wa
 import hashlib
 from collections.abc import Iterable
 from functools import reduce
-from itertools import accumulate
 from pathlib import PurePosixPath
 from typing import Annotated, Final
 
 from msgspec import Meta
 from msgspec.structs import replace
 
+from lms_desktop.client.files.archives import PackedFile
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.encrypted_items import ItemPlaintext
@@ -34,6 +34,7 @@ class WorkspaceFile(Record):
         time: When it was saved, in Unix ms. It only decides which side of a conflict keeps the name.
         manifest: Its blob, or None if it is empty.
         key: None for an unchanged starter file, which is read from `offset` in the assignment's own blob.
+        deflated_size: Its size there if it is a compressed member of a ZIP file, otherwise 0.
     """
 
     entry: FileEntry
@@ -42,6 +43,7 @@ class WorkspaceFile(Record):
     manifest: Hash | None
     key: Hash | None
     offset: Count = 0
+    deflated_size: Count = 0
 
     def __repr__(self) -> str:
         return f"WorkspaceFile(dot={self.dot})"
@@ -126,16 +128,16 @@ def merge_all(states: Iterable[WorkspaceState]) -> WorkspaceState:
     return reduce(lambda ours, theirs: merge(ours, theirs, (0, ours.dot[1] + 1)), states, WorkspaceState())
 
 
-def starter_state(assignment: Assignment, time: int) -> WorkspaceState:
-    """Return an assignment's attachments as a state.
+def starter_state(assignment: Assignment, starter_files: Iterable[PackedFile], time: int) -> WorkspaceState:
+    """Return an assignment's starter files as a state.
 
     A file's dot depends only on its name and content. So a workspace receives each version once, and starting
     on a second computer never conflicts with edits from the first.
     """
     if assignment.files is None:
         return WorkspaceState()
-    entries, files = assignment.files.files, []
-    for entry, offset in zip(entries, accumulate((entry.size for entry in entries), initial=0), strict=False):
+    manifest, files = assignment.files.manifest, []
+    for entry, offset, deflated_size in starter_files:
         replica = int.from_bytes(hashlib.sha256(entry.sha256 + entry.name.encode()).digest()[:6])
-        files.append(WorkspaceFile(entry, (replica, 1), time, assignment.files.manifest, None, offset))
+        files.append(WorkspaceFile(entry, (replica, 1), time, manifest, None, offset, deflated_size))
     return WorkspaceState(tuple(files), tuple(file.dot for file in files))

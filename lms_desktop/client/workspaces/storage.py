@@ -6,7 +6,8 @@ Each value carries its own key, wrapped for the student and their staff, so noth
 import asyncio
 import contextlib
 import hashlib
-from collections.abc import Iterable
+import zlib
+from collections.abc import Iterable, Sequence
 from typing import Annotated, Final, TypeVar
 
 from msgspec import Meta
@@ -22,7 +23,7 @@ from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState
 from lms_desktop.school.assignments import AssignmentRow
 from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
 from lms_desktop.school.records import blob_file_key
-from lms_desktop.school.workspaces import WorkspaceCheckpoint
+from lms_desktop.school.workspaces import Dot, WorkspaceCheckpoint
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.item_encryption import EncryptionContext, decrypt_item, unwrap_item_key
 from lms_desktop.trust.latest_value import MAX_VALUE_BYTES
@@ -74,9 +75,17 @@ async def read_decrypted(
 async def read_file(session: Session, file: WorkspaceFile) -> bytes:
     """Return a file's verified content. Raises one of `UNAVAILABLE`."""
     data = b""
-    if file.manifest is not None:
+    if file.manifest is not None and file.entry.size:
         stored = StoredFiles(session.link, file.manifest, blob_file_key(file.key) if file.key else None, ())
-        data = b"".join([block async for block in stored.read_range(file.offset, file.entry.size)])
+        # Staff read sizes that a student declared. Deflate never doubles a file.
+        size = min(file.deflated_size, 2 * file.entry.size + 1024) or file.entry.size
+        data = b"".join([block async for block in stored.read_range(file.offset, size)])
+        if file.deflated_size:
+            inflater = zlib.decompressobj(-zlib.MAX_WBITS)
+            try:
+                data = await asyncio.to_thread(inflater.decompress, data, file.entry.size)
+            except zlib.error as error:
+                raise hash_mismatch_error() from error
     digest = (await asyncio.to_thread(hashlib.sha256, data)).digest()
     if (digest, len(data)) != (file.entry.sha256, file.entry.size):
         raise hash_mismatch_error()
@@ -124,6 +133,22 @@ async def read_checkpoint(session: Session, checkpoint: WorkspaceCheckpoint) -> 
         with contextlib.suppress(WireError):
             return decode(WorkspaceState, await read_blob(session, checkpoint.blob), limit=MAX_VALUE_BYTES)
     raise hash_mismatch_error()
+
+
+async def list_changes(session: Session, history: Sequence[WorkspaceCheckpoint]) -> dict[Dot, list[str]]:
+    """Return the names that each checkpoint added, edited or deleted. `history` is newest first.
+
+    The oldest is compared with the starter files. Unavailable checkpoints are left out.
+    """
+    changes, before = {}, None
+    for checkpoint in reversed(history):
+        with contextlib.suppress(*UNAVAILABLE):
+            files = (await read_checkpoint(session, checkpoint)).files
+            if before is None:
+                before = {(file.entry.name, file.entry.sha256) for file in files if file.is_starter}
+            after = {(file.entry.name, file.entry.sha256) for file in files}
+            changes[checkpoint.dot], before = sorted({name for name, _sha256 in before ^ after}), after
+    return changes
 
 
 async def find_new_states(

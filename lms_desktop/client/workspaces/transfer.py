@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import dataclasses
 import os
 import shutil
 from collections.abc import Iterable
@@ -9,8 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from lms_desktop.client.courses.file_requirements import matches_requirements
-from lms_desktop.client.courses.versions import get_stored_files
-from lms_desktop.client.errors import ClientError, InvalidInputError, file_read_error
+from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError, file_read_error
 from lms_desktop.client.files.download import create_unique_folder, file_write_error
 from lms_desktop.client.files.file_names import portable_name, portable_paths
 from lms_desktop.client.files.placement import Placement
@@ -57,13 +57,25 @@ async def prepare_workspace_submission(workspace: Workspace) -> PreparedSubmissi
         files_to_submit(files, workspace.row.content)
     )
     names = (listing.files.keys() - {file.entry.name for file in omitted}) | listing.problems.keys()
+    names -= listing.oversized
+    hint = _("Your files can total {limit} MB.").format(limit=f"{workspace.row.content.max_bytes / 1e6:.0f}")
+    oversized = [
+        InvalidFileError(listing.problems[name], location=name, hint=hint)
+        for name in sorted(listing.oversized)
+    ]
+    if oversized and not names:
+        raise oversized[0]
     if not names:
         raise InvalidInputError(
             _("Your workspace has nothing to submit."), hint=_("Save your work in its folder first.")
         )
     placements = {workspace.folder.path / name: Placement(name) for name in sorted(names)}
-    return await prepare_submission(
+    prepared = await prepare_submission(
         workspace.session, assignment=workspace.row.assignment, paths=list(placements), placements=placements
+    )
+    starter_files = tuple(file.entry for file in workspace.starter.files.values())
+    return dataclasses.replace(
+        prepared, rejected=(*prepared.rejected, *oversized), starter_files=starter_files
     )
 
 
@@ -96,9 +108,7 @@ def _export(workspace: Workspace, parent: Path) -> Path:
     except OSError as error:
         filesystem.remove_folder(target, ignore_errors=True)
         raise file_write_error(Path(error.filename or target), error) from error
-    WorkspaceFolder(target).make_folders(
-        get_stored_files(workspace.session, workspace.row.content).empty_folders
-    )
+    WorkspaceFolder(target).make_folders(workspace.starter.folders)
     _write_base(workspace, target, listing)
     return target
 
@@ -110,7 +120,7 @@ async def import_workspace(workspace: Workspace, source: Path) -> tuple[list[str
         The names of the imported files, and the reason by name for each one that could not be imported.
 
     Raises:
-        InvalidInputError: The folder was exported from another assignment.
+        InvalidInputError: The folder was exported from another assignment, or holds several exports.
     """
     await workspace.open()
     await workspace.sync(checkpoint=True)
@@ -119,12 +129,25 @@ async def import_workspace(workspace: Workspace, source: Path) -> tuple[list[str
     return result
 
 
-def _import(workspace: Workspace, source: Path) -> tuple[list[str], dict[str, str]]:
-    current, base = workspace.state.by_name, _read_base(source)
-    if base is None:  # The student may have chosen the stick instead of the folder on it.
-        is_wrong = any(source.glob(f"*/{EXPORT_MARKER}")) or source == source.parent
+def _find_export(workspace: Workspace, chosen: Path) -> Path:
+    """Return the folder to import. The student may have chosen the stick, or a folder inside the export."""
+    assignment = workspace.row.assignment
+    if base := _read_base(chosen):
+        is_wrong = base.assignment != assignment
     else:
-        is_wrong = base.assignment != workspace.row.assignment
+        children = sorted(marker.parent for marker in chosen.glob(f"*/{EXPORT_MARKER}"))
+        bases = {folder: base for folder in children or chosen.parents if (base := _read_base(folder))}
+        exports = [folder for folder, base in bases.items() if base.assignment == assignment]
+        if len(exports) > 1:
+            raise InvalidInputError(
+                _("This folder has several copies of your workspace."),
+                hint=_("Choose the one that you edited: {names}.").format(
+                    names=", ".join(folder.name for folder in exports)
+                ),
+            )
+        if exports:
+            return exports[0]
+        is_wrong = bool(children or bases) or chosen in (chosen.parent, Path.home())
     if is_wrong:
         raise InvalidInputError(
             _("This is not the folder of this assignment."),
@@ -132,6 +155,12 @@ def _import(workspace: Workspace, source: Path) -> tuple[list[str], dict[str, st
                 title=portable_name(workspace.row.content.title)
             ),
         )
+    return chosen
+
+
+def _import(workspace: Workspace, chosen: Path) -> tuple[list[str], dict[str, str]]:
+    source = _find_export(workspace, chosen)
+    current, base = workspace.state.by_name, _read_base(source)
     entries = base.files if base else [file.entry for file in current.values() if file.is_starter]
     hashes, listing, imported = {entry.name: entry.sha256 for entry in entries}, _scan(workspace, source), []
     listing.files.pop(EXPORT_MARKER, None)

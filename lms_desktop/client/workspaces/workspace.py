@@ -6,6 +6,7 @@ submits or exports the workspace, so that files do not change under an editor.
 
 import asyncio
 import contextlib
+import hashlib
 import os
 import secrets
 import time
@@ -16,9 +17,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.courses.versions import get_stored_files
+from lms_desktop.client.courses.starter_files import StarterFiles, load_starter_files
 from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError, NodeRequestError
 from lms_desktop.client.files.blobs import Progress, upload_files
+from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.latest_values import ValueWriter, put_value
 from lms_desktop.client.session import Session
@@ -33,7 +35,7 @@ from lms_desktop.client.workspaces.state import (
     starter_state,
 )
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.assignments import Assignment, AssignmentRow
 from lms_desktop.school.records import blob_file_key
 from lms_desktop.school.workspaces import Dot, WorkspaceCheckpoint
 from lms_desktop.trust.item_encryption import generate_item_key
@@ -74,6 +76,8 @@ class Workspace:
         self.session, self.row = session, row
         self.folder = WorkspaceFolder(locate_workspace(session, row.assignment, row.content.title))
         self.state, self.listing = WorkspaceState(), FolderListing()
+        self.starter = StarterFiles()
+        self._starter_source: Assignment | None = None
         self.is_open = False
         self.is_durable = self.is_complete = True
         self.error = ""
@@ -136,7 +140,7 @@ class Workspace:
             states, self.is_complete = await storage.find_new_states(
                 session, (state for _received, state in values), history, self.state
             )
-            starter, merged = starter_state(self.row.content, self.row.timestamp), self.state
+            starter, merged = await self._load_starter(), self.state
             for state in (*states, starter):
                 if not merged.clock or not all(map(merged.has_seen, state.clock)):
                     merged = await asyncio.to_thread(merge, merged, state, self._next_dot())
@@ -153,8 +157,7 @@ class Workspace:
                 for received, state in values
                 if state.dot[0] != self._replica and merged.has_seen(state.dot)
             ]
-            folders = get_stored_files(session, self.row.content).empty_folders
-            await asyncio.to_thread(self.folder.make_folders, folders)
+            await asyncio.to_thread(self.folder.make_folders, self.starter.folders)
         with contextlib.suppress(ClientError):  # `error` reports it, and the student can work meanwhile
             await self.sync()
 
@@ -195,6 +198,25 @@ class Workspace:
             files = (replace(file, dot=dot, time=now) for file in earlier.files)
             await self._check_out(self.state.advance(files, dot, now), None)
         await self.sync()
+
+    async def add_if_missing(self, name: str, data: bytes) -> Path:
+        """Write a file into the open folder unless it exists, and return its path. `name` is sanitised."""
+        (name,) = portable_paths([name])
+        path = self.folder.path / name
+        if not await asyncio.to_thread(path.is_file):
+            digest = (await asyncio.to_thread(hashlib.sha256, data)).digest()
+            await asyncio.to_thread(self.folder.write, FileEntry(name, len(data), digest), data, None)
+        return path
+
+    async def _load_starter(self) -> WorkspaceState:
+        content = self.row.content
+        if content != self._starter_source:
+            try:
+                self.starter, self._starter_source = await load_starter_files(self.session, content), content
+            except storage.UNAVAILABLE:  # The student's own files must still open.
+                self.is_complete = False
+                return WorkspaceState()
+        return starter_state(content, self.starter.files.values(), self.row.timestamp)
 
     def _next_dot(self) -> Dot:
         self._counter += 1

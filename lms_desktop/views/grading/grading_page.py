@@ -246,6 +246,7 @@ class GradingPage(Page):
             self._score_quiz()
         roster = await self._rubric_actions.prepare(roster)
         self.show_roster(roster, is_stale=saves_before != self.autosaver.completed_saves)
+        await self._duplicates_banner.load_starter(roster.row.content)
         self._duplicates_banner.set_roster(roster, self._row)
         claims = await claims_api.list_claims(self.session, assignment=self._assignment)
         header = _("Submissions lost during a system recovery (verified by receipt):")

@@ -2,9 +2,11 @@
 
 from collections.abc import Sequence
 
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.workspaces.storage import list_changes
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _
-from lms_desktop.school.workspaces import WorkspaceCheckpoint
+from lms_desktop.school.workspaces import Dot, WorkspaceCheckpoint
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import label
 from lms_desktop.views.widgets.dialogs import Dialog
@@ -46,13 +48,17 @@ class WorkspaceHistoryDialog(Dialog):
     """Restores one of a workspace's checkpoints."""
 
     def __init__(self, page: Page, workspace: Workspace, versions: Sequence[WorkspaceCheckpoint]) -> None:
-        super().__init__(page, "workspace_history", _("Earlier versions"), _("&Restore"), page.messages)
+        super().__init__(
+            page, "workspace_history", _("Earlier versions"), _("&Restore"), page.messages, width=720
+        )
+        self._changes: dict[Dot, str] = {}
         self._page, self._workspace = page, workspace
         self.table: Table[WorkspaceCheckpoint] = Table(
             "workspace_history.table",
             _("Earlier versions"),
             [
-                Column(_("Saved"), lambda row: format_datetime(row.time, page.context.zone, now_ms())),
+                Column(_("Saved"), lambda row: format_datetime(row.time, page.context.zone, now_ms()), 210),
+                Column(_("Changed files"), lambda row: self._changes.get(row.dot, "")),
                 Column(_("Files"), lambda row: str(row.file_count), 80, right=True),
                 Column(_("Size"), lambda row: format_size(row.size), 110, right=True),
             ],
@@ -69,6 +75,12 @@ class WorkspaceHistoryDialog(Dialog):
         self.add(label(text, wrap=True), self.table)
         self.submit_button.setEnabled(bool(versions))
         self.on_submit = self._restore
+        self.tasks.start(self._show_changes(versions))
+
+    async def _show_changes(self, versions: Sequence[WorkspaceCheckpoint]) -> None:
+        changes = await list_changes(self._workspace.session, versions)
+        self._changes = {dot: summarize_names(names) for dot, names in changes.items() if names}
+        self.table.viewport().update()
 
     async def _restore(self) -> None:
         if (version := self.table.selected_row()) is not None:

@@ -11,6 +11,7 @@ from shiboken6 import isValid
 
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
+from lms_desktop.client.submissions.submit import PreparedSubmission, new_selection
 from lms_desktop.client.workspaces import transfer
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.workspace import Workspace
@@ -48,6 +49,8 @@ class WorkspacePanel(Card):
         self.workspace: Workspace
         self._reporter: PresenceReporter
         self._is_loaded = self._exists = self._can_submit = False
+        self._submitted: PreparedSubmission | None = None
+        self._unsubmitted = Banner()
         self._task: asyncio.Task[Any] | None = None
         self._open = button(
             _("Start &working"),
@@ -106,7 +109,7 @@ class WorkspacePanel(Card):
         self._code = CodeButtons(page, assignment, self.read_files)
         self._code.tested.connect(self.report_tests)
         header = hbox(label(_("Workspace"), "section"), None, self._hand, more)
-        add_to_layout(self.body, (header, self._queued, self._status, self._warning))
+        add_to_layout(self.body, (header, self._queued, self._status, self._warning, self._unsubmitted))
         notice = _(
             "Course staff can see that you are here and how many tests you pass, and can collect these "
             "files. They cannot see your screen."
@@ -128,6 +131,14 @@ class WorkspacePanel(Card):
         if not self._is_loaded:
             self._is_loaded = True
             self._page.tasks.start(self._find_earlier_work())
+        self._page.tasks.start(self._load_submitted(details), key="workspace_submitted")
+        self.update_status()
+
+    async def _load_submitted(self, details: AssignmentDetails) -> None:
+        if details.current_version and self._can_submit and not details.pending:
+            self._submitted = await new_selection(self._page.session, assignment=self._assignment)
+        else:
+            self._submitted = None
         self.update_status()
 
     async def _find_earlier_work(self) -> None:
@@ -154,6 +165,7 @@ class WorkspacePanel(Card):
         )
         self._status.setText(status)
         self._warning.set_message(_warning_text(workspace), "warning")
+        self._unsubmitted.set_message(_unsubmitted_text(workspace, self._submitted), "warning")
         self._submit.setVisible(is_started and self._can_submit)
         self._code.set_file_names(list(workspace.listing.files))
         self._code.setVisible(is_started)
@@ -246,6 +258,21 @@ def _status_text(workspace: Workspace) -> str:
     if excluded := workspace.listing.excluded:
         parts.append(_("excluded: {names}").format(names=summarize_names(list(excluded))))
     return "  ·  ".join(parts)
+
+
+def _unsubmitted_text(workspace: Workspace, submitted: PreparedSubmission | None) -> str:
+    if submitted is None or submitted.previous is None:
+        return ""
+    hashes = {file.sha256 for file in submitted.previous_files}
+    names = [
+        file.entry.name
+        for file in transfer.files_to_submit(workspace.state.files, workspace.row.content)
+        if not file.is_starter
+        and file.time > submitted.previous.queued_at
+        and file.entry.sha256 not in hashes
+    ]
+    text = _("Changed since you submitted: {names}. Submit again to include the changes.")
+    return text.format(names=summarize_names(names)) if names else ""
 
 
 def _warning_text(workspace: Workspace) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Callable, Sequence
 
 from PySide6.QtCore import QUrl, Signal
@@ -17,7 +18,7 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.school.assignments import RequiredFile
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.external_links import describe_link, open_in_browser
-from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.viewer.file_actions import FileActions, show_folder
 from lms_desktop.views.viewer.file_view import FileView
 from lms_desktop.views.widgets.common import (
     EmptyState,
@@ -170,22 +171,34 @@ class AssignmentFilesPage(FilesPage):
 
     def open_externally(self) -> None:
         """Open a student's own version of the current file, from their workspace."""
-        file = self.chooser.currentData()
-        if self.session.person.role is Role.STUDENT and self.file.has_file and self.file.export_name == file:
-            self.tasks.start(self._open_in_workspace(file), key="workspace")
+        if self.session.person.role is Role.STUDENT and self.file.has_file:
+            self.tasks.start(self._open_in_workspace(), key="workspace")
         else:
             super().open_externally()
 
-    async def _open_in_workspace(self, file: FileEntry) -> None:
+    async def _open_in_workspace(self) -> None:
+        source, siblings, data = self.file.path, self.file.siblings(), await self.file.data()
         workspace, _reporter = await self.context.workspaces.attend(self.route.key)
-        if workspace.row.quiz is None:
-            await workspace.open()
-            self.context.workspaces.wake(self.route.key)
-        if file.name in workspace.listing.files.keys() | workspace.listing.problems.keys():
-            notice = _("Opening {name} from your workspace. Course staff can collect what you save.")
-            self.files.reopen(workspace.folder.path / file.name, notice)
-        else:
+        if workspace.row.quiz is not None:
             super().open_externally()
+            return
+        await workspace.open()
+        self.context.workspaces.wake(self.route.key)
+        *archives, name = source
+        if not archives and name in workspace.starter.unpacked:
+            show_folder(workspace.folder.path)
+            return
+        if source in workspace.starter.files:
+            name = workspace.starter.files[source].entry.name
+        elif archives:  # An archive that stayed packed is extracted into a folder of its name.
+            folder = "/".join(posixpath.splitext(archive)[0] for archive in archives)
+            name = f"{folder}/{siblings.current if siblings else name}"
+            if siblings:
+                self.messages.info(_("Opening {name} ...").format(name=name))
+                async for sibling, content in siblings.contents:
+                    await workspace.add_if_missing(f"{folder}/{sibling}", content)
+        notice = _("Opening {name} from your workspace. Course staff can collect what you save.")
+        self.files.reopen(await workspace.add_if_missing(name, data), notice)
 
     def tutor_route(self) -> Route | None:
         """Return the route to the course's tutor, with this assignment selected."""
