@@ -341,7 +341,7 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
         await wait_for_render(window)
         camera.capture(name, window)
     context = shell.context
-    card = page.assignments[0]
+    card = next(row for row in page.assignments if not row.archived)
     for name, dialog in (
         ("course-dialog", CourseDialog(window, context, page.row, lambda: None)),
         ("assignment-dialog", AssignmentDialog(window, context, first.course, card, lambda: None)),
@@ -350,11 +350,15 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     await camera.capture_dialog("pin", window, PinDialog(window, session, shell.messages))
     await camera.capture_page("courses", window, Route("courses"))
     await camera.capture_page("settings-staff", window, Route("settings"))
-    route = Route("grading", page.assignments[0].assignment, page.row.content.title)
+    route = Route("grading", card.assignment, page.row.content.title)
     await camera.capture_page("grading", window, route)
     shell.show_shortcuts()
     await camera.capture_open_dialog("keyboard", window, "shortcuts")
     grading = current_page(window)
+    grading.list.select(
+        next(row.student for row in grading.list.rows.rows if row.versions and not row.released)
+    )
+    await wait_for_render(window)
     grading.form.points.setText("17.5")
     grading.form.points.textEdited.emit("17.5")
     grading.form.feedback.setPlainText("Good: every step is shown. Say in part B why the loop must end.")
@@ -429,7 +433,7 @@ async def capture_assistant(camera: Camera, school: DemoSchool) -> None:
     window.findChild(QTabWidget, "course.tabs").setCurrentIndex(3)
     await wait_for_render(window)
     camera.capture("assistant-people", window)
-    work, title = page.assignments[0], page.row.content.title
+    work, title = next(row for row in page.assignments if not row.archived), page.row.content.title
     for screen, number in (
         ("grading", work.assignment),
         ("roster", work.assignment),

@@ -42,7 +42,7 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
     assert session is not None
     assert shell is not None
     context, course = shell.context, page.row.course
-    card, material = page.assignments[0], page.materials[0]
+    card, material = next(row for row in page.assignments if not row.archived), page.materials[0]
     students = [member for member in page.members if not member.staff]
     if not page.announcements:
         await announcements.publish(

@@ -12,7 +12,7 @@ from lms_desktop.views.grading.regrade_requests import RegradeSettingsDialog
 from lms_desktop.views.grading.rubric_editor import RubricDialog
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.submissions.rubric_card import RegradeRequestDialog
-from tests.views.barrier import wait_for_render
+from tests.views.barrier import wait_for_render, wait_until_shown
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session
 
@@ -33,6 +33,7 @@ async def rubric_screens(camera: Camera, school: DemoSchool, window: AppWindow) 
     )
     await wait_for_render(window)
     page.list.select(mia.person.number)
+    await wait_until_shown(lambda: page.form.open_request is not None)
     await wait_for_render(window)
     camera.capture("grading-rubric", window)
     page.form.reply_button.click()
