@@ -2,6 +2,7 @@
 
 import posixpath
 import re
+import sys
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
@@ -115,7 +116,7 @@ class Autograder:
         """Remove an enclosing folder and the student's pytest hooks, and add the instructor's files."""
         scripts = [name for name in submitted if f"/{name}".endswith(f"/{self._script}")]
         root = min(scripts, key=len).removesuffix(self._script) if scripts else ""
-        imported = re.findall(r"^[ \t]*(?:from|import) +(\w+)", case.text, re.MULTILINE)
+        imported = re.findall(r"^[ \t]*(?:from|import) +([\w.]+)", case.text, re.MULTILINE)
         if case.kind is CaseKind.UNIT and any(f"{module}.py" in submitted for module in imported):
             root = ""  # not a folder of old versions that happens to have the script
         folders = {posixpath.dirname(name) for name in submitted if name.endswith(".py")}
@@ -123,6 +124,8 @@ class Autograder:
             folder = folders.pop()
             is_package = any(f"{word} {folder}" in case.text for word in ("from", "import"))
             root = "" if is_package else f"{folder}/"
+        if not scripts:
+            root = _module_folder(imported, submitted) or root
         outside_first = sorted(submitted, key=lambda name: name.startswith(root))
         files = {name.removeprefix(root): submitted[name] for name in outside_first}
         files = {
@@ -173,6 +176,14 @@ class Autograder:
                 results.setdefault(only_test, _explain(run))
             if len(results) in (len(finished), len(names)):
                 return [CaseResult(case, name, *(results.get(name) or _explain(run))) for name in names]
+
+
+def _module_folder(imported: Sequence[str], files: ProgramFiles) -> str:
+    """Return the outermost folder, as a path prefix, that holds one of the modules and is not a package."""
+    wanted = {f"{module}.py" for module in imported if module not in sys.stdlib_module_names}
+    folders = [name.removesuffix(base) for name in files if (base := posixpath.basename(name)) in wanted]
+    folder = min(folders, key=len, default="")
+    return "" if f"{folder}__init__.py" in files else folder
 
 
 def _required_tests(discovered: list[str], collected: list[str], file: str) -> list[str]:

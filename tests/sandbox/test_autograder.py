@@ -74,6 +74,19 @@ def test_a_visible_case_sees_no_answers_or_hidden_files(sandbox: Sandbox) -> Non
     assert score(Autograder(sandbox, cases).grade(files), 100) == 100
 
 
+@pytest.mark.parametrize(
+    ("module", "other_files"),
+    [("leap", ()), ("leap", ("leap/old/leap.py", "b/random.py")), ("leap.leap", ("b/other.py",))],
+)
+def test_unit_tests_find_their_module_in_a_folder(
+    sandbox: Sandbox, module: str, other_files: tuple[str, ...]
+) -> None:
+    source = f"import random\nfrom {module} import DONE\ndef test_a(): assert DONE"
+    files = {"leap/leap.py": b"DONE = True", **dict.fromkeys(other_files, b"")}
+    [result] = Autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)]).grade(files)
+    assert result.passed, result.message
+
+
 def test_command_line_reports_every_folder(tmp_path: Path) -> None:
     write_class(tmp_path)
     report = tmp_path / "out.json"
