@@ -21,7 +21,6 @@ from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
-    ElidedLabel,
     RowButton,
     button,
     clear_layout,
@@ -116,7 +115,7 @@ def create_source_card(
     if not source.quote:
         quote.hide()
     lead = [pill(str(number), "accent")] if number else []
-    heading = hbox(*lead, ElidedLabel(source.location, "strong"), gap=8, stretch=len(lead))
+    heading = hbox(*lead, label(source.location, "strong", wrap=True), gap=8, stretch=len(lead))
     content = hbox(
         vbox(heading, quote, gap=4),
         IconLabel("chevron-right", "muted", 16),
