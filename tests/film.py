@@ -53,7 +53,7 @@ CAPTION_HEIGHT = 56  # pixels
 POINTER = QPolygonF([QPointF(*at) for at in ((0, 0), (0, 17), (4, 13), (7, 19), (10, 18), (7, 12), (12, 12))])
 ASSIGNMENT = "Search by Halves"
 QUIZ = "Quiz: check your understanding"
-QUESTION = "i dont get why its so fast with a million numbers??"
+QUESTION = "how does insertion sort work?"
 
 
 class Recorder:
