@@ -185,6 +185,7 @@ class KeyboardDriver(GuiDriver):
         await self.activate()
         await self.set_text("signin.username", username)
         await self.press("Return")
+        await until(self.active_widgets("signin.passphrase")[0].hasFocus, "the focus in the passphrase")
         await self.write(get_demo_person(self.school, username).passphrase)
         await self.press("Return")
         await self.settle()
