@@ -116,7 +116,7 @@ class Autograder:
         """Remove an enclosing folder and the student's pytest hooks, and add the instructor's files."""
         scripts = [name for name in submitted if f"/{name}".endswith(f"/{self._script}")]
         root = min(scripts, key=len).removesuffix(self._script) if scripts else ""
-        imported = re.findall(r"^[ \t]*(?:from|import) +([\w.]+)", case.text, re.MULTILINE)
+        imported = _imported_modules(case)
         if case.kind is CaseKind.UNIT and any(f"{module}.py" in submitted for module in imported):
             root = ""  # not a folder of old versions that happens to have the script
         folders = {posixpath.dirname(name) for name in submitted if name.endswith(".py")}
@@ -175,7 +175,22 @@ class Autograder:
             if (only_test := run.text("started")) in names:
                 results.setdefault(only_test, _explain(run))
             if len(results) in (len(finished), len(names)):
-                return [CaseResult(case, name, *(results.get(name) or _explain(run))) for name in names]
+                break
+        status, message = _explain(run)
+        if self._tests_lack_a_package(case, files, message):
+            status = CaseStatus.UNSUPPORTED
+        return [CaseResult(case, name, *results.get(name, (status, message))) for name in names]
+
+    def _tests_lack_a_package(self, case: CodeTest, files: ProgramFiles, message: str) -> bool:
+        """Return whether one of a test file's imports failed although the student's module is present."""
+        modules = {name.partition(".")[0] for name in _imported_modules(case)}
+        submitted = files.keys() - {other.name for other in self._cases if other.kind is CaseKind.SUPPORT}
+        has_solution = any(f"{module}.py" in submitted for module in modules)
+        return has_solution and any(f"No module named '{module}'" in message for module in modules)
+
+
+def _imported_modules(case: CodeTest) -> list[str]:
+    return re.findall(r"^[ \t]*(?:from|import) +([\w.]+)", case.text, re.MULTILINE)
 
 
 def _module_folder(imported: Sequence[str], files: ProgramFiles) -> str:

@@ -180,3 +180,16 @@ def test_tests_that_need_a_testing_package_do_not_score_zero(sandbox: Sandbox) -
     source = "from gradescope_utils.autograder_utils import decorators\nimport main\ndef test_a(): pass"
     results = Autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)]).grade({"main.py": b""})
     assert [result.status for result in results] == ["unsupported"]
+
+
+@pytest.mark.parametrize(
+    ("files", "status"),
+    [({"main.py": b""}, "unsupported"), ({"main.py": b"import maths"}, "error"), ({"mian.py": b""}, "error")],
+)
+def test_an_unknown_package_in_the_tests_is_not_blamed_on_the_student(
+    sandbox: Sandbox, files: dict[str, bytes], status: str
+) -> None:
+    source = "import helper\nimport main\nfrom networkx.classes import Graph\ndef test_a(): pass"
+    cases = [CodeTest(CaseKind.UNIT, "test_a.py", source), CodeTest(CaseKind.SUPPORT, "helper.py")]
+    results = Autograder(sandbox, cases).grade({"helper.py": b""} | files)
+    assert [result.status for result in results] == [status]
