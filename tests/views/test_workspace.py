@@ -120,7 +120,13 @@ def test_student_is_warned_about_every_save_that_is_not_synced(open_app: OpenApp
     statuses = dict(zofia.dialog("workspace_files").table.rows.rows)
     assert statuses == {"film.mp4": "Over the assignment's size limit.", "late.py": "Synced"}
     zofia.press("workspace_files.ok")
-    sign_out(zofia, "Edited on this computer only: film.mp4.")
+    zofia.window.sign_out()
+    advice = zofia.visible_text(zofia.dialog("reminder"))
+    assert "Edited on this computer only: film.mp4." in advice
+    assert "size limit" in advice
+    assert "Add edited file" not in advice
+    zofia.press("reminder.ok", settle=False)
+    zofia.wait_until(lambda: zofia.window.session is None)
 
 
 def test_staff_follow_the_class_and_collect_with_names_hidden(open_app: OpenApp, opened: list[Path]) -> None:

@@ -16,6 +16,7 @@ from lms_desktop.client.files.open_files import probably_open
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import unsubmitted, working_copies
 from lms_desktop.client.submissions.working_copies import EditedFile
+from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
@@ -33,13 +34,14 @@ class Reminders:
     assignments: dict[int, str]
     open_files: list[str]
     edited_files: list[str]
-    has_edits: bool  # some changes, in open or closed files, exist only on this computer
+    has_edits: bool  # some changes outside workspaces, in open or closed files, exist only on this computer
+    sync_problems: list[str]  # why workspace files are not synced
 
     def __bool__(self) -> bool:
         return bool(self.assignments or self.open_files or self.edited_files)
 
 
-async def load_reminders(session: Session) -> Reminders:
+async def load_reminders(session: Session, workspaces: Sequence[Workspace]) -> Reminders:
     """Return what the user should know before leaving. An unreachable node does not prevent sign-out."""
     assignments = {}
     with contextlib.suppress(ClientError, TimeoutError):
@@ -47,11 +49,13 @@ async def load_reminders(session: Session) -> Reminders:
             assignments = await unsubmitted.assignment_titles(session)
     still_open = await asyncio.to_thread(lambda: probably_open(working_copies.modification_times(session)))
     edited = await asyncio.to_thread(working_copies.list_edited_files, session)
+    folders = {workspace.folder.path for workspace in workspaces}
     return Reminders(
         assignments,
         sorted(path.name for path in still_open),
         [file.name for file in edited if file.needs_reminder and file.path not in still_open],
-        any(file.needs_reminder for file in edited),
+        any(file.needs_reminder and folders.isdisjoint(file.path.parents) for file in edited),
+        sorted({reason for workspace in workspaces for reason in workspace.listing.problems.values()}),
     )
 
 
@@ -88,6 +92,8 @@ class ReminderDialog(Dialog):
         ):
             if names:
                 self.add(Banner(text.format(names=summarize_names(names)), "warning"))
+        for reason in pending.sync_problems:
+            self.add(label(reason, wrap=True))
         if pending.has_edits:
             self.add(label(_next_step(context.session), wrap=True))
         self.add(label(_("You can continue the next time you sign in on this computer."), wrap=True))

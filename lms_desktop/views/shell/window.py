@@ -530,7 +530,7 @@ class AppWindow(QWidget):
             if shell.context.workspaces.opened:
                 self.show_view(EmptyState("clock", _("Saving your workspace ...")))
                 await shell.context.workspaces.flush()
-            if pending := await load_reminders(shell.session):
+            if pending := await load_reminders(shell.session, shell.context.workspaces.opened):
                 self.show_view(shell)
                 self._idle_timer.restart()
                 dialog = ReminderDialog(self, shell.context, pending, action)
