@@ -476,7 +476,7 @@ def test_stale_local_draft_does_not_hide_a_newer_grade(graders: GradingFixture) 
             School(first.cluster_id, first.school, first.zone),
             first.person,
             first.keys,
-            graders.classroom.school.folder / "another seat",
+            graders.classroom.school.folder / "another computer",
         )
         await grades.save_grade_draft(
             other_machine, assignment=assignment, row=await row("long"), points=700, feedback=""

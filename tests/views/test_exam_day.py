@@ -83,16 +83,16 @@ def write_exam(omar: Actor, course: int, gift: Path) -> int:
 
 async def enrol_class(school: DemoSchool, omar: Session, nodes: list[DemoNode]) -> tuple[int, list[Session]]:
     ines, students = await open_session(school, "ines"), []
-    for seat in range(12):
-        invitation = await add_person(ines, person=NewPerson(f"student{seat}", f"Student {seat:02}"))
-        students.append(await school.first_sign_in(nodes[seat % len(nodes)], invitation))
+    for index in range(12):
+        invitation = await add_person(ines, person=NewPerson(f"student{index}", f"Student {index:02}"))
+        students.append(await school.first_sign_in(nodes[index % len(nodes)], invitation))
     course = (await create_course(omar, Course("Arithmetic", "AR-1", ""))).record_id
     await enrol(omar, course=course, students=tuple(student.person.number for student in students))
     return course, students
 
 
 class ExamRoom:
-    """Answers questions by seat, and records each acknowledged answer with the points that it deserves."""
+    """Answers for each student, and records each acknowledged answer with the points that it deserves."""
 
     def __init__(self, run: Runner) -> None:
         self._run = run
@@ -101,14 +101,14 @@ class ExamRoom:
         self.acknowledged: dict[int, dict[int, tuple[str, int]]] = defaultdict(dict)
 
     def answer(self, positions: range) -> None:
-        attempts = self.clients | {seat: actor.page.view.attempt for seat, actor in self.windows.items()}
+        attempts = self.clients | {index: actor.page.view.attempt for index, actor in self.windows.items()}
         for position in positions:
-            for seat, attempt in attempts.items():
+            for index, attempt in attempts.items():
                 prompt = attempt.prompts[position]
-                text, _points = self.acknowledged[seat][prompt.item] = self._choose(seat, prompt)
-                if seat in self.windows:
-                    self.windows[seat].press(f"attempt.question.{position}", settle=False)
-                    self.windows[seat].type(f"item.{prompt.item}.answer", text)
+                text, _points = self.acknowledged[index][prompt.item] = self._choose(index, prompt)
+                if index in self.windows:
+                    self.windows[index].press(f"attempt.question.{position}", settle=False)
+                    self.windows[index].type(f"item.{prompt.item}.answer", text)
                 else:
                     attempt.answer(Response(prompt.item, (text,)))
         self._run.until(
@@ -116,15 +116,15 @@ class ExamRoom:
         )
 
     @staticmethod
-    def _choose(seat: int, prompt: ItemPrompt) -> tuple[str, int]:
+    def _choose(index: int, prompt: ItemPrompt) -> tuple[str, int]:
         if prompt.kind == "essay":
-            return f"Add it to itself, says {seat}", 50
+            return f"Add it to itself, says {index}", 50
         number = int(prompt.text.split()[1])
-        return (str(2 * number), 100) if number > seat else ("1", 0)
+        return (str(2 * number), 100) if number > index else ("1", 0)
 
 
-def monitor_row(omar: Actor, seat: int) -> MonitorRow:
-    return omar.page.students.table.rows.rows[seat]
+def monitor_row(omar: Actor, index: int) -> MonitorRow:
+    return omar.page.students.table.rows.rows[index]
 
 
 def grade_and_release(omar: Actor, students: list[Session]) -> None:
@@ -160,13 +160,13 @@ def test_every_acknowledged_answer_is_scored_and_released(
     omar.window.shell.navigate(Route("quiz", exam))
     omar.press("monitor.start")
     confirm(omar, "start_exam")
-    for seat, node in enumerate((doomed, front, back)):
+    for index, node in enumerate((doomed, front, back)):
         run(node.link.call(CatchUp()))
-        room.windows[seat] = actor = open_app(node.name).sign_in(f"student{seat}")
+        room.windows[index] = actor = open_app(node.name).sign_in(f"student{index}")
         actor.window.shell.navigate(Route("assignment", exam))
         actor.press("quiz.start")
-    room.clients = {seat: run(start_attempt(students[seat], exam)) for seat in range(3, 12)}
-    autosaving = {seat: asyncio.ensure_future(attempt.run()) for seat, attempt in room.clients.items()}
+    room.clients = {index: run(start_attempt(students[index], exam)) for index in range(3, 12)}
+    autosaving = {index: asyncio.ensure_future(attempt.run()) for index, attempt in room.clients.items()}
     room.answer(range(5))
 
     if (successor := run(find_leader(school.nodes))) is not leader:  # A busy computer causes elections.
@@ -201,10 +201,10 @@ def test_every_acknowledged_answer_is_scored_and_released(
     confirm(omar, "end_exam")
     omar.wait_for_text("12 of 12 submitted")
     omar.settle()
-    assert [monitor_row(omar, seat).status[0] for seat in range(12)] == ["Submitted"] * 11 + ["Collected"]
+    assert [monitor_row(omar, index).status[0] for index in range(12)] == ["Submitted"] * 11 + ["Collected"]
     for actor in (stranded, *room.windows.values()):
         actor.close()
     grade_and_release(omar, students)
     assert {
-        seat: run(released_answers(student, exam)) for seat, student in enumerate(students)
+        index: run(released_answers(student, exam)) for index, student in enumerate(students)
     } == room.acknowledged

@@ -14,9 +14,11 @@ from lms_desktop.client.autograding.suites import (
     check_suite,
     fit_rubric,
     load_suite,
+    prepare_rubric,
     save_suite,
 )
 from lms_desktop.client.courses import copy, drafts
+from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.drafts import TextDraft
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.grades import load_grading_roster, save_grade_draft
@@ -177,6 +179,16 @@ def test_autograding_fills_drafts_and_keeps_manual_scores(grader: Actor, assignm
     assert not any(row.released for row in roster().rows)
 
 
+def test_autograding_keeps_a_score_that_two_graders_dispute(grader: Actor, scenario, assignment) -> None:
+    session = grader.page.session
+    roster = grader.run(load_grading_roster(session, assignment=assignment))
+    where = {"assignment": assignment, "row": roster.rows[0], "rubric": roster.rubric}
+    for staff, points in ((session, 50), (scenario.colleague, 75)):
+        grader.run(save_criterion_scores(staff, scores={CRITERION_IDS[False]: (points, "")}, **where))
+    assert autograde(grader, assignment) == [None, 1_000, None]
+    assert grader.find("autograde.replace").isVisible()
+
+
 def test_run_takes_input_links_tracebacks_and_stops(grader: Actor, assignment: int) -> None:
     open_page(grader, Route("grading", assignment))
     grader.press("grading.run", settle=False)
@@ -257,6 +269,18 @@ def test_an_edited_rubric_is_kept_if_it_adds_up(grader: Actor, assignment: int, 
     rubric = Rubric(tuple(replace(criterion, points=points) for criterion, points in pairs))
     grader.run(save_rubric(session, course=roster.row.course, assignment=assignment, rubric=rubric))
     assert autograde(grader, assignment) == [partial, 1_000, None]
+
+
+def test_an_assistant_autogrades_with_a_rubric_that_no_longer_adds_up(scenario, assignment, run) -> None:
+    room, assistant = scenario.classroom, scenario.colleague
+    omar, course = room.instructor, room.course
+    members = {"students": [room.students[0].person.number], "assistants": [assistant.person.number]}
+    run(set_staff(omar, course=course, people=[omar.person.number]))
+    run(save_group(omar, course=course, group=None, title="Monday", **members))
+    rubric = fit_rubric(Rubric(), SAMPLE_SUITE, replace(TEN_POINTS, points=500))
+    run(save_rubric(omar, course=course, assignment=assignment, rubric=rubric))
+    roster = run(load_grading_roster(assistant, assignment=assignment))
+    assert run(prepare_rubric(assistant, SAMPLE_SUITE, roster)) == rubric
 
 
 def test_an_overfull_rubric_is_reported_and_only_the_panes_scroll(grader, scenario, assignment) -> None:
