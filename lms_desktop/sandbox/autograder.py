@@ -176,10 +176,11 @@ class Autograder:
                 results.setdefault(only_test, _explain(run))
             if len(results) in (len(finished), len(names)):
                 break
-        status, message = _explain(run)
-        if self._tests_lack_a_package(case, files, message):
-            status = CaseStatus.UNSUPPORTED
-        return [CaseResult(case, name, *results.get(name, (status, message))) for name in names]
+        for name in names:
+            status, message = results.setdefault(name, _explain(run))
+            if status is not CaseStatus.PASSED and self._tests_lack_a_package(case, files, message):
+                results[name] = CaseStatus.UNSUPPORTED, message
+        return [CaseResult(case, name, *results[name]) for name in names]
 
     def _tests_lack_a_package(self, case: CodeTest, files: ProgramFiles, message: str) -> bool:
         """Return whether one of a test file's imports failed although the student's module is present."""

@@ -193,3 +193,9 @@ def test_an_unknown_package_in_the_tests_is_not_blamed_on_the_student(
     cases = [CodeTest(CaseKind.UNIT, "test_a.py", source), CodeTest(CaseKind.SUPPORT, "helper.py")]
     results = Autograder(sandbox, cases).grade({"helper.py": b""} | files)
     assert [result.status for result in results] == [status]
+
+
+def test_an_unknown_package_inside_one_test_affects_only_that_test(sandbox: Sandbox) -> None:
+    source = "import main\ndef test_a():\n import networkx\ndef test_b(): pass\ndef test_c(): assert False"
+    results = Autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)]).grade({"main.py": b""})
+    assert [result.status for result in results] == ["unsupported", "passed", "failed"]
