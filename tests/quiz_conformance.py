@@ -31,7 +31,7 @@ from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.documents.preview.content import AttachedImage, Formula, Markup
 from lms_desktop.documents.preview.sanitizer import render_html
 from lms_desktop.documents.text.markup import parse_html
-from lms_desktop.trust.wire import Record
+from lms_desktop.wire import Record
 
 KINDS = {
     "one": "single_choice",

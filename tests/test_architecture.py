@@ -2,6 +2,7 @@
 
 import ast
 import importlib
+import pkgutil
 import re
 import subprocess
 import sys
@@ -50,7 +51,7 @@ PURE = {
     "assessment/": {"asyncio", "random", "secrets", "socket", "sqlite3", "time", "zmq"},
     **{
         path_in_package(module): {"datetime", "locale", "unicodedata", "zoneinfo"}
-        for module in (PACKAGE / "school").glob("*.py")
+        for module in (PACKAGE / "school").rglob("*.py")
         if module.stem != "deadlines"  # not used by the state machine
     },
 }
@@ -132,6 +133,15 @@ def test_renames_and_deletes_go_through_the_filesystem_module() -> None:
     assert not [location for module in MODULES if module != wrapper for location in direct_file_moves(module)]
 
 
+def test_features_have_the_same_folder_name_in_every_layer() -> None:
+    def packages(folder: Path) -> set[str]:
+        return {path.parent.name for path in folder.glob("*/__init__.py")}
+
+    assert packages(PACKAGE / "school") <= packages(PACKAGE / "client") & packages(PACKAGE / "views")
+    for layer in ("school", "client", "views", "node"):
+        assert packages(ROOT / "tests" / layer) <= packages(PACKAGE / layer)
+
+
 def test_class_names_are_unique() -> None:
     sources = (module.read_text("utf-8") for module in MODULES)
     names = Counter(name for text in sources for name in re.findall(r"^class (\w+)", text, re.MULTILINE))
@@ -154,7 +164,9 @@ def modules_after(statement: str) -> set[str]:
 
 
 def test_ledger_imports_every_module_with_rules_or_queries() -> None:
-    areas = {f"lms_desktop.school.{path.stem}" for path in (PACKAGE / "school").glob("[a-z]*.py")}
+    areas = {
+        module.name for module in pkgutil.walk_packages([str(PACKAGE / "school")], "lms_desktop.school.")
+    }
     needed = {area for area in areas if {"query", "rule"} & set(dir(importlib.import_module(area)))}
     assert needed <= modules_after("import lms_desktop.node.ledger.ledger")
 

@@ -22,7 +22,7 @@ from lms_desktop.node.machine.alarms import make_alarm
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import ActiveAlarm, CatchUp
 from lms_desktop.protocol.peers import GetReadIndex
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.wire import WireError, decode, encode
 from tests.node.endpoints import WAIT_S, connected_endpoints
 from tests.node.transport.test_local_server import serving
 

@@ -6,7 +6,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.trust.wire import Count, Number, Record
+from lms_desktop.wire import Count, Number, Record
 
 UNITS_PER_POINT: Final = 10
 MAX_COMMENT_LENGTH: Final = 2_000

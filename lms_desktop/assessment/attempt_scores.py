@@ -11,7 +11,7 @@ from lms_desktop.assessment.items import ItemReview, QuizItem
 from lms_desktop.assessment.prompts import ItemPoints, ItemPrompt, Response
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.types.base import FULL_CREDIT
-from lms_desktop.trust.wire import Record
+from lms_desktop.wire import Record
 
 MAX_COMMENT_LENGTH: Final = 5_000
 MarkComment = Annotated[str, Meta(max_length=MAX_COMMENT_LENGTH)]

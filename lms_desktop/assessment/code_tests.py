@@ -5,7 +5,7 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from lms_desktop.trust.wire import Record
+from lms_desktop.wire import Record
 
 MAX_TESTS = 200
 MAX_SUITE_BYTES = 500_000

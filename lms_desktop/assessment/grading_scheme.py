@@ -4,7 +4,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.trust.wire import Count, Number, Record
+from lms_desktop.wire import Count, Number, Record
 
 HUNDRED_PERCENT: Final = 10_000
 MAX_CATEGORIES: Final = 20

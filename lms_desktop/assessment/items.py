@@ -31,7 +31,7 @@ from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.i18n import _
-from lms_desktop.trust.wire import Count, Int64, Record, WireError, decode, encode
+from lms_desktop.wire import Count, Int64, Record, WireError, decode, encode
 
 MAX_ITEM_BYTES: Final = 20_000_000
 

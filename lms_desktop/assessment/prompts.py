@@ -4,7 +4,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.trust.wire import Count, Record
+from lms_desktop.wire import Count, Record
 
 MAX_TEXT_LENGTH: Final = 100_000
 MAX_PARTS: Final = 100

@@ -17,7 +17,7 @@ from lms_desktop.assessment.prompts import ItemPoints, ItemPrompt, Line, Respons
 from lms_desktop.assessment.shuffling import derive_seed, shuffled
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
-from lms_desktop.trust.wire import Count, Record, encode
+from lms_desktop.wire import Count, Record, encode
 
 MAX_QUESTIONS: Final = 200
 """Per attempt."""

@@ -11,7 +11,7 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from lms_desktop.trust.wire import Record, encode
+from lms_desktop.wire import Record, encode
 
 MAX_CRITERIA = 30
 MAX_ITEMS = 20

@@ -39,7 +39,7 @@ from lms_desktop.trust.primitives import (
     tagged_hash,
 )
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.trust.wire import Count, Hash, Number, Record, WireError, decode, encode
+from lms_desktop.wire import Count, Hash, Number, Record, WireError, decode, encode
 
 MAGIC: Final = b"LMS backup "
 VERSION: Final = b"1"

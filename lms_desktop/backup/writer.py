@@ -25,7 +25,7 @@ from lms_desktop.errors import translatable
 from lms_desktop.system import filesystem
 from lms_desktop.trust.manifest import Manifest
 from lms_desktop.trust.primitives import SigningKey
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.wire import WireError, decode, encode
 
 MARGIN_BYTES: Final = 64 << 20
 """Extra free space required for indexes and filesystem overhead."""

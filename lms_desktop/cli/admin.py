@@ -54,8 +54,8 @@ from lms_desktop.system.subprocesses import (
     subprocess_command,
     subprocess_environment,
 )
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.keyring import RecoveryKey
+from lms_desktop.wire import InvalidDataError
 
 POLL_INTERVAL_S: Final = 0.2
 JOIN_TIMEOUT_S: Final = 120.0
@@ -76,7 +76,7 @@ def main(arguments: Sequence[str]) -> int:
         if not options.lines:  # a subprocess of the node already runs as the node's user
             _switch_to_node_user(options)
         result = options.run(options, progress)
-    except (BackupError, ClientError, TrustError, TimeoutError) as error:
+    except (BackupError, ClientError, InvalidDataError, TimeoutError) as error:
         if options.lines:
             _write_json_line({"error": [getattr(error, "code", "backup_failed"), as_text(error)]})
         else:

@@ -28,17 +28,17 @@ from lms_desktop.i18n import _, format_integer
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.protocol.local import CatchUp, CommittedEntry, GetEntry, GetStatus
 from lms_desktop.school import deadlines
-from lms_desktop.school.courses import get_course
-from lms_desktop.school.lifecycle import (
+from lms_desktop.school.courses.courses import get_course
+from lms_desktop.school.machines.lifecycle import (
     ClockCorrectionRow,
     get_school,
     list_clock_corrections,
     list_epochs,
 )
-from lms_desktop.school.machines import list_machines
-from lms_desktop.school.people import Role, get_person, get_person_keys, list_signing_keys
+from lms_desktop.school.machines.machines import list_machines
+from lms_desktop.school.people.people import Role, get_person, get_person_keys, list_signing_keys
 from lms_desktop.school.queries import P, QueryFunction, R
-from lms_desktop.school.receipts import (
+from lms_desktop.school.submissions.receipts import (
     ReceiptState,
     ReceiptVerification,
     RecordedEntry,
@@ -47,10 +47,9 @@ from lms_desktop.school.receipts import (
     verify_receipt,
 )
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
 from lms_desktop.trust.receipts import FileReceipt, Receipt, StorageAttestation
-from lms_desktop.trust.wire import WireError, decode
+from lms_desktop.wire import InvalidDataError, WireError, decode
 
 ATTACHMENT = "receipt.lms"
 EXIT_VALID, EXIT_INVALID, EXIT_UNVERIFIABLE = 0, 1, 2
@@ -353,10 +352,10 @@ async def _query_context(
 def _principals(receipt: Receipt) -> set[int]:
     """Return the IDs of the author, voters and storage nodes named in the receipt."""
     signers = {receipt.signer, *receipt.voters}
-    with contextlib.suppress(TrustError):
+    with contextlib.suppress(InvalidDataError):
         signers.add(Envelope.parse(receipt.envelope).author)
     for attestation in receipt.attestations:
-        with contextlib.suppress(TrustError):
+        with contextlib.suppress(InvalidDataError):
             signers.add(StorageAttestation.parse(attestation).storage_node)
     return {number for number in signers if 0 < number < 1 << 63}
 
@@ -380,7 +379,7 @@ def _report(
         return ledger.names.get(number, _("ID {number}").format(number=number))
 
     yield _("Receipt {code}").format(code=receipt.code)
-    with contextlib.suppress(TrustError):
+    with contextlib.suppress(InvalidDataError):
         yield _("  Submitted by  {name}").format(name=name(Envelope.parse(receipt.envelope).author))
     with contextlib.suppress(ValueError, OverflowError):
         accepted = _corrected_timestamp(receipt, ledger.clocks)

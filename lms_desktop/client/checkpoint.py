@@ -22,8 +22,8 @@ from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEntry, GetStatus, NodeStatus, OutboxItem
-from lms_desktop.school.audit import get_latest_checkpoint
-from lms_desktop.school.lifecycle import list_epochs
+from lms_desktop.school.audit.audit import get_latest_checkpoint
+from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.system import filesystem
 

@@ -18,10 +18,9 @@ from msgspec import Meta
 from lms_desktop.client.errors import FileWriteError, InvalidInputError
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.item_encryption import pad, unpad
 from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
-from lms_desktop.trust.wire import Record, WireError, decode, encode
+from lms_desktop.wire import InvalidDataError, Record, WireError, decode, encode
 
 _KEY_TAG = domain_tag("draft-key")
 _NAME_TAG = domain_tag("draft-name")
@@ -140,7 +139,7 @@ class DraftStore:
             return decode(
                 _Draft, unpad(decrypt(self._key, filesystem.read(path), b"")), limit=MAX_DRAFT_BYTES
             )
-        except (FileNotFoundError, TrustError):
+        except (FileNotFoundError, InvalidDataError):
             return None
         except OSError as error:
             raise FileWriteError(

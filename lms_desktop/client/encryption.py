@@ -15,7 +15,7 @@ from lms_desktop.client.errors import CannotDecryptError, ContentErasedError, Ou
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.courses import (
+from lms_desktop.school.courses.courses import (
     KeyGeneration,
     StaffWrappedKey,
     get_staff_key,
@@ -23,14 +23,13 @@ from lms_desktop.school.courses import (
     list_key_generations,
     list_staff_wrapped_keys,
 )
-from lms_desktop.school.discussions import Citation
+from lms_desktop.school.courses.overrides import OverrideRow, list_overrides
+from lms_desktop.school.discussions.discussions import Citation
 from lms_desktop.school.encrypted_items import EncryptedItem, EncryptedRow, ItemPlaintext, WrappedKey
-from lms_desktop.school.overrides import OverrideRow, list_overrides
-from lms_desktop.school.people import get_person_keys
-from lms_desktop.school.rewrap import ItemWrappedKey, StaleItemRow
+from lms_desktop.school.grading.rewrap import ItemWrappedKey, StaleItemRow
+from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.schema import ERASED_CIPHERTEXT, Timestamp
 from lms_desktop.trust import item_encryption
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.item_encryption import (
     CourseKey,
     EncryptionContext,
@@ -43,7 +42,7 @@ from lms_desktop.trust.item_encryption import (
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import EncryptionKey
 from lms_desktop.trust.receipts import MAX_FILE_LIST_BYTES, FileEntries, SubmissionFiles
-from lms_desktop.trust.wire import Count, Hash, Number, Record, WireError, decode, encode
+from lms_desktop.wire import Count, Hash, InvalidDataError, Number, Record, WireError, decode, encode
 
 SUBMISSION, GRADE, OVERRIDE = "submission", "grade", "override"
 EXCHANGE, QUESTION, POST = "exchange", "question", "post"
@@ -478,7 +477,7 @@ class Decryptor:
             raise ContentErasedError
         try:
             return unwrap_item_key(wrapped_key, key, row.commitment, encryption_context(row, kind))
-        except TrustError as error:
+        except InvalidDataError as error:
             raise CannotDecryptError(
                 str(error), hint=_("Contact your instructor or an administrator.")
             ) from error
@@ -490,7 +489,7 @@ class Decryptor:
             raise CannotDecryptError(
                 _("This item is damaged and cannot be opened."), hint=_("Contact an administrator.")
             ) from error
-        except TrustError as error:
+        except InvalidDataError as error:
             raise CannotDecryptError(
                 str(error), hint=_("Contact your instructor or an administrator.")
             ) from error
@@ -522,7 +521,7 @@ class Decryptor:
                 if index + 1 < len(generations) and row.predecessor is not None:
                     previous_public = generations[index + 1].public
                     key = published.unwrap_predecessor(row.predecessor, key, previous_public)
-            except TrustError as error:
+            except InvalidDataError as error:
                 raise CannotDecryptError(str(error), hint=_("Contact an administrator.")) from error
 
 

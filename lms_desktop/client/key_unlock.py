@@ -6,10 +6,10 @@ from collections.abc import Sequence
 
 from lms_desktop.client.errors import SignInError
 from lms_desktop.i18n import _
-from lms_desktop.school.people import PersonKeysRow
-from lms_desktop.trust.errors import TrustError
+from lms_desktop.school.people.people import PersonKeysRow
 from lms_desktop.trust.keyring import PersonKeys, WrongPassphraseError, unwrap_person_keys
 from lms_desktop.trust.wordlist import find_unknown_word, suggest_word
+from lms_desktop.wire import InvalidDataError
 
 
 def describe_typo(typed: str, *, hidden: bool) -> str:
@@ -75,7 +75,7 @@ async def unwrap_keys(cluster_id: bytes, row: PersonKeysRow, passphrase: str) ->
             location=row.username,
             hint=_("Try again. If you have forgotten it, ask your instructor for a new invitation."),
         ) from error
-    except TrustError as error:
+    except InvalidDataError as error:
         raise SignInError(
             str(error),
             location=row.username,

@@ -15,9 +15,9 @@ from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.latest_values import GetValues, ListValueReplicas, PutValue, ReadValues, ValueAck
-from lms_desktop.school.people import list_signing_keys_of
+from lms_desktop.school.people.people import list_signing_keys_of
 from lms_desktop.trust.latest_value import MAX_VALUE_BLOBS, MAX_VALUE_BYTES, LatestValue, ValueKey
-from lms_desktop.trust.wire import WireError
+from lms_desktop.wire import WireError
 
 MAX_PAGES: Final = 128
 

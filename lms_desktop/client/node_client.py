@@ -51,7 +51,7 @@ from lms_desktop.protocol.rpc import (
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
 from lms_desktop.system import filesystem
 from lms_desktop.system.zmq_loop import SocketReader, new_selector_loop
-from lms_desktop.trust.wire import WireError, decode
+from lms_desktop.wire import WireError, decode
 
 MAX_CALLS_IN_FLIGHT = 256
 MAX_QUERY_ATTEMPTS = 5

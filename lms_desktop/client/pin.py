@@ -10,7 +10,6 @@ from typing import Final
 
 from lms_desktop.client.errors import InvalidInputError, SignInError
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import (
     SEED_BYTES,
@@ -22,6 +21,7 @@ from lms_desktop.trust.primitives import (
     keyed_hash,
     random_bytes,
 )
+from lms_desktop.wire import InvalidDataError
 
 PIN_LENGTH_RANGE: Final = (4, 8)
 """Minimum and maximum number of digits."""
@@ -46,7 +46,7 @@ class PinLock:
         """
         try:
             seeds = decrypt(self._derive_key(digits), self._ciphertext, b"") if not self.is_exhausted else b""
-        except TrustError:
+        except InvalidDataError:
             seeds = b""
         if seeds:
             self._attempts_left = MAX_PIN_ATTEMPTS

@@ -13,9 +13,9 @@ from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import registry  # noqa: F401  # registers every type of record
-from lms_desktop.school.courses import list_groups, list_key_generations
+from lms_desktop.school.courses.courses import list_groups, list_key_generations
 from lms_desktop.school.encrypted_items import WrappedKey
-from lms_desktop.school.people import Role
+from lms_desktop.school.people.people import Role
 from lms_desktop.school.records import (
     MAX_RECORDS_PER_COMMAND,
     RECORD_TYPES,

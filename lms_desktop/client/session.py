@@ -40,10 +40,10 @@ from lms_desktop.protocol.local import (
 )
 from lms_desktop.protocol.peers import MAX_LABEL_LENGTH
 from lms_desktop.school import outcomes
-from lms_desktop.school.audit import Checkpoint
-from lms_desktop.school.lifecycle import Void, get_school
-from lms_desktop.school.people import PersonKeysRow, get_person_keys
-from lms_desktop.school.people import Role as Role
+from lms_desktop.school.audit.audit import Checkpoint
+from lms_desktop.school.machines.lifecycle import Void, get_school
+from lms_desktop.school.people.people import PersonKeysRow, get_person_keys
+from lms_desktop.school.people.people import Role as Role
 from lms_desktop.school.queries import P, QueryFunction, R
 from lms_desktop.school.schema import Command, CommandError, derive_record_id
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
@@ -51,7 +51,7 @@ from lms_desktop.trust.item_encryption import EncryptionContext
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.signed import SignedRequest
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 _POLL_INTERVAL_S = 2.0
 

@@ -11,9 +11,9 @@ from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Person, School, Session, rejection_error
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, Submit
-from lms_desktop.school import people
-from lms_desktop.school.lifecycle import get_school
-from lms_desktop.school.people import (
+from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.people import people
+from lms_desktop.school.people.people import (
     InvitationAccept,
     InvitationRow,
     PersonKeysRow,
@@ -23,7 +23,6 @@ from lms_desktop.school.people import (
     list_keys_by_username,
 )
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.keyring import (
     STAFF_PASSPHRASE_WORDS,
     STUDENT_PASSPHRASE_WORDS,
@@ -35,6 +34,7 @@ from lms_desktop.trust.keyring import (
 )
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.wordlist import split_words
+from lms_desktop.wire import InvalidDataError
 
 _OPEN, _USED = 0, 1  # invitation states
 
@@ -93,7 +93,7 @@ async def _reject_invitation_code(
     """Raise if `typed` is an invitation code, or if the account has no passphrase yet."""
     try:
         invitation = await _find_invitation(link, school, typed)
-    except TrustError:
+    except InvalidDataError:
         invitation = None
     username = people[0].username
     candidates = [row for row in people if invitation is None or invitation.person == row.person]
@@ -114,7 +114,7 @@ async def _reject_invitation_code(
 
 
 async def _find_invitation(link: NodeClient, school: School, code: str) -> InvitationRow | None:
-    """Look up an invitation by its code. Raises `TrustError` if the code is malformed."""
+    """Look up an invitation by its code. Raises `InvalidDataError` if the code is malformed."""
     rows = await link.query(get_invitation, derive_invitation_key(school.cluster_id, code).public)
     return rows[0] if rows else None
 
@@ -164,7 +164,7 @@ async def open_invitation(link: NodeClient, *, code: str, user_data: Path) -> Fi
         invitation = await _find_invitation(link, school, code)
     except InvitationError as error:
         raise error_type(str(error), hint=_("Check each word against your invitation.")) from error
-    except TrustError as error:
+    except InvalidDataError as error:
         raise SignInError(str(error), hint=_("Check each word against your invitation.")) from error
     if invitation is None:
         raise error_type(

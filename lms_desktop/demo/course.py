@@ -21,8 +21,8 @@ from lms_desktop.demo.tutoring import ask_tutor, has_encoder, host_tutor
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.resources import resource
-from lms_desktop.school.assignments import Assignment
-from lms_desktop.school.courses import Course
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
 
 POINTS = 2_000  # hundredths of a point
 

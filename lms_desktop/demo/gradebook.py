@@ -7,7 +7,7 @@ from lms_desktop.assessment.grading_scheme import GradeCategory, GradeItemRule, 
 from lms_desktop.client.gradebook.settings import SCALE_PRESETS, parse_scale, save_manual_column, save_scheme
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session
-from lms_desktop.school.gradebook import ManualColumn, ManualGrade
+from lms_desktop.school.gradebook.gradebook import ManualColumn, ManualGrade
 
 
 async def seed_gradebook(instructor: Session, course: int, students: Sequence[int]) -> None:

@@ -7,7 +7,7 @@ from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.grading.comment_bank import save_comment
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session
-from lms_desktop.school.assignments import Assignment, GradingType, SubmissionType
+from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType
 from lms_desktop.school.deadlines import NO_DUE_DATE
 
 ASSISTANT = NewPerson("tariq", "Tariq Aziz", Role.INSTRUCTOR)

@@ -6,11 +6,11 @@ from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
-from lms_desktop.client.autograding.suites import save_suite
 from lms_desktop.client.courses.course import add_assignment, get_assignment
+from lms_desktop.client.programming.suites import save_suite
 from lms_desktop.client.session import Session
 from lms_desktop.client.workspaces.workspace import Workspace
-from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.courses.assignments import Assignment
 
 TITLE = "Linear search in Python"
 INSTRUCTIONS = (

@@ -4,15 +4,15 @@ from collections.abc import Sequence
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import MAX_ATTEMPTS, FixedQuestion, QuizPlan, QuizSettings
-from lms_desktop.client.item_bank.bank import ItemBank, random_id
-from lms_desktop.client.item_bank.quiz_drafts import build_key, save_quiz_draft
 from lms_desktop.client.quizzes.attempt import start_attempt
+from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
+from lms_desktop.client.quizzes.bank.quiz_drafts import build_key, save_quiz_draft
 from lms_desktop.client.quizzes.publishing import publish_quiz
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.school.assignments import Assignment
-from lms_desktop.school.item_bank import QuizDraft
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.quizzes.bank import QuizDraft
 
 ESSAYS = (
     "When you search the same list many times. You pay for sorting once, and every later search is fast.",

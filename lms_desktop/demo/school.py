@@ -10,17 +10,19 @@ from pathlib import Path
 from typing import Any
 
 from lms_desktop.client import signin
+from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses import course, sources
+from lms_desktop.client.discussions import discussions
 from lms_desktop.client.errors import SignInError
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.machines import machines, setup
-from lms_desktop.client.people import cohorts, people
+from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
-from lms_desktop.client.questions import discussions, tutor
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
+from lms_desktop.client.tutor import tutor
 from lms_desktop.demo.gradebook import seed_gradebook
 from lms_desktop.demo.item_bank import seed_item_bank
 from lms_desktop.demo.lab_group import ASSISTANT, seed_lab_group
@@ -32,10 +34,10 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
 from lms_desktop.school import deadlines, limits
-from lms_desktop.school.assignments import Assignment
-from lms_desktop.school.courses import Course
-from lms_desktop.school.discussions import ThreadState
-from lms_desktop.school.materials import Material
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.discussions.discussions import ThreadState
 
 SCHOOL = "Harbour School"
 ZONE = "Europe/Oslo"

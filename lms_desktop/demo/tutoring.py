@@ -9,9 +9,9 @@ import time
 
 from lms_desktop.client.courses import sources
 from lms_desktop.client.machines import machines
-from lms_desktop.client.questions import safety, tutor
-from lms_desktop.client.questions.exchanges import Exchange
 from lms_desktop.client.session import Session
+from lms_desktop.client.tutor import safety, tutor
+from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.demo.console import report
 from lms_desktop.demo.nodes import DemoError, DemoNode
 from lms_desktop.i18n import _

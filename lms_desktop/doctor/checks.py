@@ -22,7 +22,7 @@ from lms_desktop.i18n import _
 from lms_desktop.node.errors import DirectoryLockedError, NodeError
 from lms_desktop.node.machine.data_dir import LOCK_FILE, DataDirectory
 from lms_desktop.protocol.local import MachineInfo
-from lms_desktop.school.machines import MachineRow
+from lms_desktop.school.machines.machines import MachineRow
 from lms_desktop.system.platform_hints import START_SERVICE
 
 PORTS = (DEFAULT_PORT, DEFAULT_FILES_PORT)

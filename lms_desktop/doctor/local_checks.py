@@ -20,8 +20,8 @@ from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine import identity
 from lms_desktop.node.machine.data_dir import reject_network_path, reject_roaming_path
 from lms_desktop.node.storage.log_storage import LEDGER_FILE
-from lms_desktop.school.lifecycle import get_school
-from lms_desktop.school.machines import MachineRow, list_machines
+from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.machines.machines import MachineRow, list_machines
 from lms_desktop.system import filesystem, platform_hints
 from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
 

@@ -30,7 +30,7 @@ from lms_desktop.protocol.local import (
     NodeInfo,
     NodeStatus,
 )
-from lms_desktop.school.lifecycle import SchoolRow, get_school
+from lms_desktop.school.machines.lifecycle import SchoolRow, get_school
 
 CLOCK_SKEW_WARNING_MS = 5_000
 REQUEST_TIMEOUT_S = 5.0

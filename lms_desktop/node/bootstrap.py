@@ -28,8 +28,8 @@ from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState
 from lms_desktop.school import outcomes
 from lms_desktop.trust.envelope import entry_head
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.genesis import Genesis
+from lms_desktop.wire import InvalidDataError
 
 _log = logging.getLogger(__name__)
 
@@ -126,7 +126,7 @@ def _stored_cluster_id(storage: LogStorage) -> bytes | None:
         return None
     try:
         return Genesis.parse(first.payload).cluster_id
-    except TrustError as error:
+    except InvalidDataError as error:
         raise GenesisCorruptError(
             f"The first log entry on this computer is corrupt: {error}",
             location=str(storage.path),

@@ -7,6 +7,7 @@ import logging
 from msgspec.structs import replace
 
 from lms_desktop import __version__
+from lms_desktop.node.app_service import AppService
 from lms_desktop.node.backup.last_backup import LastBackupTracker
 from lms_desktop.node.backup.scheduler import BackupScheduler
 from lms_desktop.node.blobs.store import BlobStore
@@ -26,7 +27,6 @@ from lms_desktop.node.membership.manager import MembershipManager
 from lms_desktop.node.membership.removal import RemovalMonitor
 from lms_desktop.node.options import NodeOptions
 from lms_desktop.node.outbox.outbox import Outbox
-from lms_desktop.node.outbox.service import OutboxService
 from lms_desktop.node.raft.configuration import quorum_size
 from lms_desktop.node.raft.types import RaftRole
 from lms_desktop.node.recovery.boot_monitor import BootMonitor
@@ -99,7 +99,7 @@ class ClusterMember:
 
         store = BlobStore(local_machine.folder / "blobs", quota_bytes=options.quota_bytes)
         tutor = TutorService(local_machine, storage.db, store, transport, server, clock.utc_ms)
-        self._outbox_service = outbox_service = OutboxService(
+        self._app_service = app_service = AppService(
             local_machine, host, server, store, self._open_outbox(), tutor
         )
 
@@ -124,15 +124,13 @@ class ClusterMember:
         rollback_check = RollbackCheck(local_machine, host, replication_server, restart)
         epoch_notifier = EpochNotifier(local_machine, host, notices, lifecycle)
         DisasterRecovery(
-            local_machine, host, gossip, majority_rollback, server, outbox_service.unsynced_count, restart
+            local_machine, host, gossip, majority_rollback, server, app_service.unsynced_count, restart
         )
         rebuilder = RebuildCoordinator(local_machine, host, gossip, server, restart)
 
-        self._membership = membership = MembershipManager(
-            local_machine, host, gossip, outbox_service.proposals
-        )
+        self._membership = membership = MembershipManager(local_machine, host, gossip, app_service.proposals)
         removal = RemovalMonitor(local_machine, host, notices, lifecycle)
-        JoinServer(host, outbox_service.proposals)
+        JoinServer(host, app_service.proposals)
         use_mdns = options.is_discovery_enabled(local_machine.cluster.discovery)
         address_tracker = AddressTracker(
             local_machine, host, membership, options.advertised_host, use_mdns=use_mdns
@@ -155,7 +153,7 @@ class ClusterMember:
         self._published_status: NodeStatus | None = None
         self._leaderless_ticks, self._catch_up = 0, CatchUpTracker()
         to_start = (
-            outbox_service,
+            app_service,
             host,
             replication_client,
             tutor,
@@ -182,8 +180,8 @@ class ClusterMember:
         drop_monitor = DropMonitor(transport.dropped, host.alarms, self._name_of)
         self._tick_callbacks = (
             *(component.tick for component in to_tick),
-            outbox_service.scheduled_publisher.tick,
-            outbox_service.latest_values.tick,
+            app_service.scheduled_publisher.tick,
+            app_service.latest_values.tick,
             drop_monitor.tick,
         )
         to_close = (
@@ -199,7 +197,7 @@ class ClusterMember:
             tutor,
             address_tracker,
         )
-        close_last = replication_client.close, replication_server.close, host.step_down, outbox_service.close
+        close_last = replication_client.close, replication_server.close, host.step_down, app_service.close
         self._close_callbacks = *(component.close for component in to_close), *close_last
 
     def _open_outbox(self) -> Outbox:
@@ -238,7 +236,7 @@ class ClusterMember:
             ledger.timestamp,
             host.leader is not None,
             tuple(host.alarms),
-            self._outbox_service.unsynced_count(),
+            self._app_service.unsynced_count(),
             self._lifecycle.state is MachineState.GUEST,
             self._quorum_shortfall(),
             host.health.clock.cluster_offset_ms,
@@ -321,7 +319,7 @@ class ClusterMember:
                 number,
                 0,
                 self._ledger.applied,
-                self._outbox_service.unsynced_count(),
+                self._app_service.unsynced_count(),
                 __version__,
                 0,
                 diverged_at,
@@ -360,13 +358,13 @@ class ClusterMember:
         return "voter" if self.host.is_voter else "learner"
 
     def _local_status(self) -> LocalStatus:
-        blobs_complete_index = self._outbox_service.reconciler.complete_index(self._ledger.applied)
+        blobs_complete_index = self._app_service.reconciler.complete_index(self._ledger.applied)
         latest = self._replication_server.latest
         announcement = latest.raw if latest is not None else None
         return LocalStatus(
             self._role,
             blobs_complete_index,
-            self._outbox_service.unsynced_count(),
+            self._app_service.unsynced_count(),
             announcement,
             self._majority_rollback.survivor,
         )
@@ -380,10 +378,10 @@ class ClusterMember:
         self._leaderless_ticks = self._leaderless_ticks + 1 if self.host.leader is None else 0
         self._catch_up.update(self._ledger.applied, cluster_index(self.host, self._gossip))
         self.host.health.check_for_fork(self._options.clock.utc_ms())
-        self._sleep_inhibitor.set_inhibited(self._outbox_service.unsynced_count() > 0)
+        self._sleep_inhibitor.set_inhibited(self._app_service.unsynced_count() > 0)
         self._transport.versions.update_alarm(self.host.alarms)
-        if self._outbox_service.store_full_reason:
-            self.host.alarms.set(Alarm.BLOB_STORE_FULL, reason=self._outbox_service.store_full_reason)
+        if self._app_service.store_full_reason:
+            self.host.alarms.set(Alarm.BLOB_STORE_FULL, reason=self._app_service.store_full_reason)
         else:
             self.host.alarms.clear(Alarm.BLOB_STORE_FULL)
         self._publish_status()

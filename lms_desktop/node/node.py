@@ -51,7 +51,7 @@ from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import PROTOCOLS, ActiveAlarm, NodeStatus, StatusChanged
 from lms_desktop.protocol.peers import PeerObservation
 from lms_desktop.school import rules
-from lms_desktop.school.people import Role, active_signing_key
+from lms_desktop.school.people.people import Role, active_signing_key
 from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
 from lms_desktop.trust.envelope import ZERO_HASH, Envelope, encode_payload
 from lms_desktop.trust.genesis import FIRST_MACHINE, FirstMachine, Genesis

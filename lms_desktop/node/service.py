@@ -26,7 +26,7 @@ from lms_desktop.node.recovery.archive import count_unsynced_work
 from lms_desktop.system.logs import NODE_LOG, configure_logging
 from lms_desktop.system.subprocesses import drop_privileges
 from lms_desktop.system.zmq_loop import new_selector_loop
-from lms_desktop.trust.errors import TrustError
+from lms_desktop.wire import InvalidDataError
 
 EXIT_FAILURE = 1
 _log = logging.getLogger(__name__)
@@ -47,7 +47,7 @@ def run(options: NodeOptions) -> int:
         restrict_permissions(options.data)
         with asyncio.Runner(loop_factory=new_selector_loop) as runner:
             runner.run(_serve(options, notifier))
-    except (NodeError, TrustError, OSError, sqlite3.Error) as error:
+    except (NodeError, InvalidDataError, OSError, sqlite3.Error) as error:
         _log.error("node exiting: %s", error)
         line = encode_line(as_text(error)) if options.embedded else f"lms-desktop node: {error}"
         print(line, file=sys.stderr, flush=True)

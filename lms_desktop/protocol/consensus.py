@@ -12,8 +12,7 @@ from typing import Annotated, Final, TypeAlias
 
 from msgspec import Meta
 
-from lms_desktop.trust.errors import TrustError
-from lms_desktop.trust.wire import Count, Hash, Number, Record, decode, encode
+from lms_desktop.wire import Count, Hash, InvalidDataError, Number, Record, decode, encode
 
 ZERO_HEAD: Final = bytes(32)
 """The head before entry 1."""
@@ -121,7 +120,7 @@ class HardState(Record):
 # --- Configurations ---
 
 
-class ConfigurationError(TrustError, ValueError):
+class ConfigurationError(InvalidDataError, ValueError):
     """A cluster configuration or configuration change is invalid."""
 
 

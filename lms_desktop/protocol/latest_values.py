@@ -7,7 +7,7 @@ from msgspec import Meta
 
 from lms_desktop.protocol.rpc import MAX_WAIT_MS, Request
 from lms_desktop.trust.latest_value import LatestValue, Slot, Topic
-from lms_desktop.trust.wire import Count, Number, Record
+from lms_desktop.wire import Count, Number, Record
 
 MAX_BATCH_VALUES: Final = 512
 MAX_BATCH_BYTES: Final = 1 << 20

@@ -31,7 +31,7 @@ from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, MAX_WAIT_MS, CommandRequ
 from lms_desktop.protocol.tutor import AnswerUpdate, DocumentStatuses, MessageText, QuestionId
 from lms_desktop.trust.genesis import FirstMachine
 from lms_desktop.trust.signed import SignedRequest
-from lms_desktop.trust.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, WireError, decode, encode
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, WireError, decode, encode
 
 R = TypeVar("R")
 

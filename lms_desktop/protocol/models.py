@@ -9,7 +9,7 @@ from typing import Annotated, Final
 from msgspec import Meta
 
 from lms_desktop.errors import Text
-from lms_desktop.trust.wire import MAX_ARRAY_ITEMS, Record
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
 
 MAX_SOURCE_LENGTH: Final = 300
 ModelSource = Annotated[str, Meta(max_length=MAX_SOURCE_LENGTH)]

@@ -27,7 +27,7 @@ from lms_desktop.trust.manifest import MAX_MANIFEST_BYTES
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.trust.signed import CommitAnnouncement
 from lms_desktop.trust.voter_chain import RawSignature, VoterChain
-from lms_desktop.trust.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, encode
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, encode
 
 PROTOCOLS: Final = (1, 1)
 """The lowest and highest supported versions of the peer protocol."""

@@ -16,7 +16,7 @@ from msgspec import Meta
 
 from lms_desktop.errors import Text, as_text
 from lms_desktop.trust.envelope import ClientSessionId
-from lms_desktop.trust.wire import Count, Number, Record, WireError, decode, encode
+from lms_desktop.wire import Count, Number, Record, WireError, decode, encode
 
 ResponseT = TypeVar("ResponseT")
 

@@ -25,7 +25,7 @@ from lms_desktop.trust.tutor_messages import (
     AnswerStatus,
     QuotedPassage,
 )
-from lms_desktop.trust.wire import MAX_ARRAY_ITEMS, Hash, Record
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Hash, Record
 
 MAX_FRAME_BYTES = 1 << 20
 SAFETY_TIMEOUT_S = 90.0

@@ -34,7 +34,7 @@ from lms_desktop.school.schema import (
     Number,
     length_range,
 )
-from lms_desktop.trust.wire import Record, encode
+from lms_desktop.wire import Record, encode
 
 _MAX_INT_BYTES = 9  # bytes in MessagePack
 

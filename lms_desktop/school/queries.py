@@ -13,7 +13,7 @@ from functools import cache
 from sqlite3 import Connection, Cursor
 from typing import Any, Concatenate, NamedTuple, ParamSpec, TypeVar
 
-from lms_desktop.trust.wire import Record, decode, encode
+from lms_desktop.wire import Record, decode, encode
 
 
 class Row(Record):

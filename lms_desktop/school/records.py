@@ -14,8 +14,8 @@ from msgspec import Meta
 
 from lms_desktop.i18n import N_, _
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import require_course_assignment
-from lms_desktop.school.courses import (
+from lms_desktop.school.courses.assignments import require_course_assignment
+from lms_desktop.school.courses.courses import (
     can_view_student_sql,
     is_enrolled,
     require_active_course,
@@ -68,7 +68,7 @@ from lms_desktop.school.schema import (
     single_line,
 )
 from lms_desktop.trust.item_encryption import EncryptionContext, FileKey
-from lms_desktop.trust.wire import Record
+from lms_desktop.wire import Record
 
 MAX_RECORDS_PER_COMMAND = 300
 MAX_LINKED_BLOBS = 1_800

@@ -1,36 +1,46 @@
 """Imports every domain module so that all commands, tables and queries are registered."""
 
-from lms_desktop.school import (  # noqa: F401
-    annotations,
-    announcements,
-    assignments,
-    audit,
-    code_tests,
-    cohorts,
-    comment_bank,
-    courses,
-    discussions,
-    drafts,
-    encrypted_items,
-    gradebook,
-    grades,
-    item_bank,
-    lifecycle,
-    machines,
-    materials,
-    overrides,
-    people,
-    quiz_records,
-    quizzes,
-    receipts,
-    records,
-    regrade_requests,
-    revisions,
-    rewrap,
-    rubrics,
-    sections,
-    submission_status,
-    submissions,
-    tutor,
-    workspaces,
+from lms_desktop.school import (
+    encrypted_items,  # noqa: F401
+    records,  # noqa: F401
+    revisions,  # noqa: F401
 )
+from lms_desktop.school.audit import audit  # noqa: F401
+from lms_desktop.school.cohorts import cohorts  # noqa: F401
+from lms_desktop.school.courses import (
+    announcements,  # noqa: F401
+    assignments,  # noqa: F401
+    courses,  # noqa: F401
+    drafts,  # noqa: F401
+    materials,  # noqa: F401
+    overrides,  # noqa: F401
+    sections,  # noqa: F401
+)
+from lms_desktop.school.discussions import discussions  # noqa: F401
+from lms_desktop.school.gradebook import gradebook  # noqa: F401
+from lms_desktop.school.grading import (
+    annotations,  # noqa: F401
+    comment_bank,  # noqa: F401
+    grades,  # noqa: F401
+    regrade_requests,  # noqa: F401
+    rewrap,  # noqa: F401
+    rubrics,  # noqa: F401
+)
+from lms_desktop.school.machines import (
+    lifecycle,  # noqa: F401
+    machines,  # noqa: F401
+)
+from lms_desktop.school.people import people  # noqa: F401
+from lms_desktop.school.programming import code_tests  # noqa: F401
+from lms_desktop.school.quizzes import bank as item_bank  # noqa: F401
+from lms_desktop.school.quizzes import (
+    quiz_records,  # noqa: F401
+    quizzes,  # noqa: F401
+)
+from lms_desktop.school.submissions import (
+    receipts,  # noqa: F401
+    submission_status,  # noqa: F401
+    submissions,  # noqa: F401
+)
+from lms_desktop.school.tutor import tutor  # noqa: F401
+from lms_desktop.school.workspaces import workspaces  # noqa: F401

@@ -22,7 +22,7 @@ from lms_desktop.school.rules import (
     require_unused_id,
 )
 from lms_desktop.school.schema import Database, encode_compact, without_content
-from lms_desktop.trust.wire import Record, decode
+from lms_desktop.wire import Record, decode
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_revisions (

@@ -34,7 +34,7 @@ from lms_desktop.school.schema import (
     has_newer_fields,
     newest_field_version,
 )
-from lms_desktop.trust.wire import WireError, decode
+from lms_desktop.wire import WireError, decode
 
 Effects = tuple[Value, ...]
 ScopeIds = tuple[int | None, int | None, int | None]

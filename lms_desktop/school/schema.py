@@ -20,7 +20,7 @@ from msgspec import Meta
 from lms_desktop.i18n import N_, _
 from lms_desktop.school import limits
 from lms_desktop.trust.primitives import tagged_hash
-from lms_desktop.trust.wire import MAX_ARRAY_ITEMS, Record, WireError, decode, encode
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Record, WireError, decode, encode
 
 Value = int | str | bytes | bool | None | tuple["Value", ...]
 Database = sqlite3.Connection

@@ -3,7 +3,3 @@
 Every hash, signature and ciphertext is domain-separated with a tag `b"LMS/v1/<name>\\0"`, so bytes produced
 for one purpose are never valid for another.
 """
-
-from lms_desktop.trust.errors import TrustError
-
-__all__ = ["TrustError"]

@@ -22,7 +22,7 @@ from msgspec import Meta
 
 from lms_desktop.trust.primitives import HASH_BYTES, SIGNATURE_BYTES, domain_tag, tagged_hash
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.trust.wire import Count, Hash, Int64, Number, Record, WireError, decode, encode
+from lms_desktop.wire import Count, Hash, Int64, Number, Record, WireError, decode, encode
 
 CLIENT_SESSION_BYTES: Final = 16
 MAX_ENVELOPE_BYTES: Final = 64 * 1024

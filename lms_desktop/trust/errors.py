@@ -1,17 +1,15 @@
 """Exceptions raised for invalid keys, ciphertexts and other untrusted input."""
 
-
-class TrustError(Exception):
-    """Base class of this package's errors. The message says what is wrong and what to do."""
+from lms_desktop.wire import InvalidDataError
 
 
-class InvalidKeyError(TrustError):
+class InvalidKeyError(InvalidDataError):
     """The bytes are not a valid key of the expected type."""
 
 
-class DecryptionError(TrustError):
+class DecryptionError(InvalidDataError):
     """The key is wrong, or the ciphertext was altered or moved to another context."""
 
 
-class KdfParamsError(TrustError):
+class KdfParamsError(InvalidDataError):
     """The key derivation cost is outside the allowed range."""

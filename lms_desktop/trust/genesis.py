@@ -12,10 +12,9 @@ from typing import Annotated, Final, Self
 from msgspec import Meta
 
 from lms_desktop.errors import translatable
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.primitives import SigningKey, domain_tag, random_bytes, tagged_hash
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.trust.wire import Hash, Number, Record, WireError
+from lms_desktop.wire import Hash, InvalidDataError, Number, Record, WireError
 
 MAX_TEXT_LENGTH: Final = 200
 INCARNATION_BYTES: Final = 16
@@ -28,7 +27,7 @@ Text = Annotated[str, Meta(min_length=1, max_length=MAX_TEXT_LENGTH)]
 Port = Annotated[int, Meta(ge=1, le=65_535)]
 
 
-class GenesisError(TrustError):
+class GenesisError(InvalidDataError):
     """The genesis record is malformed or not signed by its administrator."""
 
 

@@ -13,7 +13,7 @@ from msgspec import Meta
 
 from lms_desktop.trust.primitives import domain_tag
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.trust.wire import Hash, Number, WireError
+from lms_desktop.wire import Hash, Number, WireError
 
 REPORT_MARKER: Final = b"%LMS-GRADE-REPORT "
 

@@ -56,7 +56,7 @@ from lms_desktop.trust.primitives import (
     random_bytes,
     tagged_hash,
 )
-from lms_desktop.trust.wire import Record, encode
+from lms_desktop.wire import Record, encode
 
 CHUNK_BYTES: Final = 1024 * 1024  # of plaintext
 ENCRYPTED_CHUNK_BYTES: Final = CHUNK_BYTES + AEAD_OVERHEAD

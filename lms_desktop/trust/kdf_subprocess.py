@@ -12,9 +12,8 @@ import sys
 from pathlib import Path
 
 from lms_desktop.errors import UserFacingError, translatable
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.primitives import KEY_BYTES, KdfParams, derive_key
-from lms_desktop.trust.wire import DEFAULT_MAX_BYTES, Record, decode, encode
+from lms_desktop.wire import DEFAULT_MAX_BYTES, InvalidDataError, Record, decode, encode
 
 TIMEOUT_S = 60.0
 
@@ -28,7 +27,7 @@ class DeriveRequest(Record):
     passes: int
 
 
-class KeyDerivationError(UserFacingError, TrustError):
+class KeyDerivationError(UserFacingError, InvalidDataError):
     """The subprocess returned no key, because it was killed, ran out of memory or could not start."""
 
 
@@ -81,7 +80,7 @@ def main() -> int:
         params = KdfParams(request.memory_kib, request.passes)
         sys.stdout.buffer.write(derive_key(request.passphrase, request.salt, params))
         return 0
-    except (TrustError, MemoryError, RuntimeError):
+    except (InvalidDataError, MemoryError, RuntimeError):
         pass  # the parent reports the error; never print anything about a passphrase
     return 1
 

@@ -36,7 +36,7 @@ from typing import Annotated, Final, TypeAlias
 from msgspec import Meta
 
 from lms_desktop.errors import translatable
-from lms_desktop.trust.errors import DecryptionError, InvalidKeyError, TrustError
+from lms_desktop.trust.errors import DecryptionError, InvalidKeyError
 from lms_desktop.trust.kdf_subprocess import derive_key_in_subprocess
 from lms_desktop.trust.primitives import (
     SALT_BYTES,
@@ -51,7 +51,6 @@ from lms_desktop.trust.primitives import (
     random_bytes,
     tagged_hash,
 )
-from lms_desktop.trust.wire import Count, Record, WireError, decode, encode
 from lms_desktop.trust.wordlist import (
     BASE32,
     UnknownWordError,
@@ -61,6 +60,7 @@ from lms_desktop.trust.wordlist import (
     random_words,
     to_base32,
 )
+from lms_desktop.wire import Count, InvalidDataError, Record, WireError, decode, encode
 
 STUDENT_PASSPHRASE_WORDS: Final = 5  # 55 bits
 STAFF_PASSPHRASE_WORDS: Final = 7  # 77 bits
@@ -85,23 +85,23 @@ _GROUP_TAG = domain_tag("recovery-group")
 KeyDerivationFunction: TypeAlias = Callable[[bytes, bytes, KdfParams], bytes]
 
 
-class WrongPassphraseError(TrustError):
+class WrongPassphraseError(InvalidDataError):
     """The passphrase or the secret key is incorrect."""
 
 
-class SecretKeyRequiredError(TrustError):
+class SecretKeyRequiredError(InvalidDataError):
     """Unwrapping these keys requires the person's secret key as well as their passphrase."""
 
 
-class KeyringError(TrustError):
+class KeyringError(InvalidDataError):
     """The wrapped keys are malformed or the passphrase is invalid."""
 
 
-class InvitationError(TrustError):
+class InvitationError(InvalidDataError):
     """An invitation code or join token has the wrong length."""
 
 
-class RecoveryKeyError(TrustError):
+class RecoveryKeyError(InvalidDataError):
     """The recovery key was mistyped. The message identifies the group where possible."""
 
 

@@ -6,7 +6,7 @@ from msgspec import Meta
 
 from lms_desktop.trust.primitives import domain_tag
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.trust.wire import Count, Hash, Number
+from lms_desktop.wire import Count, Hash, Number
 
 MAX_VALUE_BYTES: Final = 768 * 1024
 MAX_VALUE_BLOBS: Final = 2_048

@@ -9,7 +9,7 @@ from typing import Annotated, Final, Self
 from msgspec import Meta
 
 from lms_desktop.trust.primitives import AEAD_OVERHEAD, domain_tag, tagged_hash
-from lms_desktop.trust.wire import Count, Hash, Record, WireError, decode, encode
+from lms_desktop.wire import Count, Hash, Record, WireError, decode, encode
 
 PLAIN_CHUNK_BYTES: Final = 1 << 20
 MAX_CHUNK_BYTES: Final = PLAIN_CHUNK_BYTES + AEAD_OVERHEAD

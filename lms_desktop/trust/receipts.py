@@ -22,8 +22,8 @@ from lms_desktop.trust.envelope import (
 )
 from lms_desktop.trust.primitives import domain_tag, random_bytes, tagged_hash
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.trust.wire import Count, Hash, Number, Record, decode, encode
 from lms_desktop.trust.wordlist import to_base32
+from lms_desktop.wire import Count, Hash, Number, Record, decode, encode
 
 MAX_RECEIPT_BYTES: Final = MAX_PAYLOAD_BYTES + 1024
 MAX_VOTERS: Final = 64

@@ -5,7 +5,7 @@ from typing import Annotated, ClassVar, Final, Self
 from msgspec import Meta
 
 from lms_desktop.trust.primitives import SIGNATURE_BYTES, SigningKey, domain_tag, verify_signature
-from lms_desktop.trust.wire import DEFAULT_MAX_BYTES, Count, Hash, Number, Record, decode, encode
+from lms_desktop.wire import DEFAULT_MAX_BYTES, Count, Hash, Number, Record, decode, encode
 
 NONCE_BYTES: Final = 16
 MAX_REQUEST_BYTES: Final = 16 * 1024

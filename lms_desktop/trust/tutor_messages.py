@@ -12,7 +12,7 @@ from msgspec import Meta
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.trust.receipts import MAX_FILES
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.trust.wire import Count, Hash, Number, Record, encode
+from lms_desktop.wire import Count, Hash, Number, Record, encode
 
 QUESTION_ID_BYTES: Final = 16
 MAX_QUESTION_LENGTH: Final = 2_000

@@ -13,7 +13,7 @@ from msgspec import Meta
 
 from lms_desktop.trust.genesis import FIRST_MACHINE, Genesis
 from lms_desktop.trust.primitives import SIGNATURE_BYTES, domain_tag, tagged_hash, verify_signature
-from lms_desktop.trust.wire import Hash, Number, Record, encode
+from lms_desktop.wire import Hash, Number, Record, encode
 
 MAX_VOTER_CHANGES: Final = 2048
 _CHANGE_TAG: Final = domain_tag("voter-change")

@@ -14,10 +14,10 @@ from typing import Final
 
 from lms_desktop.errors import join_texts, translatable
 from lms_desktop.resources import resource
-from lms_desktop.trust.errors import TrustError
+from lms_desktop.wire import InvalidDataError
 
 
-class UnknownWordError(TrustError):
+class UnknownWordError(InvalidDataError):
     """A word is not in the word list. The message suggests the closest match."""
 
 

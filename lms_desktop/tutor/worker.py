@@ -59,7 +59,6 @@ from lms_desktop.protocol.tutor import (
 from lms_desktop.resources import resource
 from lms_desktop.system.subprocesses import exit_with_parent
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
-from lms_desktop.trust.wire import decode, encode
 from lms_desktop.tutor.ingest.assignment_tasks import Task, parse_tasks
 from lms_desktop.tutor.ingest.chunking import split_sentences
 from lms_desktop.tutor.ingest.extraction import TextCache
@@ -99,6 +98,7 @@ from lms_desktop.tutor.task_hints import (
     quote_task,
 )
 from lms_desktop.tutor.work_review import find_unaddressed_tasks, most_relevant_line
+from lms_desktop.wire import decode, encode
 
 HIGH_WATER_MARK = 4_096
 REPORTS_ENDPOINT = "inproc://reports"

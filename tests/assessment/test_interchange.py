@@ -19,7 +19,7 @@ from lms_desktop.assessment.types.blanks import Blank, FillInBlanks, blank_marke
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.assessment.types.true_false import TrueFalse
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests import quiz_conformance
 from tests.quiz_conformance import Displayed, to_response
 from tests.support.quiz_items import ITEMS, answers

@@ -19,7 +19,7 @@ from lms_desktop.assessment.rubrics import (
     set_score,
 )
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests.support.rubrics import ARGUMENT, LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, STYLE, WEAK
 
 Edits = list[tuple[int, RubricSelection | None]]

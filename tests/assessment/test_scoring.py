@@ -22,7 +22,7 @@ from lms_desktop.assessment.types.base import InvalidItemError
 from lms_desktop.assessment.types.matching import Matching, MatchingPair
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import decode, encode
 from tests.support.quiz_items import ITEMS, answers, sample_quiz
 
 SEEDS = [bytes([number]) for number in range(30)]

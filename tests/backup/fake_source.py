@@ -6,7 +6,7 @@ from random import Random
 from lms_desktop.backup.format import BackedUpEntries, BackedUpEntry, BackupCounts, BackupHeader
 from lms_desktop.trust.manifest import Manifest, chunk_hash
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 CLUSTER = bytes(range(32))
 GENESIS = b"the genesis"

@@ -11,7 +11,7 @@ from lms_desktop.backup import format as layout
 from lms_desktop.backup.errors import BackupError, CorruptBackupError, UnsupportedBackupFormatError
 from lms_desktop.backup.format import BackedUpEntries, BackedUpEntry, BackupIndex, BackupPart, PartKind
 from lms_desktop.trust.primitives import EncryptionKey
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests.backup.fake_source import CLUSTER, RECOVERY, FakeSource, source_with_files
 
 PARTS = [BackupPart(PartKind.CHUNK, bytes([n]) * 32, bytes([n + 1]) * 32, 200 + n) for n in range(5)]

@@ -11,7 +11,7 @@ from lms_desktop.client.courses.course import add_material
 from lms_desktop.client.machines import backup
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import CompletedBackup
-from lms_desktop.school.materials import Material
+from lms_desktop.school.courses.materials import Material
 from tests.client import pdfs
 from tests.client.pdfs import grow_pdf
 from tests.e2e.lab import Classroom, temporary_classroom

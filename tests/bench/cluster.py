@@ -25,7 +25,7 @@ from itertools import chain, cycle, islice, repeat
 from pathlib import Path
 
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType
-from lms_desktop.school.people import WrappedKeysSet
+from lms_desktop.school.people.people import WrappedKeysSet
 from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.primitives import random_bytes
 from tests.bench.etcd_load import Etcd, Sample, skip_reason

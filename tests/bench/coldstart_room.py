@@ -26,8 +26,8 @@ from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.node.recovery.rollback_check import load_announcement
 from lms_desktop.protocol.local import ItemState, JoinSchool, QuorumShortfall
-from lms_desktop.school.assignments import Assignment
-from lms_desktop.school.courses import Course
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
 from tests.bench.learners import SimulatedLearners
 from tests.client import pdfs
 from tests.node.processes import NodeProcess, ProcessCluster, until

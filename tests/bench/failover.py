@@ -26,7 +26,7 @@ from pathlib import Path
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import CommandRef, Session, sign_command
 from lms_desktop.protocol.local import GetCommandResult, Submit
-from lms_desktop.school.announcements import Announcement, AnnouncementPublish
+from lms_desktop.school.courses.announcements import Announcement, AnnouncementPublish
 from lms_desktop.trust.primitives import random_bytes
 from tests.bench import etcd
 from tests.campaign.lab import FILES_PORT, PORT, Lab

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from lms_desktop.node.membership.join import JoinCredentials
 from lms_desktop.protocol.peers import ForwardedCommands
-from lms_desktop.school.lifecycle import Void
+from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.trust.envelope import Envelope, encode_payload
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from tests.bench.writes import measure_writes

@@ -19,9 +19,9 @@ import psutil
 
 from lms_desktop.demo.nodes import release_ports, reserve_ports
 from lms_desktop.protocol.local import GetCommandResult, ListMachines, Submit
-from lms_desktop.school import machines
-from lms_desktop.school.machines import MachineJoin, MachineRegistration, TokenAdd, list_tokens
-from lms_desktop.school.people import PersonAdd, Role
+from lms_desktop.school.machines import machines
+from lms_desktop.school.machines.machines import MachineJoin, MachineRegistration, TokenAdd, list_tokens
+from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.keyring import derive_join_keys

@@ -38,7 +38,7 @@ from lms_desktop.protocol.rpc import Call, encode_reply
 from lms_desktop.system.zmq_loop import SocketReader
 from lms_desktop.trust.primitives import CurveKeys, random_bytes
 from lms_desktop.trust.signed import CommitAnnouncement
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import decode, encode
 from tests.bench.learners import Learner, Voter
 
 RETRY_DELAY_S = 20.0

@@ -8,7 +8,7 @@ from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.storage.compaction import compact, is_compaction_due
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, HardState, decode_configuration
-from lms_desktop.school.materials import MaterialRead
+from lms_desktop.school.courses.materials import MaterialRead
 from lms_desktop.trust.envelope import encode_payload, entry_head
 from lms_desktop.trust.primitives import random_bytes
 from tests.node.endpoints import now_ms

@@ -25,7 +25,7 @@ from lms_desktop.protocol.consensus import (
 from lms_desktop.protocol.local import VERSION, decode_frame
 from lms_desktop.protocol.rpc import Request, ResponseT, decode_response, encode_call
 from lms_desktop.trust.primitives import CurveKeys
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests.bench.plan import ClusterPlan, GetLeader, Machine, Propose
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -29,7 +29,7 @@ from lms_desktop.protocol.tutor import (
     SourcesRetrieved,
     WorkerReport,
 )
-from lms_desktop.school.materials import FileSet, Material, MaterialPublish
+from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish
 from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.receipts import FileEntry

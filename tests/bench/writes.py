@@ -7,7 +7,7 @@ from collections.abc import Callable
 import psutil
 
 from lms_desktop.protocol.local import GetCommandResult, Submit
-from lms_desktop.school.people import WrappedKeysSet
+from lms_desktop.school.people.people import WrappedKeysSet
 from tests.node.processes import WAIT_S, ProcessCluster
 
 

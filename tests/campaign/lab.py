@@ -18,9 +18,9 @@ from lms_desktop.node.machine import identity
 from lms_desktop.node.recovery.archive import permit_rejoin
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import JoinSchool, NodeStatus
-from lms_desktop.school.assignments import Assignment
-from lms_desktop.school.courses import Course
-from lms_desktop.school.machines import MachineUpdate, TokenAdd
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.machines.machines import MachineUpdate, TokenAdd
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.keyring import derive_join_keys, generate_join_token
 from lms_desktop.trust.primitives import CurveKeys

@@ -18,11 +18,11 @@ from lms_desktop.client.session import CommandRef, Session, sign_command
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.protocol.local import CatchUp, GetCommandResult, ItemState, RunQuery, Submit
-from lms_desktop.school.lifecycle import SchoolEdit, SchoolRow
-from lms_desktop.school.people import PersonAdd, Role
+from lms_desktop.school.machines.lifecycle import SchoolEdit, SchoolRow
+from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.school.schema import Command as SchoolCommand
 from lms_desktop.trust.primitives import SigningKey, random_bytes
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests.campaign.history import History, Read, Write
 from tests.campaign.lab import HEAL_TIMEOUT_S, ViolationError
 from tests.campaign.machines import Machine

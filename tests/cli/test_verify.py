@@ -25,9 +25,9 @@ from lms_desktop.cli.verify import (
 from lms_desktop.client.errors import ClientError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.files.printouts import ReceiptText, render_receipt
 from lms_desktop.protocol.local import CatchUp, ItemState
-from lms_desktop.school.lifecycle import ClockCorrectionRow
+from lms_desktop.school.machines.lifecycle import ClockCorrectionRow
 from lms_desktop.trust.receipts import FileEntry, FileReceipt, file_commitment
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests.node.endpoints import until
 from tests.node.in_process import in_process_cluster
 from tests.node.outbox import helpers as work

@@ -6,9 +6,9 @@ from typing import Any
 from msgspec.structs import replace
 
 from lms_desktop.client.encryption import GradeContent, OverrideContent
-from lms_desktop.school.overrides import Override, OverrideRow, list_overrides
-from lms_desktop.school.people import Role
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.school.courses.overrides import Override, OverrideRow, list_overrides
+from lms_desktop.school.people.people import Role
+from lms_desktop.wire import decode, encode
 from tests.school.world import PERMIT_SECRET, World, make_override
 
 

@@ -5,7 +5,7 @@ from typing import Any
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.school import deadlines
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submissions.submissions import SubmissionRow
 
 DUE_MS = 1_800_000_000_000
 

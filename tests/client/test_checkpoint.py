@@ -11,8 +11,8 @@ from lms_desktop.client.checkpoint import CheckpointTracker, LedgerPosition, Led
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.protocol.local import CommittedEntry, GetEntry, GetStatus, ItemState, NodeStatus, OutboxItem
 from lms_desktop.protocol.rpc import Request
-from lms_desktop.school.audit import Checkpoint, get_latest_checkpoint
-from lms_desktop.school.lifecycle import EpochRow
+from lms_desktop.school.audit.audit import Checkpoint, get_latest_checkpoint
+from lms_desktop.school.machines.lifecycle import EpochRow
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row
 

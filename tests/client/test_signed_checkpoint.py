@@ -15,9 +15,9 @@ from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Person, School, Session
 from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.doctor.checks import run_checks
-from lms_desktop.school.audit import CheckpointRow, get_latest_checkpoint
-from lms_desktop.school.lifecycle import SchoolEdit
-from lms_desktop.school.people import Role
+from lms_desktop.school.audit.audit import CheckpointRow, get_latest_checkpoint
+from lms_desktop.school.machines.lifecycle import SchoolEdit
+from lms_desktop.school.people.people import Role
 from tests.node.processes import ProcessCluster, process_cluster, until
 
 T = TypeVar("T")

@@ -8,7 +8,7 @@ from pypdf import PdfReader, PdfWriter
 
 from lms_desktop.documents.pdf_merge import merge_pdfs
 from tests.client import pdfs
-from tests.pdfium import open_with_forms
+from tests.documents.pdfium import open_with_forms
 
 
 def render_page(path: Path, page: int = 0) -> Any:

@@ -23,9 +23,9 @@ from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool, due_in_days, submit_file
 from lms_desktop.resources import resource
-from lms_desktop.school.assignments import Assignment, get_assignment
-from lms_desktop.school.courses import Course
-from lms_desktop.school.materials import Material
+from lms_desktop.school.courses.assignments import Assignment, get_assignment
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.preferences import Preferences
 from tests.e2e.gui_driver import run_in_qt_loop, until

@@ -13,7 +13,7 @@ from lms_desktop.client.courses.course import add_material
 from lms_desktop.demo.programming import SOLUTION, STARTER, SUBMISSIONS, TITLE, seed_programming
 from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file
 from lms_desktop.resources import resource
-from lms_desktop.school.materials import Material
+from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.screen.page import Route
 from tests.e2e.gui_driver import GuiDriver, run_in_qt_loop, until
 from tests.e2e.gui_starter_files import FakeFileManager, open_workspace

@@ -23,8 +23,8 @@ from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import ADMINISTRATOR, INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.node.blobs.store import stored_path
 from lms_desktop.protocol.local import ItemState, OutboxItem
-from lms_desktop.school.assignments import Assignment, AssignmentRow, get_assignment
-from lms_desktop.school.courses import Course
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, get_assignment
+from lms_desktop.school.courses.courses import Course
 from lms_desktop.trust.manifest import Manifest
 from tests.support.templates import Template, Templates
 from tests.support.timeouts import WAIT_S as WAIT_S

@@ -28,11 +28,11 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.school.courses import Course
+from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
-from lms_desktop.school.grades import GradeDraft
+from lms_desktop.school.grading.grades import GradeDraft
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.people import PersonAdd, Role
+from lms_desktop.school.people.people import PersonAdd, Role
 from tests.client import pdfs
 from tests.e2e.lab import HOUR_MS, POINTS, Classroom, eventually, new_assignment, submit_file
 

@@ -7,15 +7,16 @@ import asyncio
 from functools import partial
 from pathlib import Path
 
+from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import announcements, course, extensions
+from lms_desktop.client.discussions import discussions
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.grading import comment_bank, grades, returned_files
-from lms_desktop.client.people import erasure, people
+from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
-from lms_desktop.client.questions import discussions
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit
-from lms_desktop.school.announcements import Announcement
+from lms_desktop.school.courses.announcements import Announcement
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, Classroom, eventually, new_assignment, temporary_classroom
 from tests.support.disk_scan import find_secrets, samples

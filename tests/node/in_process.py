@@ -10,13 +10,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import cast
 
+from lms_desktop.node.app_service import AppService
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine.identity import MachineIdentity
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.outbox.outbox import Outbox, TraceHook, no_trace
-from lms_desktop.node.outbox.service import OutboxService
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
 from lms_desktop.node.transport.local_server import LocalServer
@@ -24,7 +24,7 @@ from lms_desktop.node.tutoring.service import TutorService
 from lms_desktop.protocol.consensus import Configuration, EntryType, HardState, Server, encode_configuration
 from lms_desktop.protocol.local import Event, ItemChanged
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.people import Role
+from lms_desktop.school.people.people import Role
 from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes
 from tests.node.endpoints import Endpoint, connect_all, now_ms, raise_failure, until
 from tests.node.log_builder import Author, LogBuilder
@@ -112,7 +112,7 @@ class InProcessNode:
         self.local_machine = LocalMachine(
             self.folder, self.endpoint.identity, ClusterInfo(self.school.cluster_id, 1, self.number, {})
         )
-        self.work = OutboxService(
+        self.work = AppService(
             self.local_machine, self.host, self.local, self.store, self.outbox, self.tutor()
         )
         connect_peers(self)

@@ -7,7 +7,7 @@ from lms_desktop.config import Provisioning
 from lms_desktop.node.machine.identity import MachineIdentity
 from lms_desktop.node.membership.join import JoinCredentials, join_cluster
 from lms_desktop.node.transport.authenticator import AllowList
-from lms_desktop.school.machines import GuestTokenAdd
+from lms_desktop.school.machines.machines import GuestTokenAdd
 from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes
 from tests.node.endpoints import Endpoint, now_ms
 from tests.node.processes import ProcessCluster

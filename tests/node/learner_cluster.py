@@ -10,7 +10,7 @@ from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.replication.gossip import Gossip, LocalStatus
 from lms_desktop.node.replication.learner import ReplicationClient, ReplicationServer
 from lms_desktop.node.replication.maintenance import LogMaintenance
-from lms_desktop.school.people import PersonAdd, Role
+from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.trust.envelope import Envelope, encode_payload
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from tests.node.endpoints import connect_all, now_ms, until

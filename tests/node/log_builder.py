@@ -11,17 +11,24 @@ from msgspec.structs import replace
 from lms_desktop.node.ledger.ledger import EntryOutcome, Ledger
 from lms_desktop.node.machine.identity import MachineIdentity
 from lms_desktop.protocol.consensus import Entry, EntryType
-from lms_desktop.school import machines, people
-from lms_desktop.school.assignments import Assignment, AssignmentPublish
-from lms_desktop.school.courses import Course, CourseCreate, CourseEnrol, KeyGeneration, StaffWrappedKey
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
+from lms_desktop.school.courses.courses import (
+    Course,
+    CourseCreate,
+    CourseEnrol,
+    KeyGeneration,
+    StaffWrappedKey,
+)
+from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
-from lms_desktop.school.grades import GradeDraft
-from lms_desktop.school.machines import MachineJoin, MachineRegistration, TokenAdd
-from lms_desktop.school.materials import FileSet, Material, MaterialPublish
-from lms_desktop.school.people import InvitationAccept, PersonAdd, Role, WrappedKeysSet
+from lms_desktop.school.grading.grades import GradeDraft
+from lms_desktop.school.machines import machines
+from lms_desktop.school.machines.machines import MachineJoin, MachineRegistration, TokenAdd
+from lms_desktop.school.people import people
+from lms_desktop.school.people.people import InvitationAccept, PersonAdd, Role, WrappedKeysSet
 from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.school.schema import Command, derive_record_id
-from lms_desktop.school.submissions import Submission
+from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.trust.envelope import ZERO_HASH, Envelope, encode_payload, entry_head, envelope_hash
 from lms_desktop.trust.genesis import FirstAdministrator, FirstMachine, Genesis
 from lms_desktop.trust.item_encryption import (

@@ -10,9 +10,9 @@ from unittest.mock import patch
 from lms_desktop.cli.node import parse_options
 from lms_desktop.node import cluster_member, node, service
 from lms_desktop.node.replication import gossip
-from lms_desktop.school.lifecycle import SchoolEdit
+from lms_desktop.school.machines.lifecycle import SchoolEdit
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.people import require_administrator
+from lms_desktop.school.people.people import require_administrator
 from lms_desktop.school.rules import (
     COMMAND_SPECS,
     CommandContext,

@@ -31,8 +31,8 @@ from lms_desktop.protocol.local import (
     decode_frame,
 )
 from lms_desktop.protocol.rpc import Request, ResponseT, decode_response
-from lms_desktop.school.machines import TokenAdd
-from lms_desktop.school.people import PersonAdd, PersonRename, Role, WrappedKeysSet
+from lms_desktop.school.machines.machines import TokenAdd
+from lms_desktop.school.people.people import PersonAdd, PersonRename, Role, WrappedKeysSet
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
 from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.school.schema import Command
@@ -42,7 +42,7 @@ from lms_desktop.trust.genesis import FirstAdministrator, Genesis
 from lms_desktop.trust.keyring import PersonKeys, derive_join_keys
 from lms_desktop.trust.primitives import CurveKeys, EncryptionKey, SigningKey, random_bytes
 from lms_desktop.trust.signed import SignedRequest
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 WAIT_S = 90.0
 POLL_MS = 200

@@ -20,7 +20,7 @@ from lms_desktop.protocol.local import GetStatus, ListDropCounts, Submit
 from lms_desktop.protocol.peers import GetKnownBoot, Header
 from lms_desktop.protocol.rpc import Request, encode_call
 from lms_desktop.trust.primitives import CurveKeys, random_bytes
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests.node.processes import WAIT_S, NodeProcess, ProcessCluster, until
 
 pytestmark = pytest.mark.slow

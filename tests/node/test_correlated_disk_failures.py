@@ -24,7 +24,7 @@ from lms_desktop.protocol.local import (
     Rebuild,
     RecoverSchool,
 )
-from lms_desktop.school.machines import MachineUpdate
+from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.trust.primitives import random_bytes
 from tests.node.processes import CallRejectedError, NodeProcess, ProcessCluster, process_cluster, until
 from tests.node.test_disk_rollback import number_of, people, wipe_all, wipe_ledger

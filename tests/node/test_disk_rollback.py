@@ -10,7 +10,7 @@ import pytest
 from lms_desktop.node.machine import boots, identity
 from lms_desktop.node.storage import log_storage
 from lms_desktop.protocol.local import GetIdentity
-from lms_desktop.school.people import list_people
+from lms_desktop.school.people.people import list_people
 from tests.node.processes import NodeProcess, ProcessCluster, until
 
 pytestmark = pytest.mark.slow

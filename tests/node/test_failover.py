@@ -1,6 +1,6 @@
 """Replication and leader failover with three real node processes."""
 
-from lms_desktop.school.people import list_people
+from lms_desktop.school.people.people import list_people
 from tests.node.processes import ProcessCluster, until
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from lms_desktop.node.errors import PeerError
 from lms_desktop.protocol.peers import ForwardedCommands, MachineStatus, StoreBlob
-from lms_desktop.school.materials import FileSet, Material, MaterialPublish
+from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish
 from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.receipts import FileEntry, Receipt
 from lms_desktop.trust.signed import CommitAnnouncement

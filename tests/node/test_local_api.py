@@ -34,13 +34,13 @@ from lms_desktop.protocol.local import (
     Submit,
 )
 from lms_desktop.protocol.rpc import Request
-from lms_desktop.school.lifecycle import Void
-from lms_desktop.school.people import PersonSetActive, WrappedKeysSet, get_person
+from lms_desktop.school.machines.lifecycle import Void
+from lms_desktop.school.people.people import PersonSetActive, WrappedKeysSet, get_person
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.signed import SignedRequest
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import decode, encode
 from tests.node.blobs.files import manifest_of
 from tests.node.processes import (
     WAIT_S,

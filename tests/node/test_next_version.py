@@ -8,8 +8,8 @@ import pytest
 from lms_desktop.client.machines.diagnostics import Health
 from lms_desktop.doctor.checks import run_checks
 from lms_desktop.protocol.local import GetCommandResult, ListMachines, Submit
-from lms_desktop.school.announcements import Announcement, AnnouncementPublish
-from lms_desktop.school.lifecycle import RulesUpgrade, SchoolEdit, get_school
+from lms_desktop.school.courses.announcements import Announcement, AnnouncementPublish
+from lms_desktop.school.machines.lifecycle import RulesUpgrade, SchoolEdit, get_school
 from lms_desktop.school.outcomes import Outcome
 from tests.node.next_version import NEXT, VERSION, NewSchoolEdit, Note
 from tests.node.processes import NodeProcess, ProcessCluster, process_cluster, until

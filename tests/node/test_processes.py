@@ -31,7 +31,7 @@ from lms_desktop.protocol.local import (
     Submit,
 )
 from lms_desktop.protocol.peers import RejectedConnection
-from lms_desktop.school.people import PersonAdd, Role
+from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.trust.primitives import SigningKey
 from tests.node.processes import CallRejectedError, NodeProcess, ProcessCluster, process_cluster, until
 

@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.protocol.local import GetCommandResult, JoinSchool, PutChunk, PutManifest, Submit
-from lms_desktop.school.announcements import Announcement, AnnouncementEdit, AnnouncementPublish
-from lms_desktop.school.audit import Purge
-from lms_desktop.school.courses import Course, CourseCreate, KeyGeneration, StaffWrappedKey
+from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.courses.announcements import Announcement, AnnouncementEdit, AnnouncementPublish
+from lms_desktop.school.courses.courses import Course, CourseCreate, KeyGeneration, StaffWrappedKey
+from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish
 from lms_desktop.school.encrypted_items import WrappedKey
-from lms_desktop.school.materials import FileSet, Material, MaterialPublish
-from lms_desktop.school.people import PersonAdd, PersonRename, Role, list_keys_by_username
+from lms_desktop.school.people.people import PersonAdd, PersonRename, Role, list_keys_by_username
 from lms_desktop.school.schema import derive_record_id
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey, random_bytes

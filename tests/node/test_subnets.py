@@ -12,8 +12,8 @@ import zmq
 
 from lms_desktop.config import Provisioning
 from lms_desktop.protocol.local import GetIdentity, JoinSchool
-from lms_desktop.school.machines import list_machines
-from lms_desktop.school.people import list_people
+from lms_desktop.school.machines.machines import list_machines
+from lms_desktop.school.people.people import list_people
 from tests.campaign.network import RoutedNetwork, can_use_namespaces, execute
 from tests.node.processes import NodeProcess, ProcessCluster, until
 

@@ -23,7 +23,7 @@ from lms_desktop.protocol.consensus import (
     decode_configuration,
     encode_configuration,
 )
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.wire import WireError, decode, encode
 
 HEAD = bytes(range(32))
 ENTRIES = (Entry(5, 3, 1, -5, b"x", HEAD), Entry(6, 3, 0, 0, b"", HEAD))

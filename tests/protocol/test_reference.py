@@ -18,7 +18,7 @@ import pytest
 from lms_desktop import protocol
 from lms_desktop.errors import Text
 from lms_desktop.protocol.rpc import Request, response_type
-from lms_desktop.trust.wire import Record
+from lms_desktop.wire import Record
 
 DOCUMENT = Path(__file__).parents[2] / "docs" / "messages.md"
 MODULES = [

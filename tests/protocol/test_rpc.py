@@ -15,7 +15,7 @@ from lms_desktop.protocol.rpc import (
     encode_error_reply,
     encode_reply,
 )
-from lms_desktop.trust.wire import WireError, decode
+from lms_desktop.wire import WireError, decode
 
 Names = Annotated[tuple[str, ...], Meta(max_length=3)]
 

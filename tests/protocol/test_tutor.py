@@ -27,7 +27,7 @@ from lms_desktop.protocol.tutor import (
     WorkerReport,
 )
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.wire import WireError, decode, encode
 
 ID = bytes(range(16))
 SOURCE = QuotedPassage(7, 3, "Heaps are partial orders.", 641)

@@ -1,21 +1,21 @@
 """A fixture that extends `PopulatedSchool` with the less common commands of a school's first week."""
 
-from lms_desktop.school.announcements import (
+from lms_desktop.school.courses.announcements import (
     Announcement,
     AnnouncementEdit,
     AnnouncementPublish,
     AnnouncementSeen,
 )
-from lms_desktop.school.assignments import AssignmentClose
-from lms_desktop.school.drafts import DraftSave
+from lms_desktop.school.courses.assignments import AssignmentClose
+from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
-from lms_desktop.school.grades import GradeFile
-from lms_desktop.school.lifecycle import SchoolEdit
-from lms_desktop.school.machines import GuestTokenAdd
-from lms_desktop.school.people import PersonInvite, PersonRename, PersonSetRole, Role
-from lms_desktop.school.rewrap import ItemWrappedKey, StudentRewrap
+from lms_desktop.school.grading.grades import GradeFile
+from lms_desktop.school.grading.rewrap import ItemWrappedKey, StudentRewrap
+from lms_desktop.school.machines.lifecycle import SchoolEdit
+from lms_desktop.school.machines.machines import GuestTokenAdd
+from lms_desktop.school.people.people import PersonInvite, PersonRename, PersonSetRole, Role
 from lms_desktop.school.schema import AttachedBlob
-from lms_desktop.school.submissions import SubmissionWithdraw
+from lms_desktop.school.submissions.submissions import SubmissionWithdraw
 from tests.school.test_queries import PopulatedSchool
 from tests.school.world import (
     ADMIN,

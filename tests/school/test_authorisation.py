@@ -6,14 +6,16 @@ from typing import NamedTuple
 import pytest
 
 from lms_desktop.assessment.quiz import QuizSettings
-from lms_desktop.school.announcements import (
+from lms_desktop.school.audit.audit import Checkpoint, Purge
+from lms_desktop.school.cohorts.cohorts import CohortDelete, CohortLink, CohortSave
+from lms_desktop.school.courses.announcements import (
     Announcement,
     AnnouncementEdit,
     AnnouncementPublish,
     AnnouncementSeen,
     AnnouncementWithdraw,
 )
-from lms_desktop.school.assignments import (
+from lms_desktop.school.courses.assignments import (
     Assignment,
     AssignmentArchive,
     AssignmentClose,
@@ -21,9 +23,7 @@ from lms_desktop.school.assignments import (
     AssignmentPublish,
     AssignmentSeen,
 )
-from lms_desktop.school.audit import Checkpoint, Purge
-from lms_desktop.school.cohorts import CohortDelete, CohortLink, CohortSave
-from lms_desktop.school.courses import (
+from lms_desktop.school.courses.courses import (
     Course,
     CourseArchive,
     CourseCreate,
@@ -34,7 +34,23 @@ from lms_desktop.school.courses import (
     CourseUnenrol,
     GroupKeyGeneration,
 )
-from lms_desktop.school.discussions import (
+from lms_desktop.school.courses.drafts import DraftDelete, DraftSave
+from lms_desktop.school.courses.materials import (
+    Material,
+    MaterialArchive,
+    MaterialEdit,
+    MaterialPublish,
+    MaterialRead,
+)
+from lms_desktop.school.courses.overrides import Override
+from lms_desktop.school.courses.sections import (
+    MaterialMove,
+    Section,
+    SectionEdit,
+    SectionPublish,
+    SectionRemove,
+)
+from lms_desktop.school.discussions.discussions import (
     ClassAnswer,
     ClassAnswerWithdraw,
     ReplySeen,
@@ -42,9 +58,8 @@ from lms_desktop.school.discussions import (
     ThreadPost,
     ThreadResolve,
 )
-from lms_desktop.school.drafts import DraftDelete, DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
-from lms_desktop.school.grades import (
+from lms_desktop.school.grading.grades import (
     GradeCorrect,
     GradeDraft,
     GradeFile,
@@ -52,8 +67,10 @@ from lms_desktop.school.grades import (
     GradeSeen,
     GradeWrappedKey,
 )
-from lms_desktop.school.lifecycle import RulesUpgrade, SchoolEdit, SchoolRecovery, Void
-from lms_desktop.school.machines import (
+from lms_desktop.school.grading.regrade_requests import RegradeWindowSet
+from lms_desktop.school.grading.rewrap import GroupRewrap, ItemWrappedKey, StudentRewrap
+from lms_desktop.school.machines.lifecycle import RulesUpgrade, SchoolEdit, SchoolRecovery, Void
+from lms_desktop.school.machines.machines import (
     GuestTokenAdd,
     MachineAddress,
     MachineJoin,
@@ -61,16 +78,8 @@ from lms_desktop.school.machines import (
     TokenAdd,
     TokenRevoke,
 )
-from lms_desktop.school.materials import (
-    Material,
-    MaterialArchive,
-    MaterialEdit,
-    MaterialPublish,
-    MaterialRead,
-)
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.overrides import Override
-from lms_desktop.school.people import (
+from lms_desktop.school.people.people import (
     InvitationAccept,
     PersonAdd,
     PersonInvite,
@@ -80,21 +89,18 @@ from lms_desktop.school.people import (
     Role,
     WrappedKeysSet,
 )
-from lms_desktop.school.quizzes import AttemptExtend, AttemptStart, QuizItemWithdraw, SittingEnd, SittingStart
-from lms_desktop.school.receipts import ReceiptClaim
-from lms_desktop.school.records import OwnRecordSave, RecordDelete, RecordSave, RecordShare, SharedKey
-from lms_desktop.school.regrade_requests import RegradeWindowSet
-from lms_desktop.school.rewrap import GroupRewrap, ItemWrappedKey, StudentRewrap
-from lms_desktop.school.schema import Command
-from lms_desktop.school.sections import (
-    MaterialMove,
-    Section,
-    SectionEdit,
-    SectionPublish,
-    SectionRemove,
+from lms_desktop.school.quizzes.quizzes import (
+    AttemptExtend,
+    AttemptStart,
+    QuizItemWithdraw,
+    SittingEnd,
+    SittingStart,
 )
-from lms_desktop.school.submissions import Submission, SubmissionWithdraw
-from lms_desktop.school.tutor import TutorConfigure, TutorExchange, TutorMode
+from lms_desktop.school.records import OwnRecordSave, RecordDelete, RecordSave, RecordShare, SharedKey
+from lms_desktop.school.schema import Command
+from lms_desktop.school.submissions.receipts import ReceiptClaim
+from lms_desktop.school.submissions.submissions import Submission, SubmissionWithdraw
+from lms_desktop.school.tutor.tutor import TutorConfigure, TutorExchange, TutorMode
 from tests.school.sample_records import Diary, Mark
 from tests.school.world import (
     ADMIN,

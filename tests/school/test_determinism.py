@@ -4,9 +4,9 @@ import sqlite3
 
 import msgpack
 
-from lms_desktop.school.grades import GradeCorrect
-from lms_desktop.school.people import WrappedKeysSet
-from lms_desktop.trust.wire import encode
+from lms_desktop.school.grading.grades import GradeCorrect
+from lms_desktop.school.people.people import WrappedKeysSet
+from lms_desktop.wire import encode
 from tests.school.first_week import FirstWeek
 from tests.school.world import ADMIN, Classroom, World, apply, fake_encrypted_item
 

@@ -4,29 +4,24 @@ import typing
 
 import pytest
 
-from lms_desktop.school import (
-    assignments,
-    courses,
-    deadlines,
-    grades,
-    machines,
-    materials,
-    people,
-    submission_status,
-    submissions,
-)
-from lms_desktop.school.assignments import AssignmentArchive
-from lms_desktop.school.audit import AuditFilter
-from lms_desktop.school.courses import CourseArchive, CourseUnenrol
+from lms_desktop.school import deadlines
+from lms_desktop.school.audit.audit import AuditFilter
+from lms_desktop.school.courses import assignments, courses, materials
+from lms_desktop.school.courses.assignments import AssignmentArchive
+from lms_desktop.school.courses.courses import CourseArchive, CourseUnenrol
+from lms_desktop.school.courses.materials import Material, MaterialEdit, MaterialRead
+from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.deadlines import DeadlineSource, DueBucket, Timing, due_bucket, has_passed
-from lms_desktop.school.discussions import Citation, ClassAnswer, ThreadCreate, ThreadPost
-from lms_desktop.school.grades import GradeCorrect
-from lms_desktop.school.materials import Material, MaterialEdit, MaterialRead
-from lms_desktop.school.overrides import Accommodation
-from lms_desktop.school.people import PersonInvite, Role
+from lms_desktop.school.discussions.discussions import Citation, ClassAnswer, ThreadCreate, ThreadPost
+from lms_desktop.school.grading import grades
+from lms_desktop.school.grading.grades import GradeCorrect
+from lms_desktop.school.machines import machines
+from lms_desktop.school.people import people
+from lms_desktop.school.people.people import PersonInvite, Role
 from lms_desktop.school.queries import QUERIES, IdFilter
-from lms_desktop.school.tutor import TutorConfigure, TutorMode
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.school.submissions import submission_status, submissions
+from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode
+from lms_desktop.wire import decode, encode
 from tests.school.world import (
     ADMIN,
     DAY,

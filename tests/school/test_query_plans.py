@@ -5,29 +5,16 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from lms_desktop.school import (
-    announcements,
-    assignments,
-    audit,
-    courses,
-    discussions,
-    drafts,
-    gradebook,
-    grades,
-    machines,
-    materials,
-    overrides,
-    quizzes,
-    receipts,
-    records,
-    regrade_requests,
-    revisions,
-    rewrap,
-    rules,
-    submission_status,
-    submissions,
-    tutor,
-)
+from lms_desktop.school import records, revisions, rules
+from lms_desktop.school.audit import audit
+from lms_desktop.school.courses import announcements, assignments, courses, drafts, materials, overrides
+from lms_desktop.school.discussions import discussions
+from lms_desktop.school.gradebook import gradebook
+from lms_desktop.school.grading import grades, regrade_requests, rewrap
+from lms_desktop.school.machines import machines
+from lms_desktop.school.quizzes import quizzes
+from lms_desktop.school.submissions import receipts, submission_status, submissions
+from lms_desktop.school.tutor import tutor
 
 Query = Callable[..., object]
 SMALL_TABLES = {"m", "school_machines", "everyone"}  # machines, and one count of all people

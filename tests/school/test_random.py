@@ -11,16 +11,16 @@ from typing import Any, TypeVar
 import pytest
 
 from lms_desktop.school import limits
-from lms_desktop.school.announcements import AnnouncementSeen
-from lms_desktop.school.discussions import ReplySeen, ThreadCreate
-from lms_desktop.school.grades import GradeSeen
-from lms_desktop.school.lifecycle import RulesUpgrade
-from lms_desktop.school.materials import MaterialRead
+from lms_desktop.school.courses.announcements import AnnouncementSeen
+from lms_desktop.school.courses.materials import MaterialRead
+from lms_desktop.school.discussions.discussions import ReplySeen, ThreadCreate
+from lms_desktop.school.grading.grades import GradeSeen
+from lms_desktop.school.machines.lifecycle import RulesUpgrade
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.schema import Command
-from lms_desktop.school.submissions import Submission, SubmissionWithdraw
-from lms_desktop.school.tutor import TutorExchange
-from lms_desktop.trust.wire import Record, decode
+from lms_desktop.school.submissions.submissions import Submission, SubmissionWithdraw
+from lms_desktop.school.tutor.tutor import TutorExchange
+from lms_desktop.wire import Record, decode
 from tests.school.first_week import FirstWeek
 from tests.school.world import (
     ADMIN,

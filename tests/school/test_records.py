@@ -2,11 +2,13 @@
 
 from msgspec.structs import replace
 
-from lms_desktop.school import audit, limits, rewrap
-from lms_desktop.school.drafts import DraftSave
+from lms_desktop.school import limits
+from lms_desktop.school.audit import audit
+from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.grading import rewrap
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.people import Role
+from lms_desktop.school.people.people import Role
 from lms_desktop.school.records import (
     OwnRecordSave,
     RecordContent,
@@ -18,9 +20,9 @@ from lms_desktop.school.records import (
     list_records,
 )
 from lms_desktop.school.schema import AttachedBlob
-from lms_desktop.school.submissions import encrypted_blob_manifests
+from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
+from tests.school.audit.test_purge import replay_with_tombstones
 from tests.school.sample_records import Diary, Guide, Mark, Paper
-from tests.school.test_purge import replay_with_tombstones
 from tests.school.world import ADMIN, Classroom, fake_encrypted_item, seed
 
 

@@ -13,7 +13,7 @@ import pytest
 
 from lms_desktop.school.rules import COMMAND_SPECS, supported_rules_version
 from lms_desktop.school.schema import _fields
-from lms_desktop.trust.wire import Record
+from lms_desktop.wire import Record
 
 RELEASED = Path(__file__).with_name("released.json")
 

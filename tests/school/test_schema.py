@@ -6,17 +6,17 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from lms_desktop.school import limits, rules
-from lms_desktop.school.assignments import Assignment, AssignmentPublish
-from lms_desktop.school.courses import CourseEnrol
-from lms_desktop.school.grades import GradeDraft
-from lms_desktop.school.lifecycle import Void
-from lms_desktop.school.machines import MachineAddress
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
+from lms_desktop.school.courses.courses import CourseEnrol
+from lms_desktop.school.grading.grades import GradeDraft
+from lms_desktop.school.machines.lifecycle import Void
+from lms_desktop.school.machines.machines import MachineAddress
 from lms_desktop.school.outcomes import Outcome, outcome_message
-from lms_desktop.school.people import PersonAdd, Role
+from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import Command, CommandError, Value
-from lms_desktop.school.submissions import Submission
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.school.submissions.submissions import Submission
+from lms_desktop.wire import WireError, decode, encode
 from tests.school.world import ADMIN, COMMANDS, START, ZONE, World, fake_encrypted_item, initial_world, seed
 
 

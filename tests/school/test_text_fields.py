@@ -4,18 +4,18 @@ from collections.abc import Callable
 
 import pytest
 
-from lms_desktop.school import machines
-from lms_desktop.school.announcements import (
+from lms_desktop.school.courses.announcements import (
     Announcement,
     AnnouncementEdit,
     AnnouncementPublish,
     list_announcements_for_person,
 )
-from lms_desktop.school.lifecycle import SchoolEdit, get_school
-from lms_desktop.school.machines import GuestTokenAdd
-from lms_desktop.school.people import PersonRename
+from lms_desktop.school.machines import machines
+from lms_desktop.school.machines.lifecycle import SchoolEdit, get_school
+from lms_desktop.school.machines.machines import GuestTokenAdd
+from lms_desktop.school.people.people import PersonRename
 from lms_desktop.school.schema import Command, CommandError
-from lms_desktop.trust.wire import decode
+from lms_desktop.wire import decode
 from tests.school.first_week import FirstWeek
 from tests.school.world import ADMIN, Classroom, World, seed
 

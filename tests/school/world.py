@@ -16,23 +16,19 @@ from typing import Annotated, Any
 
 from msgspec import Meta
 
+from lms_desktop import wire
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.node.storage.database import insert_all
-from lms_desktop.school import (  # noqa: F401
-    audit,
-    lifecycle,
+from lms_desktop.school import (
     limits,
-    machines,
-    people,
-    receipts,
-    registry,
+    registry,  # noqa: F401
     revisions,
     rules,
 )
-from lms_desktop.school.assignments import Assignment, AssignmentPublish, QuizDefinition
-from lms_desktop.school.audit import AuditRow
-from lms_desktop.school.comment_bank import BankComment
-from lms_desktop.school.courses import (
+from lms_desktop.school.audit import audit
+from lms_desktop.school.audit.audit import AuditRow
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, QuizDefinition
+from lms_desktop.school.courses.courses import (
     Course,
     CourseCreate,
     CourseEnrol,
@@ -40,21 +36,27 @@ from lms_desktop.school.courses import (
     KeyGeneration,
     StaffWrappedKey,
 )
-from lms_desktop.school.discussions import ThreadCreate
+from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish
+from lms_desktop.school.courses.overrides import Override
+from lms_desktop.school.discussions.discussions import ThreadCreate
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
-from lms_desktop.school.grades import GradeDraft, GradeRelease, GradeWrappedKey
-from lms_desktop.school.lifecycle import SchoolRecovery
-from lms_desktop.school.machines import MachineJoin, MachineRegistration, TokenAdd
-from lms_desktop.school.materials import FileSet, Material, MaterialPublish
+from lms_desktop.school.grading.comment_bank import BankComment
+from lms_desktop.school.grading.grades import GradeDraft, GradeRelease, GradeWrappedKey
+from lms_desktop.school.machines import (
+    lifecycle,
+    machines,
+)
+from lms_desktop.school.machines.lifecycle import SchoolRecovery
+from lms_desktop.school.machines.machines import MachineJoin, MachineRegistration, TokenAdd
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.overrides import Override
-from lms_desktop.school.people import InvitationAccept, PersonAdd, PersonRename, Role
-from lms_desktop.school.receipts import ReceiptClaim
+from lms_desktop.school.people import people
+from lms_desktop.school.people.people import InvitationAccept, PersonAdd, PersonRename, Role
 from lms_desktop.school.records import RecordSave
 from lms_desktop.school.schema import Command, R, without_content
-from lms_desktop.school.submissions import Submission
-from lms_desktop.school.tutor import TutorExchange
-from lms_desktop.trust import wire
+from lms_desktop.school.submissions import receipts
+from lms_desktop.school.submissions.receipts import ReceiptClaim
+from lms_desktop.school.submissions.submissions import Submission
+from lms_desktop.school.tutor.tutor import TutorExchange
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.genesis import FirstAdministrator, FirstMachine, Genesis
 from lms_desktop.trust.item_encryption import permit_commitment

@@ -5,9 +5,9 @@ from typing import Any
 
 from msgspec import structs
 
+from lms_desktop.client.audit import erasure as erasure_api
 from lms_desktop.client.machines import machines as machines_api
 from lms_desktop.client.machines.disaster_recovery import RecoveryPlan
-from lms_desktop.client.people import erasure as erasure_api
 from lms_desktop.client.people import people as people_api
 from lms_desktop.client.session import Session
 from lms_desktop.node.machine.alarms import make_alarm
@@ -19,6 +19,8 @@ from lms_desktop.protocol.local import (
     CompletedBackup,
     MajorityRollback,
 )
+from lms_desktop.views.audit.erasure import EraseEntryDialog, ErasePersonDialog
+from lms_desktop.views.cohorts.cohorts import CohortsDialog, EditCohortDialog
 from lms_desktop.views.machines.machine_dialogs import (
     DisasterRecoveryDialog,
     LabShutdownDialog,
@@ -26,8 +28,6 @@ from lms_desktop.views.machines.machine_dialogs import (
     RenameMachineDialog,
 )
 from lms_desktop.views.machines.machines import SampleQuestionDialog
-from lms_desktop.views.people.cohorts import CohortsDialog, EditCohortDialog
-from lms_desktop.views.people.erasure import EraseEntryDialog, ErasePersonDialog
 from lms_desktop.views.people.people import EditPersonDialog
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog

@@ -5,7 +5,7 @@ from typing import Any
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.quizzes.proctoring import end_sitting
 from lms_desktop.demo.school import DemoSchool
-from lms_desktop.school.assignments import AssignmentArchive
+from lms_desktop.school.courses.assignments import AssignmentArchive
 from lms_desktop.views.screen.page import Route
 from tests.support.exams import open_exam, write_essay
 from tests.views.barrier import wait_for_render, wait_until_shown

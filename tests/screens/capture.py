@@ -29,26 +29,24 @@ from lms_desktop.client.home import dashboard as dashboard_api
 from lms_desktop.client.people import people as people_api
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.roster import importer
-from lms_desktop.client.questions.tutor import TutorState
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import history as history_api
 from lms_desktop.client.submissions import submit as submit_api
+from lms_desktop.client.tutor.tutor import TutorState
 from lms_desktop.demo.launcher import DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import ItemState, QuorumShortfall
 from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.resources import resource
-from lms_desktop.school.discussions import ThreadState
-from lms_desktop.school.tutor import TutorMode, TutorPolicyRow
+from lms_desktop.school.discussions.discussions import ThreadState
+from lms_desktop.school.tutor.tutor import TutorMode, TutorPolicyRow
 from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
 from lms_desktop.views.courses.dialogs import CourseDialog
+from lms_desktop.views.discussions.reply_form import PagePickerDialog
 from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
 from lms_desktop.views.people.invitations import InvitationsDialog
 from lms_desktop.views.people.people import AddPersonDialog
 from lms_desktop.views.people.roster_import import ImportRosterDialog
-from lms_desktop.views.questions.reply_form import PagePickerDialog
-from lms_desktop.views.questions.tutor_management import TutorSettingDialog
-from lms_desktop.views.questions.tutor_trial import TutorTrialDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.screen.tutor_chat import state_from_exchange
 from lms_desktop.views.shell.event_loop import QtEventLoop
@@ -57,6 +55,8 @@ from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.signin.signin import LockView, PassphraseView
 from lms_desktop.views.signin.welcome import RecoveryKitView, WelcomeView
 from lms_desktop.views.submissions.receipt import ReceiptCard
+from lms_desktop.views.tutor.tutor_management import TutorSettingDialog
+from lms_desktop.views.tutor.tutor_trial import TutorTrialDialog
 from lms_desktop.views.widgets.theme import PALETTES, make_application, theme
 from tests.screens.administrator import administrator_screens
 from tests.screens.attempts import capture_attempt

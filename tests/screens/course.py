@@ -11,10 +11,11 @@ from PySide6.QtWidgets import QDialog, QTabWidget
 from lms_desktop.client.courses import announcements, drafts, extensions, versions
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.resources import resource
-from lms_desktop.school.announcements import Announcement
-from lms_desktop.school.assignments import Assignment, SubmissionType, list_assignments
-from lms_desktop.school.courses import Course
-from lms_desktop.school.materials import Material
+from lms_desktop.school.courses.announcements import Announcement
+from lms_desktop.school.courses.assignments import Assignment, SubmissionType, list_assignments
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.views.cohorts.cohorts import CourseCohortsDialog
 from lms_desktop.views.courses.announcements import AnnouncementDialog
 from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog, ReuseAssignmentDialog
 from lms_desktop.views.courses.dialogs import (
@@ -26,7 +27,6 @@ from lms_desktop.views.courses.dialogs import (
 from lms_desktop.views.courses.publishing import ScheduleDialog
 from lms_desktop.views.courses.roster import DueDateDialog, ExemptionDialog, ExtensionDialog, StudentListPage
 from lms_desktop.views.courses.versions import VersionHistoryDialog
-from lms_desktop.views.people.cohorts import CourseCohortsDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from tests.views.barrier import wait_for_render

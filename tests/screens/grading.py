@@ -14,12 +14,12 @@ from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading import bulk_download, comment_bank, grade_csv, grades
 from lms_desktop.client.grading.duplicates import DuplicateFile
 from lms_desktop.client.grading.grade_history import GradeConflict
-from lms_desktop.school.grades import list_assignment_grades
+from lms_desktop.school.grading.grades import list_assignment_grades
+from lms_desktop.views.grade_changes.release_dialogs import RegradeDialog
 from lms_desktop.views.grading.bulk_download import BulkDownloadDialog
 from lms_desktop.views.grading.comment_bank import CommentBankDialog, EditCommentDialog
 from lms_desktop.views.grading.duplicate_files import DuplicateFilesDialog
 from lms_desktop.views.grading.grade_import import GradeImportDialog
-from lms_desktop.views.grading.release_dialogs import RegradeDialog
 from lms_desktop.views.grading.resubmission import ResubmissionDialog
 from lms_desktop.views.grading.return_dialog import ReturnFilesDialog
 from lms_desktop.views.shell.window import AppWindow

@@ -12,8 +12,8 @@ from lms_desktop.client.courses import materials as api
 from lms_desktop.client.session import Session
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.resources import resource
-from lms_desktop.school.courses import Course
-from lms_desktop.school.materials import Material, MaterialRow
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material, MaterialRow
 from lms_desktop.views.courses.material_dialogs import (
     EditFilesDialog,
     LinkDialog,

@@ -12,7 +12,7 @@ from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.session import Session
 from lms_desktop.demo.quizzes import seed_quizzes
 from lms_desktop.demo.school import DemoSchool, due_in_days
-from lms_desktop.views.quiz_monitor.page import QuizMonitorPage
+from lms_desktop.views.quizzes.monitor.page import QuizMonitorPage
 from lms_desktop.views.screen.page import Route
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera

@@ -8,9 +8,9 @@ import pytest
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine import identity
 from lms_desktop.node.storage.log_storage import LogStorage
-from lms_desktop.school.grades import GradeDraft
-from lms_desktop.school.people import Role
-from lms_desktop.school.submissions import Submission
+from lms_desktop.school.grading.grades import GradeDraft
+from lms_desktop.school.people.people import Role
+from lms_desktop.school.submissions.submissions import Submission
 from tests.node.log_builder import Author, LogBuilder
 from tests.support import disk_scan
 

@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop import wire
 from lms_desktop.client.encryption import EXCHANGE, POST, QUESTION, encryption_context
-from lms_desktop.school import discussions, tutor
-from lms_desktop.school.courses import CourseSetStaff, KeyGeneration, StaffWrappedKey
-from lms_desktop.school.discussions import (
+from lms_desktop.school.courses.courses import CourseSetStaff, KeyGeneration, StaffWrappedKey
+from lms_desktop.school.discussions import discussions
+from lms_desktop.school.discussions.discussions import (
     ClassAnswer,
     ThreadCreate,
     ThreadPost,
@@ -21,9 +22,10 @@ from lms_desktop.school.discussions import (
     list_posts,
 )
 from lms_desktop.school.encrypted_items import EncryptedRow, WrappedKey
-from lms_desktop.school.people import Role
-from lms_desktop.school.tutor import TutorExchange
-from lms_desktop.trust import item_encryption, tutor_messages, wire
+from lms_desktop.school.people.people import Role
+from lms_desktop.school.tutor import tutor
+from lms_desktop.school.tutor.tutor import TutorExchange
+from lms_desktop.trust import item_encryption, tutor_messages
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.errors import DecryptionError
 from lms_desktop.trust.item_encryption import CourseKey, decrypt_item, unwrap_item_key

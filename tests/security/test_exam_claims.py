@@ -21,11 +21,11 @@ from lms_desktop.client.quizzes.proctoring import (
 from lms_desktop.client.quizzes.publishing import load_staff_paper, load_student_paper
 from lms_desktop.client.quizzes.timing import load_extra_time, set_extra_time
 from lms_desktop.protocol.local import AskTutor
-from lms_desktop.school.quiz_records import AttemptCheckpoint, ExtraTime
-from lms_desktop.school.quizzes import AttemptStart
+from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint, ExtraTime
+from lms_desktop.school.quizzes.quizzes import AttemptStart
 from lms_desktop.school.records import list_records
 from lms_desktop.trust.tutor_messages import TutorQuestion
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, eventually
 from tests.school.world import fake_encrypted_item
 from tests.support.exams import open_exam, write_essay

@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from lms_desktop import wire
 from lms_desktop.client.encryption import GRADE, SUBMISSION, encryption_context
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.ledger import integrity, ledger, signatures
@@ -19,14 +20,20 @@ from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.resources import resource
-from lms_desktop.school import assignments, limits
+from lms_desktop.school import limits
+from lms_desktop.school.courses import assignments
+from lms_desktop.school.courses.materials import MaterialRead
 from lms_desktop.school.encrypted_items import WrappedKey
-from lms_desktop.school.grades import GradeDraft, GradeRelease, GradeWrappedKey, list_assignment_grades
-from lms_desktop.school.materials import MaterialRead
+from lms_desktop.school.grading.grades import (
+    GradeDraft,
+    GradeRelease,
+    GradeWrappedKey,
+    list_assignment_grades,
+)
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.people import PersonSetActive, WrappedKeysSet
-from lms_desktop.school.submissions import Submission, list_assignment_submissions
-from lms_desktop.trust import item_encryption, keyring, manifest, wire
+from lms_desktop.school.people.people import PersonSetActive, WrappedKeysSet
+from lms_desktop.school.submissions.submissions import Submission, list_assignment_submissions
+from lms_desktop.trust import item_encryption, keyring, manifest
 from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.trust.errors import DecryptionError
 from lms_desktop.trust.item_encryption import (
@@ -38,7 +45,7 @@ from lms_desktop.trust.item_encryption import (
 )
 from lms_desktop.trust.primitives import EncryptionKey, KdfParams, SigningKey, tagged_hash
 from lms_desktop.trust.receipts import FileEntry, file_commitment
-from lms_desktop.trust.wire import WireError
+from lms_desktop.wire import WireError
 from tests.node.log_builder import Author, LedgerReplica
 from tests.security.helpers import CourseFixture, assert_scenario_fails, secrets_on_disk
 from tests.support import disk_scan

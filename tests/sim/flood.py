@@ -18,7 +18,7 @@ from typing import Final
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS
 from lms_desktop.node.transport.usage import PeerUsage, UsageTracker
 from lms_desktop.protocol.consensus import Message
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests.sim.byzantine import OUTSIDER
 from tests.sim.node import Node
 from tests.sim.violation import require

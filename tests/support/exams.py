@@ -10,9 +10,9 @@ from lms_desktop.client.quizzes.proctoring import start_sitting
 from lms_desktop.client.quizzes.publishing import load_quiz, publish_quiz
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import CatchUp
-from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY
-from lms_desktop.school.quizzes import QuizRow
+from lms_desktop.school.quizzes.quizzes import QuizRow
 from tests.support.quiz_items import sample_quiz
 
 EXAM = QuizSettings(minutes=30, exam_mode=True)

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from lms_desktop.client.courses import announcements, course, drafts, extensions
+from lms_desktop.client.discussions import discussions
 from lms_desktop.client.grading import comment_bank, grades, returned_files
 from lms_desktop.client.machines.disaster_recovery import build_recovery_command
 from lms_desktop.client.people import people
-from lms_desktop.client.questions import discussions
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import sign_in
 from lms_desktop.demo.nodes import DemoNode
@@ -19,10 +19,10 @@ from lms_desktop.node.bootstrap import open_node_state
 from lms_desktop.node.recovery.archive import create_archive_folder
 from lms_desktop.node.recovery.disaster_recovery import PENDING_RECOVERY_FILE, sign_recovery_proof
 from lms_desktop.protocol.local import GetIdentity
-from lms_desktop.school.announcements import Announcement
-from lms_desktop.school.assignments import Assignment
-from lms_desktop.school.courses import Course, CourseUnenrol
-from lms_desktop.school.materials import Material
+from lms_desktop.school.courses.announcements import Announcement
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course, CourseUnenrol
+from lms_desktop.school.courses.materials import Material
 from tests.e2e.lab import DAY_MS, Classroom, create_classroom, submit_file
 from tests.support.templates import Template
 

@@ -31,7 +31,7 @@ from filelock import FileLock
 
 from lms_desktop.demo.nodes import reserve_ports
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
-from lms_desktop.school.machines import list_machines
+from lms_desktop.school.machines.machines import list_machines
 from tests.support import fast_kdf
 from tests.support.timeouts import WAIT_S
 

@@ -7,7 +7,7 @@ import pytest
 from lms_desktop.client import signin
 from lms_desktop.client.people import people
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
-from lms_desktop.school.people import list_keys_by_username
+from lms_desktop.school.people.people import list_keys_by_username
 from tests.support.templates import Template, Templates
 
 

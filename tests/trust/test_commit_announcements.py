@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from lms_desktop.trust.primitives import SIGNATURE_BYTES, SigningKey
 from lms_desktop.trust.signed import CommitAnnouncement
-from lms_desktop.trust.wire import WireError, encode
+from lms_desktop.wire import WireError, encode
 
 CLUSTER = bytes(range(32))
 KEY = SigningKey(bytes([1]) * 32)

@@ -30,7 +30,7 @@ from lms_desktop.trust.envelope import (
     payload_hash,
 )
 from lms_desktop.trust.primitives import SigningKey
-from lms_desktop.trust.wire import WireError, encode
+from lms_desktop.wire import WireError, encode
 
 CLIENT_SESSION = bytes(range(16))
 CLUSTER = bytes(32)

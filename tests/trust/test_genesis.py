@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from lms_desktop.trust.genesis import FirstAdministrator, FirstMachine, Genesis, GenesisError
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 ADMIN = SigningKey(bytes([1]) * 32)
 ADMINISTRATOR = FirstAdministrator(ADMIN.public, EncryptionKey(bytes([2]) * 32).public)

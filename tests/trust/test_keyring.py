@@ -27,8 +27,8 @@ from lms_desktop.trust.keyring import (
     wrap_person_keys,
 )
 from lms_desktop.trust.primitives import KdfParams, tagged_hash
-from lms_desktop.trust.wire import decode, encode
 from lms_desktop.trust.wordlist import UnknownWordError, random_words, to_base32, word_list
+from lms_desktop.wire import decode, encode
 
 pytestmark = pytest.mark.real_kdf
 

@@ -14,7 +14,7 @@ from lms_desktop.trust.receipts import (
     required_attestations,
     short_code,
 )
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.wire import WireError, decode, encode
 
 CLIENT_SESSION = bytes(16)
 

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from lms_desktop.trust.manifest import MAX_CHUNK_BYTES, Manifest, manifest_hash
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.trust.signed import SignedRequest
-from lms_desktop.trust.wire import WireError, encode
+from lms_desktop.wire import WireError, encode
 
 
 def test_request_is_bound_to_author_machine_and_boot(cluster_id: bytes, signer: SigningKey) -> None:

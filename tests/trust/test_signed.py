@@ -4,7 +4,7 @@ import pytest
 
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.trust.wire import WireError
+from lms_desktop.wire import WireError
 
 SCHOOL = bytes(32)
 

@@ -15,7 +15,7 @@ from lms_desktop.trust.tutor_messages import (
     TutorQuestion,
     truncate_history,
 )
-from lms_desktop.trust.wire import WireError, encode
+from lms_desktop.wire import WireError, encode
 
 HISTORY = (("What is a mole?", "A number of particles."), ("Why?", "To count by weighing."))
 SOURCES = (

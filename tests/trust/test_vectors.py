@@ -12,7 +12,7 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.trust import item_encryption, keyring
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.genesis import Genesis
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import decode, encode
 from tests.trust.vectors import (
     CLIENT_SESSION,
     CLUSTER,

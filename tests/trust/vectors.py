@@ -16,8 +16,8 @@ from lms_desktop.client.encryption import (
     QuestionContent,
     SubmissionContent,
 )
-from lms_desktop.school.comment_bank import BankComment
-from lms_desktop.school.discussions import Citation
+from lms_desktop.school.discussions.discussions import Citation
+from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.trust import genesis, item_encryption, keyring, manifest, receipts, tutor_messages
 from lms_desktop.trust.envelope import (
     ZERO_HASH,
@@ -32,7 +32,7 @@ from lms_desktop.trust.envelope import (
     payload_hash,
 )
 from lms_desktop.trust.primitives import CurveKeys, EncryptionKey, KdfParams, SigningKey, tagged_hash
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 VECTORS_PATH = Path(__file__).with_name("vectors.json")
 CLUSTER = bytes(range(32))

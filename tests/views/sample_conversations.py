@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from lms_desktop.client.courses.sources import Source
-from lms_desktop.client.questions import tutor as api
-from lms_desktop.client.questions.conversations import Conversation
-from lms_desktop.client.questions.discussions import DiscussionThread, Post, PublishedAnswer, ThreadSummary
-from lms_desktop.client.questions.exchanges import Exchange
-from lms_desktop.client.questions.record_answers import LinkTarget, RecordAnswer
+from lms_desktop.client.discussions.discussions import DiscussionThread, Post, PublishedAnswer, ThreadSummary
+from lms_desktop.client.tutor import tutor as api
+from lms_desktop.client.tutor.conversations import Conversation
+from lms_desktop.client.tutor.exchanges import Exchange
+from lms_desktop.client.tutor.record_answers import LinkTarget, RecordAnswer
 from lms_desktop.formats.tracebacks import Traceback
-from lms_desktop.school import lifecycle
-from lms_desktop.school.discussions import ThreadState
-from lms_desktop.school.tutor import DocumentKind
+from lms_desktop.school.discussions.discussions import ThreadState
+from lms_desktop.school.machines import lifecycle
+from lms_desktop.school.tutor.tutor import DocumentKind
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.views.screen.tutor_chat import ExchangeState
 

@@ -9,8 +9,8 @@ from typing import Any
 from lms_desktop.client import signin
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.machines import machines, setup
-from lms_desktop.client.questions import tutor
 from lms_desktop.client.session import Session
+from lms_desktop.client.tutor import tutor
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.views.screen.intervals import Intervals

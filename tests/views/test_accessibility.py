@@ -16,9 +16,9 @@ from lms_desktop.client.people import people as people_api
 from lms_desktop.client.session import Role
 from lms_desktop.demo.launcher import DemoLauncherWindow
 from lms_desktop.resources import resource
-from lms_desktop.school.assignments import Assignment
-from lms_desktop.school.materials import Material
-from lms_desktop.school.tutor import TutorMode, TutorSettingRow
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.tutor.tutor import TutorMode, TutorSettingRow
 from lms_desktop.views.courses.announcements import AnnouncementDialog
 from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
 from lms_desktop.views.courses.dialogs import (
@@ -38,6 +38,7 @@ from lms_desktop.views.courses.material_dialogs import (
 from lms_desktop.views.courses.publishing import ScheduleDialog
 from lms_desktop.views.courses.roster import DueDateDialog, ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
+from lms_desktop.views.discussions.reply_form import PagePickerDialog
 from lms_desktop.views.machines.machine_dialogs import (
     LabShutdownDialog,
     ProvisioningDialog,
@@ -46,13 +47,12 @@ from lms_desktop.views.machines.machine_dialogs import (
 )
 from lms_desktop.views.people.invitations import InvitationsDialog
 from lms_desktop.views.people.people import AddPersonDialog, EditPersonDialog
-from lms_desktop.views.questions.reply_form import PagePickerDialog
-from lms_desktop.views.questions.tutor_management import TutorSettingDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.settings import SchoolSettingsDialog
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.submissions.sync_status import SyncStatusDialog
+from lms_desktop.views.tutor.tutor_management import TutorSettingDialog
 from tests.views.accessibility import (
     find_accessibility_problems,
     find_interactive_widgets,

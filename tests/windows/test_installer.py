@@ -24,7 +24,7 @@ from lms_desktop.config import Provisioning
 from lms_desktop.demo.nodes import DemoNode, release_ports, reserve_ports
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import GetStatus, ListOutbox, NodeStatus
-from lms_desktop.school.assignments import get_assignment
+from lms_desktop.school.courses.assignments import get_assignment
 from tests.e2e.gui_driver import x_server
 from tests.e2e.lab import COURSE, Classroom, create_classroom, eventually
 from tests.packaging import tutor_sample

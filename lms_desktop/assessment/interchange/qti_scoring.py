@@ -35,7 +35,7 @@ from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.i18n import _
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 Selection = tuple[str, ...]
 """One interaction's response: option identifiers or the typed text. Empty if unanswered."""

@@ -11,7 +11,7 @@ from lms_desktop.assessment.prompts import PARTS, AnswerField, Markdown, Respons
 from lms_desktop.assessment.shuffling import shuffled
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
-from lms_desktop.trust.wire import Record
+from lms_desktop.wire import Record
 
 FULL_CREDIT: Final = 10_000_000
 Credit = Annotated[int, Meta(ge=-10 * FULL_CREDIT, le=FULL_CREDIT)]

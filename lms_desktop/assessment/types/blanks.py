@@ -23,7 +23,7 @@ from lms_desktop.assessment.types.numeric import Numeric
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.i18n import N_, _
-from lms_desktop.trust.wire import Record
+from lms_desktop.wire import Record
 
 BLANK_MARKER: Final = re.compile(r"\[\[blank (\d{1,3})\]\]")
 """A blank's place in the text, numbered from 1. A bare `[[1]]` would clash with code."""

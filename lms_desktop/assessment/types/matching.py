@@ -19,7 +19,7 @@ from lms_desktop.assessment.types.base import (
     ItemBody,
 )
 from lms_desktop.i18n import N_, _
-from lms_desktop.trust.wire import Record
+from lms_desktop.wire import Record
 
 
 class MatchingPair(Record):

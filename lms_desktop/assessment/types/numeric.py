@@ -24,7 +24,7 @@ from lms_desktop.assessment.types.base import (
     require_correct_answer,
 )
 from lms_desktop.i18n import N_, _
-from lms_desktop.trust.wire import Record
+from lms_desktop.wire import Record
 
 ANY_NUMBER: Final = "*"
 

@@ -5,8 +5,8 @@ from functools import partial
 from lms_desktop.client.courses.versions import send_edit
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school import announcements as school_announcements
-from lms_desktop.school.announcements import (
+from lms_desktop.school.courses import announcements as school_announcements
+from lms_desktop.school.courses.announcements import (
     Announcement,
     AnnouncementEdit,
     AnnouncementPublish,

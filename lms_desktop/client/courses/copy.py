@@ -32,16 +32,27 @@ from lms_desktop.client.records import LoadedRecord, load_copyable_records, save
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines, limits
-from lms_desktop.school.assignments import Assignment, AssignmentPublish, AssignmentRow, list_assignments
-from lms_desktop.school.comment_bank import BankComment
-from lms_desktop.school.courses import Course, CourseCreate
-from lms_desktop.school.item_bank import QuizDraft
-from lms_desktop.school.lifecycle import get_school
-from lms_desktop.school.materials import Material, MaterialPublish, MaterialRow, Solutions, list_materials
+from lms_desktop.school.courses.assignments import (
+    Assignment,
+    AssignmentPublish,
+    AssignmentRow,
+    list_assignments,
+)
+from lms_desktop.school.courses.courses import Course, CourseCreate
+from lms_desktop.school.courses.materials import (
+    Material,
+    MaterialPublish,
+    MaterialRow,
+    Solutions,
+    list_materials,
+)
+from lms_desktop.school.courses.sections import Section, SectionPublish, list_sections
+from lms_desktop.school.grading.comment_bank import BankComment
+from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import RecordContent, list_records
 from lms_desktop.school.schema import Command, remap_ids
-from lms_desktop.school.sections import Section, SectionPublish, list_sections
-from lms_desktop.school.tutor import TutorConfigure, TutorSettingRow, list_stored_tutor_settings
+from lms_desktop.school.tutor.tutor import TutorConfigure, TutorSettingRow, list_stored_tutor_settings
 
 SETUP_WINDOW_MS = 24 * 3_600_000
 """Items published this soon after a course's first item are visible in the copy from the start."""

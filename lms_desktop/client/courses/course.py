@@ -28,20 +28,20 @@ from lms_desktop.client.files.blobs import Progress, StoredFiles
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ActivateCourses
-from lms_desktop.school import assignments as school_assignments
-from lms_desktop.school import courses as school_courses
 from lms_desktop.school import deadlines
-from lms_desktop.school import materials as school_materials
-from lms_desktop.school.announcements import AnnouncementRow
-from lms_desktop.school.assignments import (
+from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.courses import assignments as school_assignments
+from lms_desktop.school.courses import courses as school_courses
+from lms_desktop.school.courses import materials as school_materials
+from lms_desktop.school.courses.announcements import AnnouncementRow
+from lms_desktop.school.courses.assignments import (
     Assignment,
     AssignmentArchive,
     AssignmentEdit,
     AssignmentRow,
     list_assignments,
 )
-from lms_desktop.school.changes import ChangeSet
-from lms_desktop.school.courses import (
+from lms_desktop.school.courses.courses import (
     Course,
     CourseArchive,
     CourseCreate,
@@ -55,8 +55,7 @@ from lms_desktop.school.courses import (
     list_groups,
     list_members,
 )
-from lms_desktop.school.lifecycle import get_school
-from lms_desktop.school.materials import (
+from lms_desktop.school.courses.materials import (
     Material,
     MaterialArchive,
     MaterialEdit,
@@ -64,10 +63,11 @@ from lms_desktop.school.materials import (
     MaterialRow,
     list_materials,
 )
-from lms_desktop.school.people import PersonRow, Role, list_people
+from lms_desktop.school.courses.sections import SectionRow, list_sections
+from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.people.people import PersonRow, Role, list_people
 from lms_desktop.school.queries import Row
-from lms_desktop.school.sections import SectionRow, list_sections
-from lms_desktop.school.submission_status import (
+from lms_desktop.school.submissions.submission_status import (
     ProgressRow,
     SubmissionStatusRow,
     initial_status,

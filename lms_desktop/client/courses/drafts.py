@@ -27,11 +27,11 @@ from lms_desktop.client.files.preflight import CheckedFile, check_size, inspect_
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.school import drafts as school_drafts
 from lms_desktop.school import limits
-from lms_desktop.school.announcements import Announcement, AnnouncementPublish
-from lms_desktop.school.assignments import Assignment, AssignmentPublish
-from lms_desktop.school.drafts import (
+from lms_desktop.school.courses import drafts as school_drafts
+from lms_desktop.school.courses.announcements import Announcement, AnnouncementPublish
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
+from lms_desktop.school.courses.drafts import (
     DraftContent,
     DraftDelete,
     DraftReference,
@@ -40,14 +40,14 @@ from lms_desktop.school.drafts import (
     PublishSchedule,
     schedule_commitment,
 )
+from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish, Preview
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
-from lms_desktop.school.machines import list_machines
-from lms_desktop.school.materials import FileSet, Material, MaterialPublish, Preview
+from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.schema import AttachedBlob, encode_compact
 from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, generate_item_key, wrap_item_key
 from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.trust.wire import decode
+from lms_desktop.wire import decode
 
 Content = Assignment | Material | Announcement
 C = TypeVar("C", bound=Content, covariant=True)

@@ -12,10 +12,10 @@ from lms_desktop.client.encryption import OVERRIDE, OverrideContent, Recipient, 
 from lms_desktop.client.errors import EditConflictError, InvalidInputError
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import AssignmentClose, AssignmentRow
+from lms_desktop.school.courses.assignments import AssignmentClose, AssignmentRow
+from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.deadlines import NO_DUE_DATE
-from lms_desktop.school.overrides import Override
-from lms_desktop.school.people import get_person_keys
+from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.revisions import EditConflictRow
 from lms_desktop.school.schema import CommandError, Reason, validate_field
 from lms_desktop.trust.item_encryption import generate_item_key, permit_commitment, wrap_item_key

@@ -16,8 +16,8 @@ from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.local import ListStorageSpace
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import RequiredFile
-from lms_desktop.school.machines import list_machines
+from lms_desktop.school.courses.assignments import RequiredFile
+from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.trust.receipts import MAX_FILES, FileEntry
 
 

@@ -17,9 +17,8 @@ from lms_desktop.client.files.preflight import CheckedFile, file_problem_error, 
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.materials import Material, MaterialPublish, MaterialRow
-from lms_desktop.school.schema import Command
-from lms_desktop.school.sections import (
+from lms_desktop.school.courses.materials import Material, MaterialPublish, MaterialRow
+from lms_desktop.school.courses.sections import (
     MaterialMove,
     Section,
     SectionEdit,
@@ -28,6 +27,7 @@ from lms_desktop.school.sections import (
     SectionRow,
     order_after_move,
 )
+from lms_desktop.school.schema import Command
 from lms_desktop.trust.receipts import MAX_FILES
 
 OutlineItem = MaterialRow | SectionRow

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from lms_desktop.client.encryption import OverrideContent
 from lms_desktop.client.session import Role, Session
-from lms_desktop.school.overrides import (
+from lms_desktop.school.courses.overrides import (
     Accommodation,
     Accommodations,
     ExtensionPermit,

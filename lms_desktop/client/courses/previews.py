@@ -10,7 +10,7 @@ from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.documents.office.conversion import convert_document
 from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.school import limits
-from lms_desktop.school.materials import Preview
+from lms_desktop.school.courses.materials import Preview
 
 
 async def make_previews(

@@ -11,11 +11,11 @@ from lms_desktop.client.files.csv_export import format_iso_time, save_csv
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import deadlines
-from lms_desktop.school.announcements import list_announcement_readers
-from lms_desktop.school.assignments import AssignmentRow
-from lms_desktop.school.materials import list_material_readers
+from lms_desktop.school.courses.announcements import list_announcement_readers
+from lms_desktop.school.courses.assignments import AssignmentRow
+from lms_desktop.school.courses.materials import list_material_readers
 from lms_desktop.school.revisions import ReaderRow
-from lms_desktop.school.submission_status import SubmissionStatusRow, list_assignment_statuses
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
 
 
 class SubmissionState(StrEnum):

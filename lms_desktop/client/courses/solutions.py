@@ -9,9 +9,9 @@ from lms_desktop.client.courses.drafts import Content, Draft
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import Assignment, AssignmentRow
-from lms_desktop.school.materials import Material, MaterialArchive, MaterialRow
-from lms_desktop.school.overrides import Accommodations
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
+from lms_desktop.school.courses.materials import Material, MaterialArchive, MaterialRow
+from lms_desktop.school.courses.overrides import Accommodations
 
 
 def get_last_deadlines(

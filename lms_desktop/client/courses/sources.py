@@ -9,8 +9,8 @@ from lms_desktop.client.session import Session
 from lms_desktop.formats.file_types import file_extension, is_paginated
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.discussions import Citation
-from lms_desktop.school.tutor import DocumentKind, DocumentRow, list_course_documents
+from lms_desktop.school.discussions.discussions import Citation
+from lms_desktop.school.tutor.tutor import DocumentKind, DocumentRow, list_course_documents
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,7 @@ from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.session import CommandRef, Role, Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school.courses import (
+from lms_desktop.school.courses.courses import (
     CourseSetGroup,
     CourseSetStaff,
     GroupKeyGeneration,
@@ -23,13 +23,13 @@ from lms_desktop.school.courses import (
     list_members,
     list_staff_wrapped_keys,
 )
-from lms_desktop.school.lifecycle import get_school
-from lms_desktop.school.people import get_person_keys, list_people
+from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.people.people import get_person_keys, list_people
 from lms_desktop.school.schema import Command
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.item_encryption import CourseKey
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.primitives import EncryptionKey
+from lms_desktop.wire import InvalidDataError
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,7 +127,7 @@ async def set_staff_with_recovery_key(
     """
     try:
         parsed_key = RecoveryKey.parse(recovery_key)
-    except TrustError as error:
+    except InvalidDataError as error:
         raise InvalidInputError(
             str(error), location=_("recovery key"), hint=_("Check it against the printed copy.")
         ) from error
@@ -144,7 +144,7 @@ async def set_staff_with_recovery_key(
     try:
         course_key = CourseKey(session.cluster_id, course, number, row.public)
         previous = course_key.unwrap(row.wrapped_for_parent, parsed_key.encryption)
-    except TrustError as error:
+    except InvalidDataError as error:
         raise CannotDecryptError(
             _("The recovery key cannot unlock this course: {error}").format(error=error),
             hint=_("Ask a current instructor of the course to change its staff."),

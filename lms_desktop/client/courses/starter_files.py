@@ -17,7 +17,7 @@ from lms_desktop.client.files.archives import PackedFile, index_zip
 from lms_desktop.client.files.file_names import fold_name, portable_paths
 from lms_desktop.client.files.generated_files import GeneratedKind, classify_paths
 from lms_desktop.client.session import Session
-from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.limits import MAX_UPLOAD_BYTES
 
 MAX_UNPACKED_FILES: Final = 500

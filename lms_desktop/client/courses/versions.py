@@ -13,14 +13,14 @@ from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school import revisions as school_revisions
-from lms_desktop.school.announcements import Announcement
-from lms_desktop.school.assignments import Assignment
-from lms_desktop.school.courses import Course
-from lms_desktop.school.materials import Material
+from lms_desktop.school.courses.announcements import Announcement
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.revisions import EditConflictRow, RevisionRow, list_edit_conflicts
 from lms_desktop.school.schema import ERASED_HASH, Command
-from lms_desktop.school.sections import Section
-from lms_desktop.trust.wire import decode
+from lms_desktop.wire import decode
 
 C = TypeVar("C", Announcement, Assignment, Course, Material, Section)
 

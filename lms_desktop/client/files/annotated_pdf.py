@@ -10,7 +10,7 @@ from lms_desktop.documents.preview.document import open_file
 from lms_desktop.documents.preview.messages import ExportRequest
 from lms_desktop.i18n import _
 from lms_desktop.system.limited_process import ResourceLimitError
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 
 async def export_annotated_pdf(name: str, data: bytes, annotations: Sequence[Annotation]) -> bytes:

@@ -16,10 +16,10 @@ from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import FetchChunk, FetchManifest, PutChunk, PutManifest
 from lms_desktop.school.schema import ERASED_HASH
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, FileKey
 from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES, Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.receipts import FileEntry as FileEntry
+from lms_desktop.wire import InvalidDataError
 
 Progress = Callable[[int, int], None]
 """Called on the caller's event loop with (bytes done, total bytes)."""
@@ -129,7 +129,7 @@ class ChunkTransform(Protocol):
 async def _transform_chunk(transform: ChunkTransform, index: int, chunk: bytes, *, last: bool) -> bytes:
     try:
         return await asyncio.to_thread(transform, index, chunk, last=last)
-    except TrustError as error:
+    except InvalidDataError as error:
         raise CannotDecryptError(
             str(error), hint=_("Contact your instructor or an administrator.")
         ) from error
@@ -221,7 +221,7 @@ async def get_manifest(link: NodeClient, digest: bytes) -> Manifest:
         if manifest_hash(raw) != digest:
             raise _corrupt_blob_error()
         return Manifest.decode(raw)
-    except TrustError as error:
+    except InvalidDataError as error:
         raise _corrupt_blob_error() from error
 
 

@@ -27,7 +27,7 @@ from lms_desktop.i18n import N_, _, format_decimal, format_integer
 from lms_desktop.school import limits
 from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
 from lms_desktop.trust.receipts import MAX_FILES, FileEntry
-from lms_desktop.trust.wire import Count, Record
+from lms_desktop.wire import Count, Record
 
 PDF_CHECK_LIMITS = ResourceLimits(seconds=20.0, memory=768 << 20)
 SKIPPED_FOLDERS_NOTICE = N_(

@@ -14,7 +14,7 @@ from xml.sax.saxutils import escape
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.i18n import N_, _
 from lms_desktop.resources import resource
-from lms_desktop.school.people import Role
+from lms_desktop.school.people.people import Role
 from lms_desktop.system.filesystem import remove, replace
 
 RECEIPT_ATTACHMENT = "receipt.lms"

@@ -5,9 +5,9 @@ from typing import NamedTuple
 
 from lms_desktop.assessment.grading_scheme import HUNDRED_PERCENT, GradeItemRule, GradingScheme
 from lms_desktop.assessment.totals import CourseTotal
-from lms_desktop.school.assignments import AssignmentRow, GradingType, RequiredFile
-from lms_desktop.school.courses import CourseRow
-from lms_desktop.school.gradebook import FINAL_OVERRIDE
+from lms_desktop.school.courses.assignments import AssignmentRow, GradingType, RequiredFile
+from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE
 
 MAX_OVERRIDE = 2 * HUNDRED_PERCENT
 

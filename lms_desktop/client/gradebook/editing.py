@@ -19,9 +19,9 @@ from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.records import load_records, release_records, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import GradingType
-from lms_desktop.school.courses import list_members
-from lms_desktop.school.gradebook import list_manual_grades, manual_grade_type
+from lms_desktop.school.courses.assignments import GradingType
+from lms_desktop.school.courses.courses import list_members
+from lms_desktop.school.gradebook.gradebook import list_manual_grades, manual_grade_type
 
 MAX_PASTED_CELLS = 20_000
 

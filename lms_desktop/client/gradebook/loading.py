@@ -30,9 +30,10 @@ from lms_desktop.client.records import LoadedRecord, load_records
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
-from lms_desktop.school.assignments import AssignmentRow, GradingType, RequiredFile, list_assignments
+from lms_desktop.school.courses.assignments import AssignmentRow, GradingType, RequiredFile, list_assignments
+from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.encrypted_items import EncryptedRow
-from lms_desktop.school.gradebook import (
+from lms_desktop.school.gradebook.gradebook import (
     FINAL_OVERRIDE,
     CourseScheme,
     FinalOverride,
@@ -43,11 +44,10 @@ from lms_desktop.school.gradebook import (
     list_read_counts,
     list_submission_times,
 )
-from lms_desktop.school.grades import GradeRow, list_grades_by_id
-from lms_desktop.school.overrides import Accommodations
-from lms_desktop.school.rubrics import AssignmentRubric
-from lms_desktop.school.submission_status import SubmissionStatusRow, list_gradebook_statuses
-from lms_desktop.school.submissions import list_submissions_by_id
+from lms_desktop.school.grading.grades import GradeRow, list_grades_by_id
+from lms_desktop.school.grading.rubrics import AssignmentRubric
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_gradebook_statuses
+from lms_desktop.school.submissions.submissions import list_submissions_by_id
 
 BATCH_CELLS = 600
 MAX_CACHED_MARKS = 250_000

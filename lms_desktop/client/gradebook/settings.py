@@ -17,7 +17,7 @@ from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.records import delete_records, load_records, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _
-from lms_desktop.school.gradebook import CourseScheme, ManualColumn, ManualGrade
+from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn, ManualGrade
 
 SCALE_PRESETS = {
     N_("A to F"): "A 90\nB 80\nC 70\nD 60\nF 0",

@@ -15,9 +15,9 @@ from lms_desktop.client.drafts import run_draft_io
 from lms_desktop.client.errors import ClientError, CommandRejectedError
 from lms_desktop.client.records import load_records, release_records, save_record
 from lms_desktop.client.session import Session
-from lms_desktop.school.annotations import AnnotationBatch, AnnotationCopy, merge_batches
-from lms_desktop.school.grades import list_released_grade_history
-from lms_desktop.trust.wire import Record, encode
+from lms_desktop.school.grading.annotations import AnnotationBatch, AnnotationCopy, merge_batches
+from lms_desktop.school.grading.grades import list_released_grade_history
+from lms_desktop.wire import Record, encode
 
 MAX_BATCH_BYTES: Final = 40_000
 

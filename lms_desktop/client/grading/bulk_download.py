@@ -37,7 +37,7 @@ from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.documents.pdf_check import check_header_and_trailer
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submissions.submissions import SubmissionRow
 
 MAX_CONCURRENT_DOWNLOADS = 6
 INDEX_FILE = "index.csv"

@@ -11,7 +11,7 @@ from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.comment_bank import BankComment
+from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.records import RecordDelete, list_records
 
 MAX_COMMENT_CHARS = 2_000

@@ -28,7 +28,7 @@ from lms_desktop.client.grading.grades import GradingRoster, GradingRow, load_gr
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.grades import list_assignment_grades
+from lms_desktop.school.grading.grades import list_assignment_grades
 
 EXEMPT_MARKER = "EX"
 GRADE_HEADINGS = (

@@ -20,7 +20,7 @@ from lms_desktop.client.grading.rubric_scores import (
 )
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_grade
-from lms_desktop.school.grades import (
+from lms_desktop.school.grading.grades import (
     GradeRow,
     list_grade_history,
     list_released_grade_history,

@@ -54,10 +54,10 @@ from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.decryption import DecryptedSubmission, load_file_list
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import AssignmentRow, GradingType, RequiredFile
-from lms_desktop.school.courses import CourseRow, MemberRow, list_members
+from lms_desktop.school.courses.assignments import AssignmentRow, GradingType, RequiredFile
+from lms_desktop.school.courses.courses import CourseRow, MemberRow, list_members
 from lms_desktop.school.encrypted_items import WrappedKey
-from lms_desktop.school.grades import (
+from lms_desktop.school.grading.grades import (
     GradeCorrect,
     GradeDraft,
     GradeRelease,
@@ -70,8 +70,8 @@ from lms_desktop.school.grades import (
 )
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import IdFilter
-from lms_desktop.school.submission_status import SubmissionStatusRow, list_assignment_statuses
-from lms_desktop.school.submissions import SubmissionRow, list_assignment_submissions
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
+from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.trust.item_encryption import EncryptionContext, generate_item_key, wrap_item_key
 
 

@@ -6,7 +6,7 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.grading.grades import load_grading_roster
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import Assignment, AssignmentRow, GradingType
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
 
 
 async def check_grading_change(session: Session, row: AssignmentRow, content: Assignment) -> None:

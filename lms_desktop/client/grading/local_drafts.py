@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from lms_desktop.client.encryption import GRADE, GradeContent
 from lms_desktop.client.session import Session
-from lms_desktop.school.grades import list_grade_history
-from lms_desktop.trust.wire import Record
+from lms_desktop.school.grading.grades import list_grade_history
+from lms_desktop.wire import Record
 
 
 class LocalGradeDraft(Record):

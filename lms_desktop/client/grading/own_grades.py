@@ -6,8 +6,8 @@ from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_grade
-from lms_desktop.school.grades import list_student_grades
-from lms_desktop.school.submission_status import (
+from lms_desktop.school.grading.grades import list_student_grades
+from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
     list_student_statuses,
 )

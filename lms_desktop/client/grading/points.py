@@ -5,7 +5,7 @@ import re
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import _, decimal_separator
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import Assignment, GradingType
+from lms_desktop.school.courses.assignments import Assignment, GradingType
 
 
 def parse_points(text: str, *, maximum: int) -> int | None:

@@ -44,10 +44,10 @@ from lms_desktop.client.quizzes.review import encode_review
 from lms_desktop.client.records import load_records, save_record, upload_blob
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school.quiz_records import QuizAnswerKey, QuizMark, QuizReview
-from lms_desktop.school.quizzes import QuizRow
+from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey, QuizMark, QuizReview
+from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.trust.primitives import domain_tag, keyed_hash
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 _CRITERION: Final = 1
 _MARK_TAG: Final = domain_tag("quiz-mark")

@@ -9,7 +9,7 @@ from lms_desktop.client.records import LoadedRecord, load_records, save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import has_passed
-from lms_desktop.school.regrade_requests import (
+from lms_desktop.school.grading.regrade_requests import (
     MAX_MESSAGE_LENGTH,
     RegradeReply,
     RegradeRequest,

@@ -48,7 +48,7 @@ from lms_desktop.client.session import Session, rejection_error
 from lms_desktop.client.submissions import temp_files
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.school.grades import GradeFile, get_grade_file
+from lms_desktop.school.grading.grades import GradeFile, get_grade_file
 from lms_desktop.system.filesystem import remove, remove_folder
 from lms_desktop.trust.item_encryption import EncryptionContext, FileKey, generate_item_key
 

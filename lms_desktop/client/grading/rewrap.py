@@ -31,12 +31,11 @@ from lms_desktop.client.records import group_recipients
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school import rewrap as school_rewrap
-from lms_desktop.school.audit import Purge, list_erasures
+from lms_desktop.school.audit.audit import Purge, list_erasures
 from lms_desktop.school.changes import ChangeSet
-from lms_desktop.school.courses import CourseRow, get_staff_key
-from lms_desktop.school.records import RecordShare, SharedKey
-from lms_desktop.school.rewrap import (
+from lms_desktop.school.courses.courses import CourseRow, get_staff_key
+from lms_desktop.school.grading import rewrap as school_rewrap
+from lms_desktop.school.grading.rewrap import (
     GroupRewrap,
     ItemWrappedKey,
     PendingRewrapRow,
@@ -49,6 +48,7 @@ from lms_desktop.school.rewrap import (
     list_stale_items,
     list_stale_students,
 )
+from lms_desktop.school.records import RecordShare, SharedKey
 from lms_desktop.school.schema import Command
 
 log = logging.getLogger(__name__)

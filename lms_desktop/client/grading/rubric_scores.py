@@ -8,8 +8,8 @@ from lms_desktop.assessment.rubrics import Rubric, RubricAssessment, Scores, res
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
-from lms_desktop.school.grades import list_conflicting_grades
-from lms_desktop.school.rubrics import AssignmentRubric
+from lms_desktop.school.grading.grades import list_conflicting_grades
+from lms_desktop.school.grading.rubrics import AssignmentRubric
 
 
 async def load_rubric(session: Session, *, course: int, assignment: int) -> Rubric | None:

@@ -25,8 +25,8 @@ from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school.rubrics import AssignmentRubric
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.school.grading.rubrics import AssignmentRubric
+from lms_desktop.wire import WireError, decode, encode
 
 _WORD = re.compile(r"[^\W\d_]+|\d{4,}")
 _CAMEL_CASE = re.compile(r"(?<=[a-z])(?=[A-Z])")

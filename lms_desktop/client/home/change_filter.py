@@ -4,7 +4,7 @@ from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.session import Role, Session
 from lms_desktop.protocol.local import Changed
 from lms_desktop.school.changes import ChangeScope, ChangeSet
-from lms_desktop.school.courses import CourseRow
+from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.outcomes import Changes
 
 

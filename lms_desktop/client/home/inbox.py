@@ -11,28 +11,28 @@ from enum import StrEnum
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.extensions import list_override_conflicts
 from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.discussions.discussions import list_unanswered_threads
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.home.dashboard import StudentOverview, load_student_overview
 from lms_desktop.client.machines import backup as backup_api
 from lms_desktop.client.machines.machines import DAY_MS, load_overview
-from lms_desktop.client.questions.discussions import list_unanswered_threads
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
-from lms_desktop.school.announcements import AnnouncementRow
-from lms_desktop.school.assignments import list_unseen_assignments
+from lms_desktop.school.courses.announcements import AnnouncementRow
+from lms_desktop.school.courses.assignments import list_unseen_assignments
+from lms_desktop.school.courses.overrides import Accommodations
+from lms_desktop.school.grading.regrade_requests import list_open_regrade_requests, list_regrade_replies
 from lms_desktop.school.outcomes import Changes, outcome_message
-from lms_desktop.school.overrides import Accommodations
-from lms_desktop.school.receipts import list_pending_claims
-from lms_desktop.school.regrade_requests import list_open_regrade_requests, list_regrade_replies
 from lms_desktop.school.revisions import list_edit_conflicts
-from lms_desktop.school.submission_status import (
+from lms_desktop.school.submissions.receipts import list_pending_claims
+from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
     list_late_assignment_submissions,
     list_late_submissions,
 )
-from lms_desktop.school.submissions import SubmissionRow, list_student_submissions
+from lms_desktop.school.submissions.submissions import SubmissionRow, list_student_submissions
 
 INBOX_CHANGES = (
     Changes.COURSES

@@ -14,16 +14,16 @@ from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.encryption import QuestionContent
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.session import Role, Session
-from lms_desktop.school.assignments import list_assignments
-from lms_desktop.school.courses import CourseRow, list_groups, list_members
-from lms_desktop.school.discussions import (
+from lms_desktop.school.courses.assignments import list_assignments
+from lms_desktop.school.courses.courses import CourseRow, list_groups, list_members
+from lms_desktop.school.courses.materials import list_materials
+from lms_desktop.school.discussions.discussions import (
     ThreadRow,
     list_class_answers,
     list_student_threads,
     list_threads,
 )
-from lms_desktop.school.materials import list_materials
-from lms_desktop.school.people import list_people
+from lms_desktop.school.people.people import list_people
 
 MAX_RESULTS = 50
 MAX_INDEX_ENTRIES = 20_000

@@ -6,9 +6,9 @@ from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import GetIdentity, GetRecoveryPreview, RecoverSchool
-from lms_desktop.school.lifecycle import SchoolRecovery
-from lms_desktop.school.machines import MachineRegistration, list_machines
-from lms_desktop.school.people import Role
+from lms_desktop.school.machines.lifecycle import SchoolRecovery
+from lms_desktop.school.machines.machines import MachineRegistration, list_machines
+from lms_desktop.school.people.people import Role
 from lms_desktop.trust.genesis import FirstMachine
 
 MAX_LISTED_MACHINES = 3

@@ -30,12 +30,12 @@ from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.protocol.tutor import SAMPLE_COURSE, AnswerFailed, AnswerSigned, TextDelta, WorkerBusy
 from lms_desktop.school import limits
 from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, format_interval, format_time_with_zone, to_local
-from lms_desktop.school.lifecycle import (
+from lms_desktop.school.machines.lifecycle import (
     RulesUpgrade,
     get_school,
     list_clock_corrections,
 )
-from lms_desktop.school.machines import (
+from lms_desktop.school.machines.machines import (
     GuestTokenAdd,
     MachineRow,
     MachineUpdate,

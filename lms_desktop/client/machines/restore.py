@@ -33,13 +33,12 @@ from lms_desktop.protocol.local import (
     RestoreManifest,
     StartRestore,
 )
-from lms_desktop.school.people import PersonKeysRow, Role
+from lms_desktop.school.people.people import PersonKeysRow, Role
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.keyring import PersonKeys, RecoveryKey
 from lms_desktop.trust.manifest import chunk_hash
 from lms_desktop.trust.primitives import EncryptionKey, random_bytes
-from lms_desktop.trust.wire import decode
+from lms_desktop.wire import InvalidDataError, decode
 
 STEP_TIMEOUT_S: Final = 120.0
 """The time allowed for the node to apply one backup part of about 1 MiB."""
@@ -104,7 +103,7 @@ async def restore_school(
     """
     try:
         recovery = RecoveryKey.parse(recovery_key)
-    except TrustError as error:
+    except InvalidDataError as error:
         raise InvalidInputError(
             str(error), hint=_("Check each group of characters against the recovery kit.")
         ) from error

@@ -15,8 +15,8 @@ from lms_desktop.config import ConfigError, Provisioning
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import CreateSchool, GetIdentity, GetStatus, JoinSchool
 from lms_desktop.school import deadlines
-from lms_desktop.school.lifecycle import get_school
-from lms_desktop.school.people import PersonRename, WrappedKeysSet
+from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.people.people import PersonRename, WrappedKeysSet
 from lms_desktop.school.schema import CommandError
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
 from lms_desktop.trust.genesis import FIRST_ADMINISTRATOR, FirstAdministrator, Genesis, GenesisError

@@ -1,1 +1,1 @@
-"""Client API for user accounts, the audit log and data erasure."""
+"""Client API for user accounts and roster import."""

@@ -13,9 +13,9 @@ from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.local import GetCommandResult
 from lms_desktop.school import deadlines, outcomes
-from lms_desktop.school import people as school_people
-from lms_desktop.school.lifecycle import SchoolEdit
-from lms_desktop.school.people import (
+from lms_desktop.school.machines.lifecycle import SchoolEdit
+from lms_desktop.school.people import people as school_people
+from lms_desktop.school.people.people import (
     AccountRow,
     PersonAdd,
     PersonInvite,

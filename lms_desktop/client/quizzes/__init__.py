@@ -1,1 +1,1 @@
-"""Published quizzes: publishing, taking and proctoring them."""
+"""Writing, publishing, taking and proctoring quizzes."""

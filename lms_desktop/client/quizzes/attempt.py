@@ -30,8 +30,8 @@ from lms_desktop.protocol.latest_values import ValueAck
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.quiz_records import MAX_CHECKPOINT_BYTES, AttemptCheckpoint
-from lms_desktop.school.quizzes import (
+from lms_desktop.school.quizzes.quiz_records import MAX_CHECKPOINT_BYTES, AttemptCheckpoint
+from lms_desktop.school.quizzes.quizzes import (
     AttemptRow,
     AttemptSecret,
     AttemptStart,

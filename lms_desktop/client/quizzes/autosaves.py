@@ -19,14 +19,13 @@ from lms_desktop.assessment.quiz import MAX_QUESTIONS
 from lms_desktop.client.latest_values import ReceivedValue, read_values, verified_values
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
-from lms_desktop.school.quiz_records import AttemptCheckpoint
-from lms_desktop.school.quizzes import QuizRow
+from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint
+from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.schema import Timestamp
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.item_encryption import pad, unpad
 from lms_desktop.trust.latest_value import MAX_VALUE_BYTES, LatestValue, Slot
 from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt
-from lms_desktop.trust.wire import Count, Record, decode, encode
+from lms_desktop.wire import Count, InvalidDataError, Record, decode, encode
 
 RETENTION_S: Final = 14 * 86_400
 PRACTICE_RETENTION_S: Final = 3_600
@@ -132,7 +131,7 @@ V = TypeVar("V", bound=AttemptValue)
 
 
 def decrypt_value(value: LatestValue, key: bytes, kind: type[V]) -> V:
-    """Decrypt a value of an attempt. Raises `TrustError` if it is malformed or has another key."""
+    """Decrypt a value of an attempt. Raises `InvalidDataError` if it is malformed or has another key."""
     return decode(
         kind, unpad(decrypt(key, value.ciphertext, _TAG + kind.TOPIC.encode())), limit=MAX_VALUE_BYTES
     )
@@ -170,7 +169,7 @@ async def read_autosaves(
         student=student or None,
         history=True,
     ):
-        with contextlib.suppress(TrustError):
+        with contextlib.suppress(InvalidDataError):
             checkpoints.append(LatestValue.parse(record.content.autosave))
             logged[checkpoints[-1].raw] = record.row.timestamp
     values += [
@@ -215,6 +214,6 @@ def _decrypt_all(
     for received in values:
         access = attempts.get(received.value.attempt)
         if access is not None and access.student == received.value.author:
-            with contextlib.suppress(TrustError):
+            with contextlib.suppress(InvalidDataError):
                 decrypted.append((received, decrypt_value(received.value, access.key, kind)))
     return decrypted

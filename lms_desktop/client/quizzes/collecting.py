@@ -15,8 +15,8 @@ from lms_desktop.client.quizzes.submitting import list_queued_attempts, read_sub
 from lms_desktop.client.quizzes.timing import cluster_time, load_extra_time
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import OutboxItem
-from lms_desktop.school.quizzes import AttemptRow, QuizRow
-from lms_desktop.school.submissions import SubmissionRow, list_assignment_submissions
+from lms_desktop.school.quizzes.quizzes import AttemptRow, QuizRow
+from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 
 MAX_CONCURRENT_READS: Final = 8
 MAX_COLLECTED_VERSIONS: Final = 8

@@ -12,13 +12,12 @@ from lms_desktop.client.latest_values import ValueWriter, put_value, read_values
 from lms_desktop.client.quizzes.autosaves import RETENTION_S
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.school.encrypted_items import EncryptedItem
-from lms_desktop.school.lifecycle import list_epochs
-from lms_desktop.school.quizzes import AttemptRow, AttemptSecret, QuizRow, list_attempt_secrets
+from lms_desktop.school.machines.lifecycle import list_epochs
+from lms_desktop.school.quizzes.quizzes import AttemptRow, AttemptSecret, QuizRow, list_attempt_secrets
 from lms_desktop.school.schema import Timestamp, derive_record_id, length_range
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.item_encryption import EncryptionContext, decrypt_item, unwrap_item_key
-from lms_desktop.trust.wire import Number, Record, decode, encode
+from lms_desktop.wire import InvalidDataError, Number, Record, decode, encode
 
 _TOPIC: Final = "quiz-start"
 
@@ -73,7 +72,7 @@ async def read_start_copies(
         return []
     starts = []
     for received in await read_values(session, _TOPIC, quiz.assignment, author=student, thorough=thorough):
-        with contextlib.suppress(TrustError, CannotDecryptError):
+        with contextlib.suppress(InvalidDataError, CannotDecryptError):
             value = received.value
             copy = decode(_StartCopy, value.ciphertext)
             is_own = value.attempt == derive_record_id(value.author, copy.client_session, 0)

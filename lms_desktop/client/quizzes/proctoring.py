@@ -14,8 +14,8 @@ from lms_desktop.client.records import load_record, release_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import MINUTE
-from lms_desktop.school.quiz_records import ExamKey
-from lms_desktop.school.quizzes import (
+from lms_desktop.school.quizzes.quiz_records import ExamKey
+from lms_desktop.school.quizzes.quizzes import (
     AttemptExtend,
     AttemptRow,
     AttemptSecret,
@@ -26,7 +26,7 @@ from lms_desktop.school.quizzes import (
     list_attempt_secrets,
     list_attempts,
 )
-from lms_desktop.school.submission_status import list_assignment_statuses
+from lms_desktop.school.submissions.submission_status import list_assignment_statuses
 
 GRACE_MS: Final = 30_000
 """The time after a deadline that the student's own submission may take to arrive."""

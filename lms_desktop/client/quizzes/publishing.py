@@ -14,15 +14,14 @@ from lms_desktop.client.records import load_record, prepare_save, read_blob, sav
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
-from lms_desktop.school.assignments import Assignment, AssignmentPublish, GradingType, QuizDefinition
-from lms_desktop.school.quiz_records import ExamKey, QuizAnswerKey
-from lms_desktop.school.quizzes import QuizRow, get_quiz
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, GradingType, QuizDefinition
+from lms_desktop.school.quizzes.quiz_records import ExamKey, QuizAnswerKey
+from lms_desktop.school.quizzes.quizzes import QuizRow, get_quiz
 from lms_desktop.school.records import RecordAddress, RecordContent
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.item_encryption import generate_item_key, pad, unpad
 from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import InvalidDataError, decode, encode
 
 _CONTENT_TAG: Final = domain_tag("quiz-content")
 _SEED_TAG: Final = domain_tag("attempt-seed")
@@ -121,7 +120,7 @@ async def load_student_paper(session: Session, quiz: QuizRow) -> QuizPaper:
 
     try:
         return await asyncio.to_thread(read)
-    except TrustError as error:
+    except InvalidDataError as error:
         raise hash_mismatch_error() from error
 
 

@@ -17,12 +17,11 @@ from lms_desktop.client.quizzes.submitting import read_submitted_answers
 from lms_desktop.client.records import load_record, read_blob
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.quiz_records import QuizReview
-from lms_desktop.school.quizzes import QuizRow, list_attempts
-from lms_desktop.school.submissions import SubmissionRow, list_assignment_submissions
-from lms_desktop.trust.errors import TrustError
+from lms_desktop.school.quizzes.quiz_records import QuizReview
+from lms_desktop.school.quizzes.quizzes import QuizRow, list_attempts
+from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.trust.item_encryption import pad, unpad
-from lms_desktop.trust.wire import Count, Record, decode, encode
+from lms_desktop.wire import Count, InvalidDataError, Record, decode, encode
 
 _SCORE_BYTES: Final = 64
 
@@ -75,7 +74,7 @@ async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
     paper, data = await load_student_paper(session, quiz), await read_blob(session, record.content.blob)
     try:
         content = await asyncio.to_thread(lambda: decode(_ReviewContent, unpad(data), limit=MAX_QUIZ_BYTES))
-    except TrustError as error:
+    except InvalidDataError as error:
         raise hash_mismatch_error() from error
     results = {response.item: (response, result) for response, result in content.results}
     prompts = [prompt for prompt in paper.draw(student, content.number) if prompt.item in results]

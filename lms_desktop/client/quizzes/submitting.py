@@ -27,16 +27,15 @@ from lms_desktop.client.submissions.submit import open_own_submission, submit_co
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import limits
-from lms_desktop.school.quizzes import QuizRow
+from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.records import RecordBlob
-from lms_desktop.school.submissions import Submission, SubmissionRow
+from lms_desktop.school.submissions.submissions import Submission, SubmissionRow
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.item_encryption import encrypted_size
 from lms_desktop.trust.latest_value import LatestValue
 from lms_desktop.trust.primitives import KEY_BYTES
 from lms_desktop.trust.receipts import MAX_FILES
-from lms_desktop.trust.wire import Record, WireError, decode, encode
+from lms_desktop.wire import InvalidDataError, Record, WireError, decode, encode
 
 ANSWERS_FILE: Final = "answers.quiz"
 MAX_UPLOADS: Final = MAX_FILES - 1
@@ -162,7 +161,7 @@ async def read_submitted_answers(session: Session, submission: SubmissionRow) ->
     try:
         key, value = raw[:KEY_BYTES], LatestValue.parse(raw[KEY_BYTES:])
         answers = decrypt_value(value, key, AttemptAnswers)
-    except TrustError as error:
+    except InvalidDataError as error:
         raise hash_mismatch_error() from error
     is_for_attempt = (value.author, value.attempt) == (submission.student, submission.attempt)
     if not (is_for_attempt and await verified_values(session, [value])):

@@ -10,8 +10,8 @@ from lms_desktop.client.records import load_record, load_records, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetClusterTime
-from lms_desktop.school.courses import list_members
-from lms_desktop.school.quiz_records import MAX_EXTRA_PERCENT, ExtraTime
+from lms_desktop.school.courses.courses import list_members
+from lms_desktop.school.quizzes.quiz_records import MAX_EXTRA_PERCENT, ExtraTime
 
 CLOCK_TOLERANCE_MS: Final = 1_000
 MAX_CLOCK_STEP_MS: Final = 60_000

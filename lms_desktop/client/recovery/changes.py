@@ -21,25 +21,24 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import CountOrphans, ListOrphans
 from lms_desktop.protocol.peers import Orphan, OrphanDetails
 from lms_desktop.school import registry  # noqa: F401  # registers every kind of command
-from lms_desktop.school.audit import AuditRow
-from lms_desktop.school.courses import CourseCreate, CourseSetGroup, CourseSetStaff, KeyGeneration
-from lms_desktop.school.discussions import ThreadCreate, ThreadPost
-from lms_desktop.school.drafts import DraftContent, DraftSave
+from lms_desktop.school.audit.audit import AuditRow
+from lms_desktop.school.courses.courses import CourseCreate, CourseSetGroup, CourseSetStaff, KeyGeneration
+from lms_desktop.school.courses.drafts import DraftContent, DraftSave
+from lms_desktop.school.courses.overrides import Override
+from lms_desktop.school.courses.sections import MaterialMove
+from lms_desktop.school.discussions.discussions import ThreadCreate, ThreadPost
 from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
-from lms_desktop.school.grades import GradeCorrect, GradeDraft
-from lms_desktop.school.overrides import Override
-from lms_desktop.school.people import get_person_keys
+from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft
+from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.records import RECORD_TYPES, RecordSave, record_label
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import ERASED_TEXT, Command, Trait, derive_record_id
-from lms_desktop.school.sections import MaterialMove
-from lms_desktop.school.tutor import TutorConfigure
+from lms_desktop.school.tutor.tutor import TutorConfigure
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.item_encryption import CourseKey, decrypt_item, unwrap_item_key
 from lms_desktop.trust.primitives import EncryptionKey
 from lms_desktop.trust.receipts import FileEntry
-from lms_desktop.trust.wire import Record, decode
+from lms_desktop.wire import InvalidDataError, Record, decode
 
 PLAINTEXT_TYPES: Final[Mapping[type[Command], type[ItemPlaintext]]] = {
     GradeDraft: GradeContent,
@@ -223,7 +222,7 @@ async def _decrypt(
         group_keys = await _current_key(session, change.course, shared.wrapped_key.key, shared.group)
         candidates += [(shared.wrapped_key, key) for key in group_keys]
     for wrapped_key, key in candidates:
-        with contextlib.suppress(TrustError):
+        with contextlib.suppress(InvalidDataError):
             item_key = unwrap_item_key(wrapped_key.ciphertext, key, encrypted.commitment, context)
             return decode(kind, decrypt_item(item_key, encrypted.ciphertext, context))
     return None
@@ -264,6 +263,6 @@ async def _collect_keys(
             if wrapped_key.person == session.person.number
         ]
         for ciphertext, key in own or [(generation.wrapped_for_parent.ciphertext, key) for key in keys]:
-            with contextlib.suppress(TrustError):
+            with contextlib.suppress(InvalidDataError):
                 keys.append(published.unwrap(ciphertext, key))
                 break

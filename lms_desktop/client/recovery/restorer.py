@@ -28,18 +28,19 @@ from lms_desktop.client.recovery.changes import LostChange, LostChanges, load_lo
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ReopenClientSession, ValidateCommand
-from lms_desktop.school.assignments import AssignmentArchive, AssignmentClose
-from lms_desktop.school.courses import CourseCreate
-from lms_desktop.school.discussions import ThreadCreate, ThreadPost, get_thread
-from lms_desktop.school.drafts import (
+from lms_desktop.school.courses.assignments import AssignmentArchive, AssignmentClose
+from lms_desktop.school.courses.courses import CourseCreate
+from lms_desktop.school.courses.drafts import (
     DraftContent,
     DraftDelete,
     DraftReference,
     DraftSave,
     list_drafts,
 )
+from lms_desktop.school.courses.overrides import Override
+from lms_desktop.school.discussions.discussions import ThreadCreate, ThreadPost, get_thread
 from lms_desktop.school.encrypted_items import WrappedKey
-from lms_desktop.school.grades import (
+from lms_desktop.school.grading.grades import (
     GradeCorrect,
     GradeDraft,
     GradeFile,
@@ -47,13 +48,12 @@ from lms_desktop.school.grades import (
     GradeWrappedKey,
     list_assignment_grades,
 )
-from lms_desktop.school.lifecycle import Void
-from lms_desktop.school.orphans import replacement_client_session
+from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome, outcome_message
-from lms_desktop.school.overrides import Override
 from lms_desktop.school.records import RecordContent, RecordSave, RecordShare, get_records, list_records
+from lms_desktop.school.recovery.orphans import replacement_client_session
 from lms_desktop.school.schema import Command, Trait, remap_ids
-from lms_desktop.school.submissions import list_assignment_submissions
+from lms_desktop.school.submissions.submissions import list_assignment_submissions
 from lms_desktop.trust.item_encryption import wrap_item_key
 
 RESUBMISSION_TIMEOUT_S: Final = 20.0

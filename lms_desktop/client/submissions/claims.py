@@ -12,13 +12,18 @@ from lms_desktop.client.errors import CommandRejectedError, FileWriteError, Inva
 from lms_desktop.client.files import printouts
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school import receipts as school_receipts
 from lms_desktop.school.deadlines import format_time_with_zone
-from lms_desktop.school.lifecycle import list_epochs
+from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.receipts import ClaimRow, ReceiptClaim, claim_from_receipt, list_student_claims
+from lms_desktop.school.submissions import receipts as school_receipts
+from lms_desktop.school.submissions.receipts import (
+    ClaimRow,
+    ReceiptClaim,
+    claim_from_receipt,
+    list_student_claims,
+)
 from lms_desktop.trust.receipts import FileEntry, FileReceipt, file_commitment
-from lms_desktop.trust.wire import Hash, Record, WireError, encode
+from lms_desktop.wire import Hash, Record, WireError, encode
 
 _NONCE_KEY_PREFIX = "claim-"
 MAX_RECEIPT_BYTES = 32 << 20

@@ -8,11 +8,11 @@ from lms_desktop.client.encryption import SUBMISSION, GradeContent, SubmissionCo
 from lms_desktop.client.errors import OutdatedKeyError
 from lms_desktop.client.files.blobs import StoredFiles, hash_mismatch_error
 from lms_desktop.client.session import Session
-from lms_desktop.school.grades import GradeRow
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.grading.grades import GradeRow
+from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.trust.item_encryption import FileKey
 from lms_desktop.trust.receipts import MAX_FILE_LIST_BYTES, SubmissionFiles, file_commitment
-from lms_desktop.trust.wire import WireError, decode
+from lms_desktop.wire import WireError, decode
 
 
 class DecryptedSubmission(StoredFiles):

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
 from lms_desktop.school.deadlines import format_interval, format_time_with_zone
-from lms_desktop.school.submission_status import SubmissionStatusRow
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 
 
 @dataclass(frozen=True, slots=True)

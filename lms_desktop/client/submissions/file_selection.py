@@ -16,9 +16,9 @@ from lms_desktop.client.files.folder_scan import Excluded, ExclusionPolicy, Scan
 from lms_desktop.client.files.generated_files import GeneratedKind
 from lms_desktop.client.files.placement import Ambiguity, ExistingFiles, Placement
 from lms_desktop.client.files.preflight import CandidateFile, CheckedFile, check_count, inspect_candidates
-from lms_desktop.school.assignments import RequiredFile
+from lms_desktop.school.courses.assignments import RequiredFile
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES
-from lms_desktop.trust.wire import Record
+from lms_desktop.wire import Record
 
 _MAX_SEEN_NAMES = 2 * MAX_SUBMISSION_FILES
 

@@ -12,7 +12,7 @@ from lms_desktop.client.files.csv_export import format_iso_time, save_csv
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_details
 from lms_desktop.i18n import _
-from lms_desktop.school.submissions import Submission, SubmissionRow, list_student_submissions
+from lms_desktop.school.submissions.submissions import Submission, SubmissionRow, list_student_submissions
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,13 +23,13 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import claims
 from lms_desktop.client.submissions.receipts import fetch_raw_receipt, iter_earlier_receipts
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import get_assignment
-from lms_desktop.school.lifecycle import list_epochs
+from lms_desktop.school.courses.assignments import get_assignment
+from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.receipts import last_surviving_index, list_student_claims
-from lms_desktop.school.submissions import list_student_submissions
+from lms_desktop.school.submissions.receipts import last_surviving_index, list_student_claims
+from lms_desktop.school.submissions.submissions import list_student_submissions
 from lms_desktop.trust.receipts import FileReceipt, Receipt
-from lms_desktop.trust.wire import Record
+from lms_desktop.wire import Record
 
 MAX_SAVED_RECEIPTS = 1_000
 PREFETCHED_RECEIPTS = 20

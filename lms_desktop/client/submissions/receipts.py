@@ -14,14 +14,13 @@ from lms_desktop.client.submissions.decryption import decrypt_own_details
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.protocol.local import GetReceipt, ItemState, ListEarlierReceipts
 from lms_desktop.school import deadlines
-from lms_desktop.school.assignments import get_assignment
+from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.encrypted_items import EncryptedRow
-from lms_desktop.school.machines import list_machines
-from lms_desktop.school.submissions import Submission, SubmissionRow
+from lms_desktop.school.machines.machines import list_machines
+from lms_desktop.school.submissions.submissions import Submission, SubmissionRow
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.receipts import FileReceipt, Receipt, StorageAttestation, required_attestations
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import InvalidDataError, decode, encode
 
 MAX_PRINTED_FILES = 100
 _POLL_INTERVAL_S = 0.1
@@ -110,7 +109,7 @@ async def fetch_raw_receipt(
     try:
         file_receipt = FileReceipt(response.part, details.nonce, details.files)
         return response.durable, encode(file_receipt), details
-    except TrustError as error:
+    except InvalidDataError as error:
         raise NodeRequestError(
             "bad_reply", str(error), hint=_("Update LMS Desktop on this computer.")
         ) from error

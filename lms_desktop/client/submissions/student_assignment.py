@@ -14,19 +14,28 @@ from lms_desktop.client.submissions.due_dates import StudentDeadline
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import deadlines
-from lms_desktop.school.annotations import AnnotationBatch, merge_batches
-from lms_desktop.school.assignments import AssignmentRow, AssignmentSeen, GradingType, list_unseen_assignments
-from lms_desktop.school.grades import GradeRow, GradeSeen, list_released_grade_history
+from lms_desktop.school.courses.assignments import (
+    AssignmentRow,
+    AssignmentSeen,
+    GradingType,
+    list_unseen_assignments,
+)
+from lms_desktop.school.grading.annotations import AnnotationBatch, merge_batches
+from lms_desktop.school.grading.grades import GradeRow, GradeSeen, list_released_grade_history
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.submission_status import SubmissionStatusRow, get_student_status, initial_status
-from lms_desktop.school.submissions import (
+from lms_desktop.school.submissions.submission_status import (
+    SubmissionStatusRow,
+    get_student_status,
+    initial_status,
+)
+from lms_desktop.school.submissions.submissions import (
     Submission,
     SubmissionRow,
     SubmissionWithdraw,
     list_submission_versions,
 )
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.wire import decode
+from lms_desktop.wire import decode
 
 _SUPERSEDED_GRADE_OUTCOMES = (Outcome.UNKNOWN_GRADE, Outcome.NOT_RELEASED)
 

@@ -41,14 +41,14 @@ from lms_desktop.client.submissions.student_assignment import get_outbox_assignm
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import Assignment, RequiredFile
-from lms_desktop.school.machines import list_machines
-from lms_desktop.school.submissions import Submission, SubmissionRow, list_submission_versions
+from lms_desktop.school.courses.assignments import Assignment, RequiredFile
+from lms_desktop.school.machines.machines import list_machines
+from lms_desktop.school.submissions.submissions import Submission, SubmissionRow, list_submission_versions
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
 from lms_desktop.trust.item_encryption import FileKey, generate_item_key
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.receipts import MAX_FILES, MAX_SUBMISSION_FILES, file_commitment, generate_file_nonce
-from lms_desktop.trust.wire import Record, encode
+from lms_desktop.wire import Record, encode
 
 MAX_COMMENT_CHARS = 4_000
 _UPLOAD_KEY_PREFIX = "submit/"

@@ -7,7 +7,7 @@ from lms_desktop.client.errors import FileWriteError, InvalidInputError
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import PreparedSubmission, open_own_submission, prepare_submission
 from lms_desktop.i18n import _, format_integer
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submissions.submissions import SubmissionRow
 
 ANSWER_FILE_NAME = "answer.txt"
 MAX_ANSWER_CHARS = 100_000

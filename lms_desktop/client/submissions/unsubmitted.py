@@ -18,8 +18,8 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit, working_copies
 from lms_desktop.client.submissions.file_selection import ChosenFolder
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
-from lms_desktop.school.submissions import Submission, list_submission_versions
-from lms_desktop.trust.wire import Record
+from lms_desktop.school.submissions.submissions import Submission, list_submission_versions
+from lms_desktop.wire import Record
 
 TEXT_KEY_PREFIX = "text/"
 """Prefix of the draft that holds a typed answer; the assignment's number follows."""

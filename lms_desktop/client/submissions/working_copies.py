@@ -37,9 +37,10 @@ from lms_desktop.client.session import Session
 from lms_desktop.documents.archives import is_os_metadata
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
-from lms_desktop.trust.errors import DecryptionError, TrustError
+from lms_desktop.trust.errors import DecryptionError
 from lms_desktop.trust.file_encryption import decrypt_file, encrypt_file
 from lms_desktop.trust.primitives import EncryptionKey, domain_tag, keyed_hash
+from lms_desktop.wire import InvalidDataError
 
 PREFIX = "edit-"
 EMPTY_LIFETIME_S = 30 * 24 * 3600
@@ -230,7 +231,7 @@ def sweep(user_data: Path, signed_in: Callable[[], Session | None], *, settle_s:
                 continue
             try:
                 _sweep_folder(folder, settle_s if folder.name.startswith(PREFIX) else 0.0)
-            except (OSError, TrustError) as error:
+            except (OSError, InvalidDataError) as error:
                 log.warning("cannot encrypt %s yet: %s", folder.name, type(error).__name__)
 
 
@@ -253,7 +254,7 @@ def restore(session: Session) -> None:
             for encrypted in sorted(owner.parent.glob("*.enc"), reverse=True):  # the latest save first
                 try:
                     _restore_file(encrypted, folder, key, original)
-                except TrustError:
+                except InvalidDataError:
                     lost_key |= was_reset
                     log.warning("a file in %s is damaged or encrypted to an earlier key", folder.name)
                 except OSError as error:

@@ -20,7 +20,7 @@ from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.file_selection import exclusion_policy
 from lms_desktop.client.workspaces.state import WorkspaceFile, conflict_name
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.system import filesystem
 from lms_desktop.trust.receipts import FileEntry
 

@@ -13,13 +13,13 @@ from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.workspaces.storage import encrypt_value, read_decrypted
 from lms_desktop.client.workspaces.workspace import Workspace
-from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.encrypted_items import ItemPlaintext
-from lms_desktop.school.machines import list_machine_identities
+from lms_desktop.school.machines.machines import list_machine_identities
 from lms_desktop.school.records import list_records
 from lms_desktop.school.schema import Timestamp
-from lms_desktop.school.workspaces import LoweredHand, WorkspaceCheckpoint
-from lms_desktop.trust.wire import Count
+from lms_desktop.school.workspaces.workspaces import LoweredHand, WorkspaceCheckpoint
+from lms_desktop.wire import Count
 
 ABSENT_AFTER_MS: Final = 60_000
 _PRESENCE_TTL_S: Final = 14 * 86_400

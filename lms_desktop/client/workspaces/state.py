@@ -16,13 +16,13 @@ from msgspec.structs import replace
 
 from lms_desktop.client.files.archives import PackedFile
 from lms_desktop.client.files.file_names import portable_paths
-from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.encrypted_items import ItemPlaintext
 from lms_desktop.school.schema import Timestamp
-from lms_desktop.school.workspaces import Dot
+from lms_desktop.school.workspaces.workspaces import Dot
 from lms_desktop.trust.item_encryption import encrypted_size
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, FileEntry
-from lms_desktop.trust.wire import Count, Hash, Record
+from lms_desktop.wire import Count, Hash, Record
 
 CONFLICT_MARKER: Final = ".conflict-"
 

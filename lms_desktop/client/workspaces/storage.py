@@ -20,14 +20,13 @@ from lms_desktop.client.latest_values import ReceivedValue, read_values
 from lms_desktop.client.records import load_records, read_blob, save_record, upload_blob
 from lms_desktop.client.session import Session
 from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState
-from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
 from lms_desktop.school.records import blob_file_key
-from lms_desktop.school.workspaces import Dot, WorkspaceCheckpoint
-from lms_desktop.trust.errors import TrustError
+from lms_desktop.school.workspaces.workspaces import Dot, WorkspaceCheckpoint
 from lms_desktop.trust.item_encryption import EncryptionContext, decrypt_item, unwrap_item_key
 from lms_desktop.trust.latest_value import MAX_VALUE_BYTES
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.wire import InvalidDataError, WireError, decode, encode
 
 UNAVAILABLE: Final = (NodeRequestError, CannotDecryptError)
 """What reading a blob raises if no reachable computer has an intact copy."""
@@ -58,7 +57,7 @@ async def read_decrypted(
     """Return the values of one student, or of all, that the user can decrypt. See `read_values`."""
     values = []
     for received in await read_values(session, kind.TYPE, row.assignment, author=student, thorough=thorough):
-        with contextlib.suppress(TrustError, CannotDecryptError):
+        with contextlib.suppress(InvalidDataError, CannotDecryptError):
             item = decode(_EncryptedValue, received.value.ciphertext, limit=MAX_VALUE_BYTES)
             if received.value.author == session.person.number and item.student is not None:
                 wrapped, reader = item.student, session.keys.encryption

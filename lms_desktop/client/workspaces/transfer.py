@@ -20,11 +20,11 @@ from lms_desktop.client.workspaces.folder import FolderListing, WorkspaceFolder
 from lms_desktop.client.workspaces.state import WorkspaceFile
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.system import filesystem
 from lms_desktop.trust.latest_value import MAX_VALUE_BYTES
 from lms_desktop.trust.receipts import SubmissionFiles
-from lms_desktop.trust.wire import Record, WireError, decode, encode
+from lms_desktop.wire import Record, WireError, decode, encode
 
 EXPORT_MARKER: Final = ".lms-workspace"
 

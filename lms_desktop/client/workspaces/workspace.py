@@ -35,13 +35,13 @@ from lms_desktop.client.workspaces.state import (
     starter_state,
 )
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import Assignment, AssignmentRow
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.records import blob_file_key
-from lms_desktop.school.workspaces import Dot, WorkspaceCheckpoint
+from lms_desktop.school.workspaces.workspaces import Dot, WorkspaceCheckpoint
 from lms_desktop.trust.item_encryption import generate_item_key
 from lms_desktop.trust.latest_value import MAX_TTL_S, LatestValue
 from lms_desktop.trust.receipts import FileEntry
-from lms_desktop.trust.wire import Record
+from lms_desktop.wire import Record
 
 CHECKPOINT_INTERVAL_S: Final = 600
 DRAFT_PREFIX: Final = "workspace/"

@@ -30,7 +30,7 @@ from lms_desktop.documents.typeset import (
     init_headless_qt,
     make_printable,
 )
-from lms_desktop.trust.wire import decode
+from lms_desktop.wire import decode
 
 MARGIN_PT, PADDING_PT, PIN_RADIUS_PT, FONT_PT = 190, 8, 7, 9
 MARGIN_COLOUR: Final = "#f4f5f7"

@@ -19,9 +19,9 @@ from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
 from lms_desktop.protocol.local import SchoolBackup
 from lms_desktop.protocol.peers import BackupRecord, CompareBackups
-from lms_desktop.school.machines import storage_node_ids
+from lms_desktop.school.machines.machines import storage_node_ids
 from lms_desktop.system import filesystem
-from lms_desktop.trust.wire import WireError
+from lms_desktop.wire import WireError
 
 FILE: Final = "last-backup.json"
 REQUEST_TIMEOUT_S: Final = 2.0

@@ -22,14 +22,14 @@ from lms_desktop.node.storage.log_storage import LEDGER_FILE
 from lms_desktop.node.storage.segment_files import SEGMENTS_DIR, SegmentDirectory
 from lms_desktop.node.storage.segment_format import SEGMENT_SIZE, SegmentCorruptError
 from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
-from lms_desktop.school.materials import material_manifests
+from lms_desktop.school.courses.materials import material_manifests
 from lms_desktop.school.records import linked_blob_manifests
-from lms_desktop.school.submissions import encrypted_blob_manifests
+from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
 from lms_desktop.system import filesystem
 from lms_desktop.trust.genesis import Genesis
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.primitives import SigningKey, random_bytes
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 TARGET_PART_BYTES: Final = 1 << 20
 MAX_ENTRIES_PER_PART: Final = 4096

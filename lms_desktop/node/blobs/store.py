@@ -31,7 +31,7 @@ from lms_desktop.trust.manifest import (
     manifest_hash,
 )
 from lms_desktop.trust.primitives import HASH_BYTES
-from lms_desktop.trust.wire import WireError
+from lms_desktop.wire import WireError
 
 GC_GRACE_PERIOD_S = 30 * 86400
 DEFAULT_QUOTA_BYTES = 200 * 10**9

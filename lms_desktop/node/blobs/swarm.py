@@ -18,7 +18,7 @@ from lms_desktop.node.transport.peer_selector import INVALID_DATA_BACKOFF_S, Pee
 from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
 from lms_desktop.protocol.peers import GetChunk, GetChunkBitmap, GetManifest
 from lms_desktop.trust.manifest import Manifest, manifest_hash
-from lms_desktop.trust.wire import WireError
+from lms_desktop.wire import WireError
 
 MAX_CONCURRENT_DOWNLOADS = MAX_UPLOAD_SLOTS = 4
 SLOT_IDLE_S = 0.5

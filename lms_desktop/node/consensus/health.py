@@ -27,7 +27,7 @@ from lms_desktop.node.raft.core import Raft
 from lms_desktop.node.raft.types import Divergence, Event, RaftRole, SetEligible
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.protocol.alarms import Alarm, Capability
-from lms_desktop.school.audit import find_fork_evidence
+from lms_desktop.school.audit.audit import find_fork_evidence
 
 FORK_ALARM_DURATION_MS: Final = 14 * 24 * 3_600_000
 """How long the alarm lasts after the last rejected head hash, unless a new epoch begins."""

@@ -306,7 +306,7 @@ class RaftHost:
         """Decode the configuration in a GENESIS, CONFIG or RESTART entry.
 
         Raises:
-            TrustError: The payload is invalid.
+            InvalidDataError: The payload is invalid.
         """
         if entry.type == EntryType.CONFIG:
             return decode_configuration(entry.payload)[0]

@@ -24,7 +24,7 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.transport.peer_transport import MALFORMED, RATE_LIMITED, Sender
 from lms_desktop.protocol.peers import MAX_FORWARDED_COMMANDS, ForwardedCommands
 from lms_desktop.trust.envelope import Envelope, decode_payload
-from lms_desktop.trust.errors import TrustError
+from lms_desktop.wire import InvalidDataError
 
 BATCH_BYTES = 512 << 10
 LOCAL_SENDER = 0
@@ -157,7 +157,7 @@ class ProposalRouter:
             try:
                 if self._host.is_leader:
                     self._admit(payload, machine)
-            except TrustError:
+            except InvalidDataError:
                 self._transport.dropped.record(MALFORMED, machine)
             except Exception:  # Input from a peer must never stop the node.
                 self._transport.dropped["failed"] += 1

@@ -25,8 +25,7 @@ from lms_desktop.protocol.consensus import (
     decode_configuration,
 )
 from lms_desktop.trust.envelope import COMMAND_ENTRY_TYPE, is_erased
-from lms_desktop.trust.errors import TrustError
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import InvalidDataError, encode
 
 MAX_FUTURE_MS = 120_000
 """How far ahead of the local clock a leader may advance the timestamp."""
@@ -273,7 +272,7 @@ def check_configurations(
                 current = registry.configuration_of(entry)
                 continue
             proposed, admitted_index = decode_configuration(entry.payload)
-        except TrustError as error:
+        except InvalidDataError as error:
             return Cutoff(offset, f"its configuration at entry {entry.index} is not valid ({error})")
         if admitted_index >= entry.index:
             return Cutoff(offset, f"its configuration at entry {entry.index} refers to a later one")

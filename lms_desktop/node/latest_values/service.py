@@ -28,12 +28,12 @@ from lms_desktop.protocol.latest_values import (
     ReplicateValues,
     ValueAck,
 )
-from lms_desktop.school.audit import last_erasure_time
-from lms_desktop.school.people import active_signing_key
-from lms_desktop.school.quizzes import is_attempt_submitted
-from lms_desktop.trust.errors import TrustError
+from lms_desktop.school.audit.audit import last_erasure_time
+from lms_desktop.school.people.people import active_signing_key
+from lms_desktop.school.quizzes.quizzes import is_attempt_submitted
 from lms_desktop.trust.latest_value import LatestValue
 from lms_desktop.trust.manifest import Manifest
+from lms_desktop.wire import InvalidDataError
 
 READ_TIMEOUT_S: Final = 2.0
 BLOB_WAIT_S: Final = 1.0
@@ -170,7 +170,7 @@ class LatestValueService:
                 if remaining < 0:
                     return False
                 await self._swarm.fetch(digest, sources)
-        except (NodeError, TrustError, OSError) as error:
+        except (NodeError, InvalidDataError, OSError) as error:
             _log.info("could not download the files of an autosave: %s", error)
             return False
         return True

@@ -20,7 +20,7 @@ from lms_desktop.protocol.latest_values import (
     ValuePage,
 )
 from lms_desktop.trust.latest_value import LatestValue, ValueKey
-from lms_desktop.trust.wire import WireError
+from lms_desktop.wire import WireError
 
 T = TypeVar("T")
 

@@ -12,9 +12,9 @@ import sqlite3
 from typing import Final
 
 from lms_desktop.protocol.consensus import Entry
-from lms_desktop.school import lifecycle
 from lms_desktop.school.deadlines import DAY, MINUTE
-from lms_desktop.trust.wire import Count, Record, WireError, decode
+from lms_desktop.school.machines import lifecycle
+from lms_desktop.wire import Count, Record, WireError, decode
 
 MAX_UNNOTICED_MS: Final = 7 * DAY
 """How long fast clocks may go unnoticed. The size of their error applies instead if it is larger."""

@@ -23,7 +23,7 @@ from typing import Final, Protocol
 from lms_desktop.node.ledger.client_sessions import ClientSessions, CommandKey, recorded_position
 from lms_desktop.node.ledger.signatures import attested_times
 from lms_desktop.protocol.consensus import Entry, EntryType
-from lms_desktop.school.audit import Purge
+from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.records import RECORD_KINDS, RecordSave
 from lms_desktop.school.rules import COMMAND_SPECS, is_erasable
 from lms_desktop.school.schema import Trait, without_content
@@ -35,10 +35,9 @@ from lms_desktop.trust.envelope import (
     envelope_hash,
     erase_payload,
 )
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.item_encryption import encrypted_size
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.wire import InvalidDataError, WireError, decode, encode
 
 ERASURES_SCHEMA: Final = "CREATE TABLE IF NOT EXISTS erasures (idx INTEGER PRIMARY KEY, manifest BLOB) STRICT"
 MAX_SCAN_ENTRIES: Final = 4096
@@ -167,7 +166,7 @@ class LogHistory:
         blob = attached_blob(envelope)
         manifests = [] if blob is None else [blob[0]]
         if envelope.kind in RECORD_KINDS:
-            with contextlib.suppress(TrustError):
+            with contextlib.suppress(InvalidDataError):
                 manifests += decode(RecordSave, envelope.body).linked_blobs
         if manifests:
             self._manifests[index] = b"".join(manifests)
@@ -208,7 +207,7 @@ def attached_blob(envelope: Envelope) -> tuple[bytes, int] | None:
     """Return (manifest hash, maximum size in bytes) of a command's blob, or None if it has none."""
     try:
         command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
-    except (KeyError, TrustError):
+    except (KeyError, InvalidDataError):
         return None
     blob = command.attached_blob()
     if blob is None:

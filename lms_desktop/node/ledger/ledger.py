@@ -31,9 +31,10 @@ from lms_desktop.node.ledger.signatures import NO_COMMAND_ID, ParsedCommand, att
 from lms_desktop.node.ledger.view import FIRST_EPOCH, LedgerView
 from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, Server, decode_configuration
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID
-from lms_desktop.school import lifecycle, rules
-from lms_desktop.school.audit import Purge
-from lms_desktop.school.lifecycle import SchoolRecovery, parse_recovery_entry
+from lms_desktop.school import rules
+from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.machines import lifecycle
+from lms_desktop.school.machines.lifecycle import SchoolRecovery, parse_recovery_entry
 from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Changes, Outcome
 from lms_desktop.school.rules import ApplyResult, PrincipalKind, is_erasable
 from lms_desktop.school.schema import CommandError
@@ -48,7 +49,7 @@ from lms_desktop.trust.envelope import (
     payload_hash,
 )
 from lms_desktop.trust.genesis import FIRST_MACHINE, Genesis, GenesisError
-from lms_desktop.trust.wire import WireError
+from lms_desktop.wire import WireError
 
 _PROGRAMMING_ERRORS: Final = (
     ArithmeticError,

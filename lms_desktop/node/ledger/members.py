@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from lms_desktop.protocol.peers import Peer
-from lms_desktop.school.machines import MachineUpdate
+from lms_desktop.school.machines.machines import MachineUpdate
 
 
 @dataclass(frozen=True, slots=True)

@@ -32,7 +32,7 @@ from lms_desktop.trust.envelope import (
     payload_hash,
 )
 from lms_desktop.trust.receipts import StorageAttestation
-from lms_desktop.trust.wire import WireError
+from lms_desktop.wire import WireError
 
 MAX_CACHED_PAYLOADS: Final = 4096
 MAX_CACHED_BYTES: Final = 16 << 20  # payloads rejected on arrival are never popped

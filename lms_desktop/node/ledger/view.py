@@ -11,12 +11,11 @@ from lms_desktop.node.ledger.client_sessions import ClientSessions, FinalOutcome
 from lms_desktop.node.ledger.members import MachineRecord
 from lms_desktop.node.ledger.signatures import AuthorCache, SignatureVerifier
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.school import lifecycle
-from lms_desktop.school.machines import storage_node_ids
+from lms_desktop.school.machines import lifecycle
+from lms_desktop.school.machines.machines import storage_node_ids
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.signed import CommitAnnouncement
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import InvalidDataError, decode, encode
 
 FIRST_EPOCH: Final = 1
 _log = logging.getLogger(__name__)
@@ -169,7 +168,7 @@ class LedgerView:
         """Parse a commit announcement. Return None unless a storage node signed it in this epoch."""
         try:
             announcement = CommitAnnouncement.parse(raw or b"")
-        except TrustError:
+        except InvalidDataError:
             return None
         storage_node = self.storage_node(announcement.voter)
         if storage_node is None or announcement.epoch != self.epoch:

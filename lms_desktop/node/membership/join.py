@@ -22,14 +22,14 @@ from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.node.transport.peer_transport import RpcClient, Sender
 from lms_desktop.node.transport.sockets import Context
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID, Admit, Admitted, GetSponsor, Header
-from lms_desktop.school import machines
-from lms_desktop.school.machines import MachineJoin, MachineRegistration
+from lms_desktop.school.machines import machines
+from lms_desktop.school.machines.machines import MachineJoin, MachineRegistration
 from lms_desktop.school.outcomes import outcome_text
 from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope, encode_payload
 from lms_desktop.trust.keyring import derive_join_keys
 from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes
-from lms_desktop.trust.wire import decode
+from lms_desktop.wire import decode
 
 CONNECT_TIMEOUT_S = 3.0
 OUTCOME_TIMEOUT_S = 10.0

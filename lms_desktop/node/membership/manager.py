@@ -25,8 +25,8 @@ from lms_desktop.node.transport.peer_transport import NOTICE_TOKEN_ID, Address
 from lms_desktop.protocol.consensus import Server
 from lms_desktop.protocol.peers import Peer
 from lms_desktop.school import limits
-from lms_desktop.school.lifecycle import RulesUpgrade
-from lms_desktop.school.machines import MachineAddress
+from lms_desktop.school.machines.lifecycle import RulesUpgrade
+from lms_desktop.school.machines.machines import MachineAddress
 from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import Envelope, encode_payload

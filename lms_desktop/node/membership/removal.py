@@ -25,9 +25,9 @@ from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.peers import NotifyRemoved, RejectedConnection
-from lms_desktop.school.machines import MachineUpdate
+from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.trust.envelope import Envelope, decode_payload
-from lms_desktop.trust.wire import decode
+from lms_desktop.wire import decode
 
 CHECK_INTERVAL_S: Final = 2.0
 _log = logging.getLogger(__name__)

@@ -1,1 +1,1 @@
-"""The write path from apps to the ledger: outbox, blob replication, hinted handoff and receipts."""
+"""The write path from apps to the ledger: the outbox, blob replication and hinted handoff."""

@@ -27,18 +27,17 @@ from lms_desktop.node.ledger.erasure import attached_blob
 from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
 from lms_desktop.node.outbox.outbox import Outbox
 from lms_desktop.node.outbox.outbox_db import Item
-from lms_desktop.node.outbox.receipts import ReceiptService
+from lms_desktop.node.receipts.service import ReceiptService
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.local import ItemState, StorageSpace, UploadProgress
 from lms_desktop.protocol.peers import FetchProgress, GetFreeSpace, StoreBlob
 from lms_desktop.school import rules
 from lms_desktop.school.outcomes import Outcome, outcome_text
-from lms_desktop.school.receipts import parse_submission
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait
+from lms_desktop.school.submissions.receipts import parse_submission
 from lms_desktop.trust.envelope import MAX_ATTESTATIONS, Envelope, envelope_hash
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.manifest import Manifest, manifest_hash
 from lms_desktop.trust.receipts import (
     Receipt,
@@ -46,6 +45,7 @@ from lms_desktop.trust.receipts import (
     is_durably_replicated,
     required_attestations,
 )
+from lms_desktop.wire import InvalidDataError
 
 REJECTED = "rejected"
 POLL_INTERVAL_S = 0.25
@@ -152,7 +152,7 @@ class BlobReplicator:
         """Return whether `raw` is that storage node's valid attestation for the command."""
         try:
             attestation = StorageAttestation.parse(raw)
-        except TrustError:
+        except InvalidDataError:
             return False
         record = rules.get_principal(self._ledger.db, storage_node)
         return (

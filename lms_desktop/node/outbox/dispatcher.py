@@ -23,13 +23,13 @@ from lms_desktop.node.outbox.outbox_db import Item
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school import rules
-from lms_desktop.school.lifecycle import Void
-from lms_desktop.school.materials import manifest_published_at
+from lms_desktop.school.courses.materials import manifest_published_at
+from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.rules import COMMAND_SPECS, has_trait
 from lms_desktop.school.schema import Trait
 from lms_desktop.trust.envelope import Envelope, encode_payload, envelope_hash
-from lms_desktop.trust.wire import decode
+from lms_desktop.wire import decode
 
 TICK_S = 0.25
 GAP_TIMEOUT_MS = 600_000
@@ -131,7 +131,7 @@ class OutboxDispatcher:
 
         Raises:
             OutboxError: The author is unknown, or the sequence number is used or follows a gap.
-            TrustError: The command is malformed.
+            InvalidDataError: The command is malformed.
         """
         envelope = _parse_command(raw)
         item = Item(envelope, manifest, label, self._host.clock.utc_ms())
@@ -387,7 +387,7 @@ class OutboxDispatcher:
 def _parse_command(raw: bytes) -> Envelope:
     """Parse an envelope and validate its body, to keep malformed commands out of the log.
 
-    Unknown kinds are left to the ledger. Raises `TrustError`.
+    Unknown kinds are left to the ledger. Raises `InvalidDataError`.
     """
     envelope = Envelope.parse(raw)
     kind = COMMAND_SPECS.get(envelope.kind)

@@ -28,8 +28,8 @@ from lms_desktop.node.outbox.outbox import Outbox
 from lms_desktop.node.outbox.outbox_db import Item
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.peers import StoreHandoff
-from lms_desktop.school.lifecycle import Void
-from lms_desktop.school.people import active_signing_key
+from lms_desktop.school.machines.lifecycle import Void
+from lms_desktop.school.people.people import active_signing_key
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait
 from lms_desktop.trust.envelope import MAX_ATTESTATIONS, Envelope

@@ -23,14 +23,13 @@ from lms_desktop.school import (
     limits,
     registry,  # noqa: F401  # registers every kind of command
 )
-from lms_desktop.school.audit import AuditFilter, list_audit_entries
-from lms_desktop.school.discussions import ThreadPost, get_thread
-from lms_desktop.school.people import PersonAdd, Role
+from lms_desktop.school.audit.audit import AuditFilter, list_audit_entries
+from lms_desktop.school.discussions.discussions import ThreadPost, get_thread
+from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.school.rules import COMMAND_SPECS, has_trait, select_int
 from lms_desktop.school.schema import Trait, derive_record_id
 from lms_desktop.trust.envelope import Envelope, decode_payload
-from lms_desktop.trust.errors import TrustError
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import InvalidDataError, decode, encode
 
 MAX_ORPHANS: Final = 20_000
 """The limit per archive folder or peer."""
@@ -59,7 +58,7 @@ def read_orphans(data_dir: Path, cluster: ClusterInfo) -> list[Orphan]:
             former = cluster_file.load_cluster_info(folder)
             if former is None or (former.cluster_id == cluster.cluster_id and former.epoch < cluster.epoch):
                 orphans.extend(_read_folder(data_dir, folder))
-        except (NodeError, TrustError, OSError, sqlite3.Error):
+        except (NodeError, InvalidDataError, OSError, sqlite3.Error):
             _log.exception("orphaned commands in %s cannot be read", folder.name)
     return orphans
 

@@ -29,18 +29,17 @@ from lms_desktop.protocol import local
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.peers import ORPHANS_PER_PAGE, GetOrphans, Orphan, OrphanDetails
 from lms_desktop.school import rules
-from lms_desktop.school.assignments import AssignmentArchive, AssignmentClose, AssignmentEdit
-from lms_desktop.school.audit import AuditRow, Purge
-from lms_desktop.school.cohorts import students_enrolled_by
-from lms_desktop.school.lifecycle import Void
-from lms_desktop.school.orphans import replacement_client_session
+from lms_desktop.school.audit.audit import AuditRow, Purge
+from lms_desktop.school.cohorts.cohorts import students_enrolled_by
+from lms_desktop.school.courses.assignments import AssignmentArchive, AssignmentClose, AssignmentEdit
+from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people import Role, get_person, list_signing_keys
+from lms_desktop.school.people.people import Role, get_person, list_signing_keys
+from lms_desktop.school.recovery.orphans import replacement_client_session
 from lms_desktop.school.schema import Command, Trait, derive_record_id
-from lms_desktop.school.submissions import Submission
+from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.trust.envelope import Envelope, envelope_hash
-from lms_desktop.trust.errors import TrustError
-from lms_desktop.trust.wire import decode
+from lms_desktop.wire import InvalidDataError, decode
 
 POLL_INTERVAL_S: Final = 1.0
 REQUEST_TIMEOUT_S: Final = 5.0
@@ -133,7 +132,7 @@ class OrphanTracker:
                 try:
                     await self._fetch(storage_node)
                     fetched.add(storage_node)
-                except (PeerError, TrustError) as error:
+                except (PeerError, InvalidDataError) as error:
                     _log.debug("machine %d did not list its orphaned commands: %s", storage_node, error)
             await asyncio.sleep(seconds_to_next_tick(POLL_INTERVAL_S))
 

@@ -10,7 +10,7 @@ from lms_desktop.node.ledger.client_sessions import CommandKey
 from lms_desktop.node.storage.database import corruption_error, is_corruption
 from lms_desktop.protocol.local import ItemState, OutboxItem, UploadProgress
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import decode, encode
 
 Row = tuple[object, ...]
 

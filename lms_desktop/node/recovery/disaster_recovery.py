@@ -31,7 +31,7 @@ from lms_desktop.protocol.consensus import Entry, EntryType, HardState
 from lms_desktop.protocol.local import GetRecoveryPreview, MachineProgress, RecoverSchool, RecoveryPreview
 from lms_desktop.protocol.peers import CommittedHead, GetHead
 from lms_desktop.school import rules
-from lms_desktop.school.lifecycle import parse_recovery_entry, recovery_message
+from lms_desktop.school.machines.lifecycle import parse_recovery_entry, recovery_message
 from lms_desktop.school.outcomes import outcome_text
 from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope, encode_payload, entry_head

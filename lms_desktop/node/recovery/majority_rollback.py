@@ -33,7 +33,7 @@ from lms_desktop.protocol.local import MajorityRollback
 from lms_desktop.protocol.peers import RollbackSurvivor
 from lms_desktop.system import filesystem
 from lms_desktop.trust.signed import CommitAnnouncement
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.wire import WireError, decode, encode
 
 FILE: Final = "majority-rollback"
 CONFIRMATION_TICKS: Final = 3

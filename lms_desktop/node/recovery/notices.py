@@ -28,8 +28,8 @@ from lms_desktop.node.transport.peer_transport import PeerTransport, RpcClient, 
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID, NotifyNewEpoch, Peer
 from lms_desktop.protocol.rpc import Request
-from lms_desktop.school.lifecycle import SchoolRecovery, list_epochs, parse_recovery_entry
-from lms_desktop.school.people import Role, active_signing_key
+from lms_desktop.school.machines.lifecycle import SchoolRecovery, list_epochs, parse_recovery_entry
+from lms_desktop.school.people.people import Role, active_signing_key
 from lms_desktop.trust.envelope import Envelope, decode_payload, encode_payload, envelope_hash
 from lms_desktop.trust.primitives import CurveKeys, domain_tag, tagged_hash
 

@@ -34,12 +34,12 @@ from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.protocol import local
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, HardState, is_timestamp_in_order
-from lms_desktop.school.lifecycle import parse_recovery_entry
-from lms_desktop.school.people import list_keys_by_username
+from lms_desktop.school.machines.lifecycle import parse_recovery_entry
+from lms_desktop.school.people.people import list_keys_by_username
 from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope, entry_head
 from lms_desktop.trust.manifest import Manifest
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 MARKER_FILE = "restoring"
 APPLY_BATCH_SIZE = 128

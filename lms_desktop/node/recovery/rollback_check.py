@@ -34,8 +34,8 @@ from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.peers import GetRollbackEvidence, RollbackEvidence
 from lms_desktop.system import filesystem
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.signed import CommitAnnouncement
+from lms_desktop.wire import InvalidDataError
 
 FILE: Final = "commit-announcement"
 NON_VOTER_SAMPLE_SIZE: Final = 8
@@ -53,7 +53,7 @@ def load_announcement(folder: Path) -> CommitAnnouncement | None:
     Raises:
         OSError: The file cannot be read.
     """
-    with contextlib.suppress(FileNotFoundError, TrustError):
+    with contextlib.suppress(FileNotFoundError, InvalidDataError):
         return CommitAnnouncement.parse(filesystem.read(folder / FILE))
     return None
 

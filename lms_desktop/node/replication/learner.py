@@ -43,8 +43,8 @@ from lms_desktop.protocol.peers import (
     PullRedirect,
     SegmentsAvailable,
 )
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.signed import CommitAnnouncement
+from lms_desktop.wire import InvalidDataError
 
 # --- Server ---
 MAX_DOWNSTREAM_PEERS: Final = 8
@@ -440,7 +440,7 @@ class ReplicationClient:
                 self._report_forgery(machine, "a malformed response")
             else:
                 self._back_off(machine, self._host.timeouts.upstream_unreachable_backoff_s)
-        except (ForgedEntriesError, TrustError) as forgery:
+        except (ForgedEntriesError, InvalidDataError) as forgery:
             self._report_forgery(machine, str(forgery))
         finally:
             self._server.upstream = None
@@ -505,7 +505,7 @@ class ReplicationClient:
 
         Raises:
             ForgedEntriesError: The announcement is forged or does not cover the entries.
-            TrustError: The announcement is malformed.
+            InvalidDataError: The announcement is malformed.
         """
         announcement = (
             CommitAnnouncement.parse(response.announcement) if response.announcement is not None else None

@@ -34,7 +34,7 @@ from lms_desktop.protocol.consensus import LOG_START, Configuration, Entry, Posi
 from lms_desktop.protocol.peers import MAX_SEGMENT_PAYLOADS, GetSegmentIndex, GetSegmentPayloads
 from lms_desktop.protocol.rpc import Request, ResponseT
 from lms_desktop.trust.envelope import is_erased
-from lms_desktop.trust.wire import WireError
+from lms_desktop.wire import WireError
 
 MAX_CONCURRENT_READS: Final = 8
 MAX_RESPONSE_BYTES: Final = 512 * 1024

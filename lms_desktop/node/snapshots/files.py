@@ -15,7 +15,7 @@ from lms_desktop.node.snapshots.rows import hash_chunk
 from lms_desktop.protocol.peers import SnapshotManifest
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.system import filesystem
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import decode, encode
 
 SNAPSHOTS_DIR: Final = "snapshots"
 _LENGTH_BYTES: Final = 4

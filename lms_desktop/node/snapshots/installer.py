@@ -27,10 +27,10 @@ from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.peer_selector import PeerSelector
 from lms_desktop.node.transport.peer_transport import PeerTransport
 from lms_desktop.protocol.peers import GetSnapshotChunk, GetSnapshotOffer, SnapshotManifest, SnapshotOffer
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.genesis import Genesis
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.voter_chain import VoterKeys, is_signed_by_majority, verify_voters
+from lms_desktop.wire import InvalidDataError
 
 MAX_ATTEMPTS: Final = 3
 DOWNLOAD_WINDOW: Final = 3
@@ -88,7 +88,7 @@ class SnapshotInstaller:
             manifest, sources = choice
             try:
                 await self._install(manifest, sources)
-            except (SnapshotUnavailableError, DiskFullError, TrustError, sqlite3.Error) as error:
+            except (SnapshotUnavailableError, DiskFullError, InvalidDataError, sqlite3.Error) as error:
                 _log.warning("could not install the snapshot at entry %d: %s", manifest.position.index, error)
                 self._failed.add(manifest)
             else:
@@ -109,7 +109,7 @@ class SnapshotInstaller:
 
         async def poll(machine: int) -> None:
             while True:
-                with contextlib.suppress(PeerError, TrustError):
+                with contextlib.suppress(PeerError, InvalidDataError):
                     offer = await self._transport.request(
                         machine, GetSnapshotOffer(nonce), self._timeouts.transfer_request_timeout_s
                     )
@@ -173,7 +173,7 @@ class SnapshotInstaller:
                 await asyncio.sleep(0)
             state = db.execute("SELECT applied, head, digest FROM ledger_state").fetchone()
             if state != (manifest.position.index, manifest.position.head, manifest.state_digest):
-                raise TrustError("The snapshot's rows do not match its manifest.")
+                raise InvalidDataError("The snapshot's rows do not match its manifest.")
             # An outbox that survived the reboot may have copies of erased commands.
             db.execute("INSERT OR IGNORE INTO erasures SELECT position, NULL FROM school_erased")
             storage.start_from_snapshot(

@@ -19,7 +19,7 @@ from lms_desktop.protocol.consensus import Entry, EntryType
 from lms_desktop.protocol.local import GetCommand
 from lms_desktop.protocol.peers import GetLogEntry
 from lms_desktop.trust.envelope import ZERO_HASH, decode_payload, entry_head
-from lms_desktop.trust.wire import WireError
+from lms_desktop.wire import WireError
 
 
 class OldEntryFetcher:

@@ -29,11 +29,11 @@ from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.alarms import Capability
 from lms_desktop.protocol.consensus import Entry, EntryType
 from lms_desktop.protocol.peers import GetSnapshotChunk, GetSnapshotOffer, SnapshotManifest, SnapshotOffer
-from lms_desktop.school.audit import Purge
-from lms_desktop.school.machines import GuestTokenAdd, admits_guests
+from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.machines.machines import GuestTokenAdd, admits_guests
 from lms_desktop.school.rules import select_int
 from lms_desktop.system import filesystem
-from lms_desktop.trust.wire import WireError
+from lms_desktop.wire import WireError
 
 KEPT_SNAPSHOTS: Final = 2
 """The previous one is kept for downloads in progress, and until a majority has the new one."""

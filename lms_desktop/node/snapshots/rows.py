@@ -12,9 +12,9 @@ import msgpack
 
 from lms_desktop.node.ledger import tables
 from lms_desktop.node.storage.database import insert_all
-from lms_desktop.school.tutor import ON_DEMAND_COLUMNS
+from lms_desktop.school.tutor.tutor import ON_DEMAND_COLUMNS
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
-from lms_desktop.trust.wire import WireError, encode
+from lms_desktop.wire import WireError, encode
 
 CHUNK_BYTES: Final = 256 << 10
 """A chunk ends with the first row that takes it past this size."""

@@ -22,7 +22,7 @@ from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.system import filesystem
 from lms_desktop.trust.primitives import verify_signature
 from lms_desktop.trust.voter_chain import MAX_VOTER_CHANGES, VoterChain, VoterChange
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.wire import WireError, decode, encode
 
 VOTER_CHAIN_FILE: Final = "voter-chain"
 SIGNING_SETS: Final = 4

@@ -21,7 +21,7 @@ from lms_desktop.node.storage.segments import SCHEMA as SEGMENTS_SCHEMA
 from lms_desktop.protocol.consensus import HardState
 from lms_desktop.system import filesystem
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import decode, encode
 
 LEDGER_FILE = "ledger.db"
 FORMAT_VERSION = 1

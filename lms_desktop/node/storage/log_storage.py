@@ -36,7 +36,7 @@ from lms_desktop.protocol.consensus import (
     encode_configuration,
 )
 from lms_desktop.trust.envelope import payload_hash
-from lms_desktop.trust.errors import TrustError
+from lms_desktop.wire import InvalidDataError
 
 BULK_CACHE_KIB = 64 << 10
 
@@ -396,7 +396,7 @@ class LogStorage:
         for entry in self.entries_of_types(*sorted(CONFIG_ENTRY_TYPES)):
             try:
                 history.append((entry.index, configuration_of(entry)))
-            except TrustError as error:
+            except InvalidDataError as error:
                 database.mark_corrupt(self.path)
                 raise NodeError(
                     f"Log entry {entry.index} on this computer is corrupt: {error}",

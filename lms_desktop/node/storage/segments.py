@@ -31,7 +31,7 @@ from lms_desktop.protocol.consensus import (
 )
 from lms_desktop.trust.envelope import next_head
 from lms_desktop.trust.primitives import HASH_BYTES, domain_tag, tagged_hash
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 SCHEMA: Final = """
 CREATE TABLE IF NOT EXISTS raft_segments (

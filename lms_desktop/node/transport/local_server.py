@@ -49,9 +49,8 @@ from lms_desktop.protocol.rpc import (
 )
 from lms_desktop.school.schema import CommandError
 from lms_desktop.system import filesystem
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.primitives import CurveKeys
-from lms_desktop.trust.wire import WireError, decode
+from lms_desktop.wire import InvalidDataError, WireError, decode
 
 LINK_FILE: Final = "link.json"
 HIGH_WATER_MARK = 2_000
@@ -211,7 +210,7 @@ class LocalServer:
                     "unknown_request",
                     translatable("{error} Update LMS Desktop on this computer.", error=error),
                 )
-            case TrustError() | CommandError():
+            case InvalidDataError() | CommandError():
                 code, message = "malformed", as_text(error)
             case _:
                 _log.error("local request failed", exc_info=error)

@@ -67,9 +67,8 @@ from lms_desktop.protocol.rpc import (
     encode_reply,
 )
 from lms_desktop.system.zmq_loop import SocketReader, socket_events
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.primitives import CurveKeys
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.wire import InvalidDataError, WireError, decode, encode
 
 NOTICE_REQUESTS: Final = (NotifyNewEpoch, NotifyRemoved)
 """The only requests allowed with the notice key (see `recovery.notices`)."""
@@ -444,7 +443,7 @@ class PeerTransport:
         self._header_cache.clear()
 
     def on_message(self, message_type: type[M], handler: Callable[[Sender, M], None]) -> None:
-        """Register the handler for a one-way message type. It raises `TrustError` on malformed input."""
+        """Register the handler for a one-way message type. It raises `InvalidDataError` on malformed input."""
         self._message_handlers[message_type] = handler
 
     def on_request(
@@ -705,7 +704,7 @@ class PeerTransport:
         started_at, key = time.thread_time(), _authenticated_key(frames)
         try:
             self._dispatch_message(key, frames)
-        except TrustError:
+        except InvalidDataError:
             self.dropped.record(MALFORMED, self.authenticator.machine_for_key(key))
         except Exception:
             self.dropped["failed"] += 1
@@ -713,7 +712,7 @@ class PeerTransport:
         self.usage.record_message(key, sum(map(len, frames)), time.thread_time() - started_at)
 
     def _dispatch_message(self, key: bytes, frames: list[zmq.Frame]) -> None:
-        """Decode a message and call its handler. Raises `TrustError` if it is malformed."""
+        """Decode a message and call its handler. Raises `InvalidDataError` if it is malformed."""
         sender = self._identify_sender(CONSENSUS, key, frames)
         if sender is None:
             return
@@ -736,7 +735,7 @@ class PeerTransport:
         try:
             sender = self._identify_sender(FILES, key, frames)
             rpc = decode(Call, frames[2].bytes, limit=MAX_MESSAGE_BYTES) if sender is not None else None
-        except TrustError:
+        except InvalidDataError:
             self.dropped.record(MALFORMED, self.authenticator.machine_for_key(key))
             sender = rpc = None
         self.usage.record_message(key, sum(map(len, frames)), time.thread_time() - started_at)
@@ -813,7 +812,7 @@ class PeerTransport:
             response = encode_error_reply(call_id, error.code, as_text(error))
         except UnknownRequestError as error:
             response = encode_error_reply(call_id, "unknown_request", as_text(error))
-        except (TrustError, ValueError) as error:
+        except (InvalidDataError, ValueError) as error:
             self.dropped.record(MALFORMED, sender.machine)
             response = encode_error_reply(call_id, "malformed", as_text(error))
         except Exception:

@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from lms_desktop.errors import translatable
 from lms_desktop.node.errors import PeerError
 from lms_desktop.protocol.tutor import SAMPLE_COURSE
-from lms_desktop.school.courses import is_enrolled, is_staff
-from lms_desktop.school.people import Role, active_signing_key, role_of
-from lms_desktop.school.quizzes import list_running_exams
-from lms_desktop.school.tutor import (
+from lms_desktop.school.courses.courses import is_enrolled, is_staff
+from lms_desktop.school.people.people import Role, active_signing_key, role_of
+from lms_desktop.school.quizzes.quizzes import list_running_exams
+from lms_desktop.school.tutor.tutor import (
     TutorMode,
     TutorPolicyRow,
     embargoed_solutions,

@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from lms_desktop import wire
 from lms_desktop.errors import Text, translatable
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
@@ -32,7 +33,6 @@ from lms_desktop.protocol.tutor import (
     WorkerBusy,
     WorkerCommand,
 )
-from lms_desktop.trust import wire
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.trust.tutor_messages import (
     MAX_REASON_LENGTH,

@@ -20,10 +20,10 @@ from lms_desktop.formats.file_types import file_extension, is_indexable
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, Document, DocumentFile, DocumentStatus, IndexCourse
-from lms_desktop.school.tutor import DocumentRow, list_course_documents
+from lms_desktop.school.tutor.tutor import DocumentRow, list_course_documents
 from lms_desktop.system.filesystem import read, remove, remove_folder, replace
 from lms_desktop.trust.receipts import FileEntry
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 FILE = "indexed.json"
 _PART_BYTES = MAX_FRAME_BYTES // 2

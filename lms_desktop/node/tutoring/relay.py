@@ -18,7 +18,7 @@ from lms_desktop.node.tutoring.streams import AnswerStream, StreamRegistry
 from lms_desktop.protocol.peers import CancelRelayedQuestion, PollQuestionUpdates, RelayQuestion
 from lms_desktop.protocol.tutor import AnswerFailed, AnswerRestarted, TextDelta
 from lms_desktop.trust.tutor_messages import TutorQuestion
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 FAILOVER_CODES = ("timeout", "unreachable", "no_tutor")
 """Errors that concern the machine rather than the question, so another machine may succeed."""

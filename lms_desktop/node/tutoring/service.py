@@ -55,10 +55,10 @@ from lms_desktop.protocol.tutor import (
     WorkerReport,
     WorkerState,
 )
-from lms_desktop.school.machines import gpu_host_ids
+from lms_desktop.school.machines.machines import gpu_host_ids
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.trust.tutor_messages import TutorQuestion
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 TICK_S = 1.0
 IDLE_TIMEOUT_S = 600.0

@@ -22,7 +22,7 @@ from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, WorkerCommand, WorkerCon
 from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
 from lms_desktop.system.zmq_loop import SocketReader
 from lms_desktop.trust.primitives import CurveKeys
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.wire import WireError, decode, encode
 
 HIGH_WATER_MARK = 4_096
 SINGLE_THREAD_BLAS_ENV = {"OPENBLAS_NUM_THREADS": "1"}

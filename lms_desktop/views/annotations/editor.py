@@ -17,7 +17,7 @@ from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.documents.annotation_shapes import highlight_colour, ink_colour
 from lms_desktop.i18n import N_, _
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.annotations.annotated_view import AnnotatedView
 from lms_desktop.views.annotations.layers import LineLayer, PageLayer
 from lms_desktop.views.screen.page import Page

@@ -14,9 +14,9 @@ from lms_desktop.client.courses import drafts as drafts_api
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.announcements import Announcement, AnnouncementRow
+from lms_desktop.school.courses.announcements import Announcement, AnnouncementRow
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.views.courses.base import CourseTab, more_menu
+from lms_desktop.views.courses.base import CourseTab
 from lms_desktop.views.courses.publishing import DraftsCard, PublishDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -36,7 +36,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm, form_field, line_edit, text_edit
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.layouts import ProseLayout
-from lms_desktop.views.widgets.lists import LazyList
+from lms_desktop.views.widgets.lists import LazyList, more_menu
 
 SEEN_DELAY_MS = 1_000
 """How long the end of an announcement must be visible before it counts as seen."""

@@ -19,9 +19,9 @@ from lms_desktop.client.grading.grading_type import check_grading_change
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import Assignment, AssignmentRow, GradingType, SubmissionType
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType, SubmissionType
+from lms_desktop.school.courses.sections import list_sections
 from lms_desktop.school.deadlines import has_passed
-from lms_desktop.school.sections import list_sections
 from lms_desktop.views.courses.base import FilesField, FormDialog
 from lms_desktop.views.courses.file_requirements import FileRequirementFields
 from lms_desktop.views.courses.publishing import PublishDialog

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from PySide6.QtCore import Qt, Signal
+from PySide6.QtCore import Signal
 from PySide6.QtGui import QDragEnterEvent, QDropEvent
-from PySide6.QtWidgets import QLineEdit, QMenu, QPushButton, QWidget
+from PySide6.QtWidgets import QLineEdit, QPushButton, QWidget
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.course import get_course
@@ -19,30 +19,22 @@ from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.preflight import SKIPPED_FOLDERS_NOTICE, describe_warnings
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.materials import FileSet
+from lms_desktop.school.courses.materials import FileSet
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import (
     Banner,
-    Card,
-    EmptyState,
     button,
-    clear_layout,
     hbox,
     icon_button,
     label,
     named,
     relabel,
     vbox,
-    wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import ActionRisk, Dialog, choose_files
 from lms_desktop.views.widgets.fields import dropped_paths
 from lms_desktop.views.widgets.formatting import format_size
-from lms_desktop.views.widgets.lists import DividedRows
 from lms_desktop.views.widgets.notifications import ToastAction
-
-MenuActions = dict[str, Callable[[], Any]]
-"""Menu callbacks by label."""
 
 
 class CourseTab(QWidget):
@@ -76,42 +68,9 @@ class CourseTab(QWidget):
         self.page.tasks.start(run())
 
 
-def more_menu(object_name: str, accessible_name: str, *groups: MenuActions) -> QPushButton:
-    """Return a "more" button whose menu lists the action groups, with separators between them."""
-    more_button = icon_button("more", object_name, accessible_name)
-    menu = named(QMenu(more_button), f"{object_name}.menu", accessible_name)
-    for group in filter(None, groups):
-        menu.addSeparator()  # Qt hides a leading separator.
-        for text, action in group.items():
-            menu.addAction(text).triggered.connect(lambda _checked=False, action=action: action())
-    more_button.setMenu(menu)
-    return more_button
-
-
-def with_menu(main: QWidget, menu: QPushButton) -> QWidget:
-    """Return a row that contains `main` followed by its menu button."""
-    box = hbox(main, menu, gap=0, margins=(0, 0, 6, 0), stretch=0)
-    box.setAlignment(menu, Qt.AlignmentFlag.AlignVCenter)  # or its fixed height limits the row
-    return wrap_layout(box)
-
-
 def format_file_set(files: FileSet) -> str:
     """Return an abbreviated list of file names followed by their total size."""
     return f"{summarize_names([file.name for file in files.files])}, {format_size(files.files_size)}"
-
-
-class RowsCard(Card):
-    """A card that contains a list of rows."""
-
-    def __init__(self) -> None:
-        self._rows = DividedRows()
-        super().__init__(self._rows, gap=0, padding=6)
-
-    def show_rows(self, rows: Sequence[QWidget], empty: EmptyState) -> None:
-        """Replace the rows, showing `empty` if there are none."""
-        clear_layout(self._rows.box)
-        for item in rows or (empty,):
-            self._rows.box.addWidget(item)
 
 
 def format_publish_label(students: int) -> str:

@@ -16,22 +16,16 @@ from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import Assignment, AssignmentRow, GradingType
 from lms_desktop.school.changes import ChangeSet
-from lms_desktop.school.courses import CourseRow, GroupRow, MemberRow
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
+from lms_desktop.school.courses.courses import CourseRow, GroupRow, MemberRow
 from lms_desktop.school.deadlines import NO_DUE_DATE, DeadlineSource, has_passed
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.submission_status import SubmissionStatusRow
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
+from lms_desktop.views.cohorts.cohorts import CourseCohortsDialog
 from lms_desktop.views.courses.announcements import AnnouncementsTab
 from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog, ReuseAssignmentDialog
-from lms_desktop.views.courses.base import (
-    CourseTab,
-    MenuActions,
-    RowsCard,
-    format_unpublished_message,
-    more_menu,
-    with_menu,
-)
+from lms_desktop.views.courses.base import CourseTab, format_unpublished_message
 from lms_desktop.views.courses.dialogs import (
     CopyCourseDialog,
     CourseDialog,
@@ -44,7 +38,6 @@ from lms_desktop.views.courses.publishing import DraftsCard
 from lms_desktop.views.courses.roster import DueDateDialog, ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.grading.rubric_editor import edit_rubric
-from lms_desktop.views.people.cohorts import CourseCohortsDialog
 from lms_desktop.views.people.invitations import ReinviteDialog, show_invitations
 from lms_desktop.views.programming.suite_editor import edit_suite
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -73,7 +66,7 @@ from lms_desktop.views.widgets.fields import dropped_paths
 from lms_desktop.views.widgets.formatting import format_due, format_time_ago, now_ms
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import ProseLayout
-from lms_desktop.views.widgets.lists import ListCard
+from lms_desktop.views.widgets.lists import ListCard, MenuActions, RowsCard, more_menu, with_menu
 from lms_desktop.views.widgets.tables import Column, Table
 
 

@@ -11,7 +11,7 @@ from lms_desktop.client.courses import file_requirements as api
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import Assignment, RequiredFile
+from lms_desktop.school.courses.assignments import Assignment, RequiredFile
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import hbox, label, menu_button, named, restyle, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import form_field, line_edit

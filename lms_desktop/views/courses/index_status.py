@@ -6,7 +6,7 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QLabel, QWidget
 
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.questions.tutor import get_index_status
+from lms_desktop.client.tutor.tutor import get_index_status
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.tutor import DocumentStatus, IndexState
 from lms_desktop.views.screen.page import Page

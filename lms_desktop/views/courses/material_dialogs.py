@@ -30,8 +30,8 @@ from lms_desktop.documents.preview.content import RichText
 from lms_desktop.documents.preview.document import open_file
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
-from lms_desktop.school.materials import Material, MaterialRow, Solutions
-from lms_desktop.school.sections import SectionRow
+from lms_desktop.school.courses.materials import Material, MaterialRow, Solutions
+from lms_desktop.school.courses.sections import SectionRow
 from lms_desktop.views.courses.base import FilesField, FormDialog, format_unpublished_message
 from lms_desktop.views.courses.publishing import PublishDialog, format_release_warning
 from lms_desktop.views.screen.autosave import FormAutosave

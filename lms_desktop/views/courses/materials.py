@@ -26,18 +26,11 @@ from lms_desktop.client.courses import materials as api
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.assignments import AssignmentRow
-from lms_desktop.school.courses import CourseRow
-from lms_desktop.school.materials import Material, MaterialRow
-from lms_desktop.school.sections import SectionRow
-from lms_desktop.views.courses.base import (
-    CourseTab,
-    MenuActions,
-    format_file_set,
-    format_unpublished_message,
-    more_menu,
-    with_menu,
-)
+from lms_desktop.school.courses.assignments import AssignmentRow
+from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.courses.materials import Material, MaterialRow
+from lms_desktop.school.courses.sections import SectionRow
+from lms_desktop.views.courses.base import CourseTab, format_file_set, format_unpublished_message
 from lms_desktop.views.courses.index_status import IndexStatusLabels
 from lms_desktop.views.courses.material_dialogs import (
     EditFilesDialog,
@@ -67,7 +60,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.fields import dropped_paths
 from lms_desktop.views.widgets.formatting import format_day, format_size, now_ms
 from lms_desktop.views.widgets.icons import IconLabel
-from lms_desktop.views.widgets.lists import DividedRows
+from lms_desktop.views.widgets.lists import DividedRows, MenuActions, more_menu, with_menu
 
 ITEM_ID_PROPERTY = "item_id"
 """The Qt property that holds the id of the material or section that a widget displays."""

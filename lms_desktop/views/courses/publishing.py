@@ -17,18 +17,15 @@ from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
-from lms_desktop.school.announcements import AnnouncementRow
-from lms_desktop.school.assignments import Assignment, AssignmentRow, GradingType
-from lms_desktop.school.materials import MaterialRow
+from lms_desktop.school.courses.announcements import AnnouncementRow
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
+from lms_desktop.school.courses.materials import MaterialRow
 from lms_desktop.views.courses.base import (
     CourseTab,
     FormDialog,
-    MenuActions,
     format_publish_label,
     format_save_label,
     format_unpublished_message,
-    more_menu,
-    with_menu,
 )
 from lms_desktop.views.grading.rubric_editor import edit_rubric
 from lms_desktop.views.programming.suite_editor import edit_suite
@@ -39,7 +36,7 @@ from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, fo
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.icons import IconLabel
-from lms_desktop.views.widgets.lists import DividedRows
+from lms_desktop.views.widgets.lists import DividedRows, MenuActions, more_menu, with_menu
 
 PublishedItem = AssignmentRow | MaterialRow | AnnouncementRow
 

@@ -19,12 +19,12 @@ from lms_desktop.client.errors import EditConflictError, InvalidInputError
 from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import AssignmentRow
 from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.deadlines import NO_DUE_DATE, format_lateness, format_time_with_zone
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.revisions import ReaderRow
-from lms_desktop.school.submission_status import SubmissionStatusRow
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.views.courses.base import FormDialog, format_save_label
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route

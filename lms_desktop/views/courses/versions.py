@@ -11,8 +11,8 @@ from lms_desktop.client.courses import versions as api
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.grading.points import format_grading
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import Assignment
-from lms_desktop.school.materials import Material
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.revisions import RevisionRow
 from lms_desktop.views.courses.base import format_file_set
 from lms_desktop.views.screen.page import PageContext, Route

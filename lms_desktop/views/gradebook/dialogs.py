@@ -23,7 +23,7 @@ from lms_desktop.client.gradebook.settings import delete_manual_column, save_man
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
-from lms_desktop.school.gradebook import ManualColumn
+from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram

@@ -283,7 +283,9 @@ class GradebookPage(Page):
         dialogs.confirm_delete_column(self, self.context, self._course, self._require_item(manual=True))
 
     async def _release_column(self) -> None:
-        from lms_desktop.views.grading.release_dialogs import ReleaseDialog  # not needed for the first screen
+        from lms_desktop.views.grade_changes.release_dialogs import (
+            ReleaseDialog,  # not needed for the first screen
+        )
 
         item = self._require_item()
         self.table.commit_editor()  # Alt+R leaves the focus in the cell

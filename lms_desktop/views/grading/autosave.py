@@ -18,9 +18,8 @@ from lms_desktop.client.grading import grades as api
 from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.local_drafts import save_local_draft
-from lms_desktop.i18n import _
+from lms_desktop.views.grade_changes.release_dialogs import notify_conflict
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.notifications import Notifier
 
 MAX_UNDO = 200
 
@@ -171,15 +170,6 @@ class GradeAutosaver:
             self._on_idle()
         else:
             self._idle_timer.start()  # Retry after another interval.
-
-
-def notify_conflict(messages: Notifier, conflict: GradeConflict, row: GradingRow) -> None:
-    """Show a warning about a grade conflict that is not visible in the form."""
-    text = _("{colleague} graded {student} at the same time").format(
-        colleague=conflict.other_grader, student=row.name
-    )
-    hint = _("Their grade applies for now. Select the student to choose which grade to keep.")
-    messages.warning(text, hint=hint)
 
 
 def grade_content(row: GradingRow, *, saved_only: bool = False) -> GradeContent:

@@ -6,10 +6,10 @@ from functools import partial
 from PySide6.QtWidgets import QMenu
 
 from lms_desktop.assessment.code_tests import CodeTestSuite
-from lms_desktop.client.autograding.running import is_python, read_stored_program
-from lms_desktop.client.autograding.suites import load_suite
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grades import GradingRoster
+from lms_desktop.client.programming.running import is_python, read_stored_program
+from lms_desktop.client.programming.suites import load_suite
 from lms_desktop.i18n import _
 from lms_desktop.views.programming.autograde_dialog import AutogradeDialog
 from lms_desktop.views.programming.run_dialog import RunDialog

@@ -20,7 +20,7 @@ from lms_desktop.client.grading.grades import (
 )
 from lms_desktop.client.grading.rubrics import redact_file_name
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.file_view import FileView
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, vbox

@@ -21,7 +21,7 @@ from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.regrade_requests import Regrades, RegradeThread
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import GradingType
+from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.deadlines import DeadlineSource
 from lms_desktop.views.grading.rubric_panel import RubricPanel
 from lms_desktop.views.submissions.rubric_card import describe_adjustment

@@ -28,9 +28,10 @@ from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.annotations.annotated_view import AnnotatedView
 from lms_desktop.views.annotations.editor import AnnotationEditor
+from lms_desktop.views.grade_changes.release_dialogs import GradeHistoryDialog, RegradeDialog, ReleaseDialog
 from lms_desktop.views.grading.autosave import GradeAutosaver, grade_content
 from lms_desktop.views.grading.code_actions import CodeActions
 from lms_desktop.views.grading.comment_bank import CommentBankDialog, EditCommentDialog
@@ -39,12 +40,11 @@ from lms_desktop.views.grading.file_returner import FileReturner
 from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.grading.grading_menu import GradingMenu
 from lms_desktop.views.grading.grading_status import grading_badge, needs_grading
-from lms_desktop.views.grading.quiz_answers import QuizAnswersPane
-from lms_desktop.views.grading.release_dialogs import GradeHistoryDialog, RegradeDialog, ReleaseDialog
 from lms_desktop.views.grading.resubmission import toggle_resubmission
 from lms_desktop.views.grading.rubric_actions import RubricActions
 from lms_desktop.views.grading.student_list import create_student_list
 from lms_desktop.views.grading.submission_cache import MAX_PREFETCH_BYTES, SubmissionCache
+from lms_desktop.views.quizzes.monitor.quiz_answers import QuizAnswersPane
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_pages import FileChooser, default_file

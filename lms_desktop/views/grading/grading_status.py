@@ -6,7 +6,7 @@ from lms_desktop.assessment.rubrics import Criterion
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.points import format_grade
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import GradingType
+from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grading.autosave import grade_content
 
 

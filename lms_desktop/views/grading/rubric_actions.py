@@ -10,7 +10,7 @@ from lms_desktop.client.drafts import TextDraft, run_draft_io
 from lms_desktop.client.grading.grades import GradingRoster
 from lms_desktop.client.grading.rubrics import hide_names
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import GradingType
+from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.grading.regrade_requests import RegradeReplyDialog, RegradeSettingsDialog
 from lms_desktop.views.grading.rubric_editor import RubricDialog

@@ -27,7 +27,7 @@ from lms_desktop.client.grading.rubric_text import (
 )
 from lms_desktop.client.grading.rubrics import RescoreLine, preview_rescore, save_rubric
 from lms_desktop.i18n import N_, _, ngettext
-from lms_desktop.school.assignments import Assignment, AssignmentRow
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import (

@@ -12,7 +12,7 @@ from lms_desktop.client.grading.grades import open_submission
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.errors import UserFacingError
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.viewer.file_pages import default_file
 
 MAX_CACHE_BYTES = 256_000_000

@@ -9,19 +9,19 @@ from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QBoxLayout, QWidget
 
 from lms_desktop.client.courses.announcements import mark_seen
+from lms_desktop.client.discussions.discussions import ThreadSummary
 from lms_desktop.client.grading.rewrap import RewrapApproval
 from lms_desktop.client.home import dashboard as api
 from lms_desktop.client.machines.machines import load_space_warning
-from lms_desktop.client.questions.discussions import ThreadSummary
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import deadlines
-from lms_desktop.school.announcements import AnnouncementRow
-from lms_desktop.school.courses import CourseRow
+from lms_desktop.school.courses.announcements import AnnouncementRow
+from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.courses.materials import MaterialRow
 from lms_desktop.school.deadlines import DeadlineSource, DueBucket, has_passed, to_local
-from lms_desktop.school.discussions import ReplyRow
-from lms_desktop.school.materials import MaterialRow
+from lms_desktop.school.discussions.discussions import ReplyRow
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.submission_status import GradingSummaryRow, SubmissionStatusRow
+from lms_desktop.school.submissions.submission_status import GradingSummaryRow, SubmissionStatusRow
 from lms_desktop.views.courses.announcements import AnnouncementCard
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.grades import progress_card

@@ -12,7 +12,7 @@ from lms_desktop.client.machines.disaster_recovery import RecoveryPlan, recover_
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import MachineInfo
 from lms_desktop.school import limits
-from lms_desktop.school.machines import TokenRow
+from lms_desktop.school.machines.machines import TokenRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, escape_mnemonics, hbox, label, named, vbox

@@ -1,1 +1,1 @@
-"""Screens for user accounts, invitations, the audit log and data erasure."""
+"""Screens for user accounts, invitations and roster import."""

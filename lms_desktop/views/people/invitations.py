@@ -12,7 +12,7 @@ from shiboken6 import isValid
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.people import people as api
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.people import AccountRow
+from lms_desktop.school.people.people import AccountRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.file_actions import FileActions

@@ -8,21 +8,21 @@ from pathlib import Path
 from PySide6.QtWidgets import QLineEdit, QWidget
 from shiboken6 import isValid
 
+from lms_desktop.client.audit import erasure
+from lms_desktop.client.cohorts.cohorts import titles_by_member
 from lms_desktop.client.files.printouts import PrintableInvitation
-from lms_desktop.client.people import erasure
 from lms_desktop.client.people import people as api
-from lms_desktop.client.people.cohorts import titles_by_member
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.roster.importer import open_roster
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.changes import ChangeSet
-from lms_desktop.school.cohorts import list_cohorts
+from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.people import AccountRow
-from lms_desktop.views.people.cohorts import CohortsDialog
-from lms_desktop.views.people.erasure import ErasePersonDialog
+from lms_desktop.school.people.people import AccountRow
+from lms_desktop.views.audit.erasure import ErasePersonDialog
+from lms_desktop.views.cohorts.cohorts import CohortsDialog
 from lms_desktop.views.people.invitations import ReinviteDialog, show_invitations
 from lms_desktop.views.people.roster_import import ImportRosterDialog, choose_roster_file
 from lms_desktop.views.screen.autosave import FormAutosave

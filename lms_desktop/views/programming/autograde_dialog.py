@@ -4,12 +4,12 @@ from PySide6.QtWidgets import QProgressBar, QSizePolicy
 
 from lms_desktop.assessment.code_tests import CodeTestSuite
 from lms_desktop.assessment.rubrics import Rubric
-from lms_desktop.client.autograding import drafts
-from lms_desktop.client.autograding.drafts import AutogradeLine, AutogradeState
-from lms_desktop.client.autograding.running import ProgramRunner
-from lms_desktop.client.autograding.suites import prepare_rubric
 from lms_desktop.client.grading.grades import GradingRoster
 from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.programming import drafts
+from lms_desktop.client.programming.drafts import AutogradeLine, AutogradeState
+from lms_desktop.client.programming.running import ProgramRunner
+from lms_desktop.client.programming.suites import prepare_rubric
 from lms_desktop.i18n import N_, _
 from lms_desktop.views.programming.results import CaseResultsView
 from lms_desktop.views.screen.page import Page

@@ -4,10 +4,10 @@ from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.code_tests import CodeTestSuite
-from lms_desktop.client.autograding.running import check_program, choose_script, is_python
-from lms_desktop.client.autograding.suites import load_suite
-from lms_desktop.client.autograding.tutor import draft_question
 from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.programming.running import check_program, choose_script, is_python
+from lms_desktop.client.programming.suites import load_suite
+from lms_desktop.client.programming.tutor import draft_question
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.process import ProgramFiles
 from lms_desktop.views.programming.results import RunTestsDialog

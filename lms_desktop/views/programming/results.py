@@ -8,8 +8,8 @@ from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite, normalize_output
-from lms_desktop.client.autograding.drafts import format_pass_count
-from lms_desktop.client.autograding.running import ProgramRunner
+from lms_desktop.client.programming.drafts import format_pass_count
+from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.i18n import N_, _
 from lms_desktop.sandbox.autograder import CaseResult, CaseStatus
 from lms_desktop.views.programming.console import OutputView

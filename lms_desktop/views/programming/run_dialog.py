@@ -11,7 +11,7 @@ from PySide6.QtGui import QKeyEvent, QTextCursor
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite
-from lms_desktop.client.autograding.running import ProgramRunner, choose_script, is_python
+from lms_desktop.client.programming.running import ProgramRunner, choose_script, is_python
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.messages import RunEvent, RunOutcome, TurtleDrawing
 from lms_desktop.sandbox.process import ProgramFiles, describe_outcome

@@ -12,15 +12,15 @@ from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QCheckBox, QDoubleSpinBox, QLabel, QPlainTextEdit, QWidget
 
 from lms_desktop.assessment.code_tests import UNIT_TEST_TEMPLATE, CaseKind, CodeTest, CodeTestSuite
-from lms_desktop.client.autograding.suites import check_suite, load_suite, save_suite
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.grading.grades import save_rescored_drafts
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
+from lms_desktop.client.programming.suites import check_suite, load_suite, save_suite
 from lms_desktop.i18n import N_, _
 from lms_desktop.sandbox.folders import read_tests
 from lms_desktop.sandbox.process import ProgramFiles
-from lms_desktop.school.assignments import Assignment, AssignmentRow, GradingType
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
 from lms_desktop.views.programming.console import use_code_font
 from lms_desktop.views.programming.results import RunTestsDialog
 from lms_desktop.views.screen.autosave import FormAutosave

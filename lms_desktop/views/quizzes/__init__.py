@@ -1,1 +1,1 @@
-"""Pages for taking a quiz."""
+"""Writing, taking and monitoring quizzes."""

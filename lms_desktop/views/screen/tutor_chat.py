@@ -10,16 +10,16 @@ from PySide6.QtCore import QObject, Signal
 
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.questions import safety
-from lms_desktop.client.questions import tutor as api
-from lms_desktop.client.questions.conversations import Conversation
-from lms_desktop.client.questions.exchanges import (
+from lms_desktop.client.session import Session
+from lms_desktop.client.tutor import safety
+from lms_desktop.client.tutor import tutor as api
+from lms_desktop.client.tutor.conversations import Conversation
+from lms_desktop.client.tutor.exchanges import (
     EXTRACTIVE_ENGINE,
     AnswerStatus,
     Exchange,
     attach_record_answers,
 )
-from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.notifications import describe_error

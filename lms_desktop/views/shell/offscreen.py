@@ -13,16 +13,16 @@ from PySide6.QtGui import QFontDatabase, QPixmap
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.questions.conversations import Conversation
-from lms_desktop.client.questions.exchanges import Exchange
 from lms_desktop.client.session import Session
+from lms_desktop.client.tutor.conversations import Conversation
+from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.resources import resource
-from lms_desktop.views.questions.tutor_chat import TutorChatPage
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.screen.tutor_chat import TutorChat
 from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.language import apply_language
 from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.tutor.tutor_chat import TutorChatPage
 from lms_desktop.views.viewer.pdf_canvas import PdfCanvas
 from lms_desktop.views.widgets.preferences import IDLE_MINUTES, Preferences
 from lms_desktop.views.widgets.theme import make_application, theme

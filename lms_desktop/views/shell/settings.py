@@ -14,13 +14,13 @@ from lms_desktop.client.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _, available_languages
 from lms_desktop.school import limits
-from lms_desktop.school.lifecycle import DEFAULT_SAFETY_MESSAGE
-from lms_desktop.views.questions.safety import SafetyCard
+from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.signin.signin import secret_field
+from lms_desktop.views.tutor.safety import SafetyCard
 from lms_desktop.views.widgets.common import (
     Card,
     ScrollPage,

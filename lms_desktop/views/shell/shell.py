@@ -12,12 +12,12 @@ from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
 
 from lms_desktop.client.checkpoint import LedgerState
 from lms_desktop.client.courses.course import activate_courses
+from lms_desktop.client.discussions import discussions as discussions_api
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home import inbox as inbox_api
 from lms_desktop.client.home.change_filter import ChangeFilter
 from lms_desktop.client.node_client import ConnectionChanged, Event
-from lms_desktop.client.questions import discussions as discussions_api
 from lms_desktop.client.recovery import changes as lost_changes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import submit, unsubmitted, working_copies
@@ -478,7 +478,7 @@ class Shell(QWidget):
 
     def show_lost_changes(self) -> None:
         """Open the list of the person's changes that a recovery left out."""
-        from lms_desktop.views.shell.lost_changes import LostChangesDialog  # rarely needed, slow to import
+        from lms_desktop.views.recovery.lost_changes import LostChangesDialog  # rarely needed, slow to import
 
         LostChangesDialog(self, self.session, self.messages).open()
 

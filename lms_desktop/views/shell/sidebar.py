@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QFrame, QLabel, QPushButton, QWidget
 
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _
-from lms_desktop.school.courses import CourseRow
+from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import (
     FillScrollArea,
@@ -38,7 +38,7 @@ PAGES = {
     "student_view": ("courses.course", "StudentViewPage"),
     "assignment_preview": ("submissions.assignment_page", "AssignmentPreviewPage"),
     "roster": ("courses.roster", "RosterPage"),
-    "item_bank": ("item_bank.bank_page", "ItemBankPage"),
+    "item_bank": ("quizzes.bank.bank_page", "ItemBankPage"),
     "read_status": ("courses.roster", "ReadStatusPage"),
     "announcements": ("courses.announcements", "AnnouncementsPage"),
     "revision": ("courses.versions", "RevisionPage"),
@@ -47,22 +47,22 @@ PAGES = {
     "version": ("submissions.submission_files", "SubmissionFilesPage"),
     "returned": ("viewer.file_pages", "ReturnedFilesPage"),
     "assignment": ("submissions.assignment_page", "AssignmentPage"),
-    "attempt": ("quizzes.attempt_page", "AttemptPage"),
-    "quiz_review": ("quizzes.review", "QuizReviewPage"),
-    "quiz": ("quiz_monitor.page", "QuizMonitorPage"),
-    "live": ("live_class.page", "LiveClassPage"),
+    "attempt": ("quizzes.attempts.attempt_page", "AttemptPage"),
+    "quiz_review": ("quizzes.attempts.review", "QuizReviewPage"),
+    "quiz": ("quizzes.monitor.page", "QuizMonitorPage"),
+    "live": ("workspaces.live_class", "LiveClassPage"),
     "grades": ("submissions.grades", "GradesPage"),
     "my_submissions": ("submissions.history", "SubmissionHistoryPage"),
     "grading": ("grading.grading_page", "GradingPage"),
     "gradebook": ("gradebook.page", "GradebookPage"),
     "course_grades": ("gradebook.course_grades", "CourseGradesPage"),
-    "ask": ("questions.tutor_chat", "TutorChatPage"),
-    "questions": ("questions.student_discussions", "StudentDiscussionsPage"),
-    "staff_questions": ("questions.staff_discussions", "StaffDiscussionsPage"),
-    "tutor": ("questions.tutor_management", "TutorManagementPage"),
+    "ask": ("tutor.tutor_chat", "TutorChatPage"),
+    "questions": ("discussions.student_discussions", "StudentDiscussionsPage"),
+    "staff_questions": ("discussions.staff_discussions", "StaffDiscussionsPage"),
+    "tutor": ("tutor.tutor_management", "TutorManagementPage"),
     "people": ("people.people", "PeoplePage"),
     "machines": ("machines.machines", "MachinesPage"),
-    "audit": ("people.audit", "AuditPage"),
+    "audit": ("audit.audit", "AuditPage"),
     "backup": ("machines.backup", "BackupPage"),
     "settings": ("shell.settings", "SettingsPage"),
 }

@@ -7,7 +7,7 @@ from PySide6.QtWidgets import QPlainTextEdit, QWidget
 from lms_desktop.client.submissions import unsubmitted
 from lms_desktop.client.submissions.typed_answers import load_typed_answer
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.screen.autosave import TextAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import button, hbox, label, named, shortcut, vbox

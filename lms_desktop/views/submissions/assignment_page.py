@@ -24,9 +24,9 @@ from lms_desktop.client.submissions.student_assignment import (
 )
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import GradingType
+from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.quiz_panel import QuizPanel
 from lms_desktop.views.submissions.rubric_card import load_rubric_cards

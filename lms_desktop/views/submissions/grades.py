@@ -20,10 +20,10 @@ from lms_desktop.client.submissions.student_assignment import (
     mark_grade_seen,
 )
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import GradingType
+from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.submission_status import ProgressRow
+from lms_desktop.school.submissions.submission_status import ProgressRow
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.assignment_page import grade_card
 from lms_desktop.views.submissions.rubric_card import rubric_card

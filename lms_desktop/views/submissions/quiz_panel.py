@@ -10,9 +10,9 @@ from lms_desktop.client.quizzes.timing import load_extra_time
 from lms_desktop.client.records import load_records
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.quiz_records import QuizReview
-from lms_desktop.school.quizzes import QuizRow, allowed_minutes, list_attempts
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.quizzes.quiz_records import QuizReview
+from lms_desktop.school.quizzes.quizzes import QuizRow, allowed_minutes, list_attempts
+from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.submissions.receipt import ReceiptBox
 from lms_desktop.views.widgets.common import (

@@ -13,7 +13,7 @@ from lms_desktop.client.submissions import receipts as api
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.submissions.sync_status import stored_text
 from lms_desktop.views.viewer.file_actions import FileActions

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from lms_desktop.assessment.annotations import number_annotations
-from lms_desktop.client.autograding.running import read_stored_program
 from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.client.programming.running import read_stored_program
 from lms_desktop.client.submissions.student_assignment import load_released_annotations
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.annotations.annotated_view import AnnotatedView
 from lms_desktop.views.programming.code_buttons import CodeButtons
 from lms_desktop.views.screen.page import PageContext, Route

@@ -32,7 +32,7 @@ from lms_desktop.client.submissions.student_assignment import AssignmentDetails,
 from lms_desktop.client.submissions.typed_answers import prepare_typed_answer
 from lms_desktop.i18n import N_, _, format_integer, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
-from lms_desktop.school.assignments import Assignment, SubmissionType
+from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.system import filesystem
 from lms_desktop.views.screen.autosave import TextAutosave
 from lms_desktop.views.screen.page import PageContext

@@ -16,9 +16,9 @@ from lms_desktop.client.submissions import unsubmitted, working_copies
 from lms_desktop.client.submissions.submit import SubmissionProgress, list_pending_uploads
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.local import ItemState, NodeStatus, OutboxItem
-from lms_desktop.school.lifecycle import Void
+from lms_desktop.school.grading.rewrap import PendingRewrapRow
+from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import outcome_message
-from lms_desktop.school.rewrap import PendingRewrapRow
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, EmptyState, clear_layout, hbox, label, restyle, vbox
 from lms_desktop.views.widgets.dialogs import Dialog

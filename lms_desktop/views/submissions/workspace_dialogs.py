@@ -6,7 +6,7 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.workspaces.storage import list_changes
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _
-from lms_desktop.school.workspaces import Dot, WorkspaceCheckpoint
+from lms_desktop.school.workspaces.workspaces import Dot, WorkspaceCheckpoint
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import label
 from lms_desktop.views.widgets.dialogs import Dialog

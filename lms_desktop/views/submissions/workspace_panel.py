@@ -16,7 +16,7 @@ from lms_desktop.client.workspaces import transfer
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.assignments import SubmissionType
+from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.views.programming.code_buttons import CodeButtons
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.submissions.submit_panel import SubmitPanel

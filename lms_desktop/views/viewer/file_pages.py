@@ -15,7 +15,7 @@ from lms_desktop.client.files.generated_files import classify_paths, display_ord
 from lms_desktop.client.files.integrity import name_problem
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _
-from lms_desktop.school.assignments import RequiredFile
+from lms_desktop.school.courses.assignments import RequiredFile
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.external_links import describe_link, open_in_browser
 from lms_desktop.views.viewer.file_actions import FileActions, show_folder

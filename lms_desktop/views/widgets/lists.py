@@ -1,4 +1,4 @@
-"""Lists that create their first rows immediately and the rest on "Show more"."""
+"""Lists of rows and their menus. Long lists create their first rows at once and the rest on "Show more"."""
 
 from __future__ import annotations
 
@@ -7,21 +7,29 @@ from typing import Any, TypeVar
 
 from PySide6.QtCore import Qt, QTimer
 from PySide6.QtGui import QColor, QPainter, QPaintEvent
-from PySide6.QtWidgets import QVBoxLayout, QWidget
+from PySide6.QtWidgets import QMenu, QPushButton, QVBoxLayout, QWidget
 
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import (
     Card,
+    EmptyState,
     LayoutItem,
     add_to_layout,
     button,
     clear_layout,
     hbox,
+    icon_button,
     label,
+    named,
     pill,
+    wrap_layout,
 )
 from lms_desktop.views.widgets.layouts import MasonryLayout
 from lms_desktop.views.widgets.theme import theme
+
+MenuActions = dict[str, Callable[[], Any]]
+"""Menu callbacks by label."""
+
 
 INITIAL_ITEM_COUNT = 10
 MIN_COLUMN_WIDTH = 560  # pixels
@@ -123,3 +131,36 @@ class ListCard(Card):
         self.rows = LazyList(object_name, heading, dividers=True)
         self.body.addLayout(self.rows)
         self.rows.set_items(items, make_row)
+
+
+class RowsCard(Card):
+    """A card that contains a list of rows."""
+
+    def __init__(self) -> None:
+        self._rows = DividedRows()
+        super().__init__(self._rows, gap=0, padding=6)
+
+    def show_rows(self, rows: Sequence[QWidget], empty: EmptyState) -> None:
+        """Replace the rows, showing `empty` if there are none."""
+        clear_layout(self._rows.box)
+        for item in rows or (empty,):
+            self._rows.box.addWidget(item)
+
+
+def more_menu(object_name: str, accessible_name: str, *groups: MenuActions) -> QPushButton:
+    """Return a "more" button whose menu lists the action groups, with separators between them."""
+    more_button = icon_button("more", object_name, accessible_name)
+    menu = named(QMenu(more_button), f"{object_name}.menu", accessible_name)
+    for group in filter(None, groups):
+        menu.addSeparator()  # Qt hides a leading separator.
+        for text, action in group.items():
+            menu.addAction(text).triggered.connect(lambda _checked=False, action=action: action())
+    more_button.setMenu(menu)
+    return more_button
+
+
+def with_menu(main: QWidget, menu: QPushButton) -> QWidget:
+    """Return a row that contains `main` followed by its menu button."""
+    box = hbox(main, menu, gap=0, margins=(0, 0, 6, 0), stretch=0)
+    box.setAlignment(menu, Qt.AlignmentFlag.AlignVCenter)  # or its fixed height limits the row
+    return wrap_layout(box)

@@ -38,11 +38,11 @@ from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import DemoNode, reserve_ports
 from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.node.machine.timeouts import Timeouts
-from lms_desktop.school.assignments import Assignment
-from lms_desktop.school.courses import Course
-from lms_desktop.school.grades import GradeDraft, GradeSeen
-from lms_desktop.school.materials import Material, MaterialRead
-from lms_desktop.school.tutor import TutorExchange
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material, MaterialRead
+from lms_desktop.school.grading.grades import GradeDraft, GradeSeen
+from lms_desktop.school.tutor.tutor import TutorExchange
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, TutorAnswer, TutorQuestion
 from tests.bench.school_year.school import (

@@ -10,16 +10,16 @@ from unittest.mock import patch
 from msgspec import msgpack
 
 from lms_desktop.cli.main import main
-from lms_desktop.node.outbox.service import OutboxService
+from lms_desktop.node.app_service import AppService
 from lms_desktop.node.tutoring.service import TutorService
 from lms_desktop.protocol.local import GetCommandResult
 from lms_desktop.trust.envelope import Envelope, encode_payload
 from lms_desktop.trust.manifest import chunk_hash
 
-_command_result = OutboxService._command_result
+_command_result = AppService._command_result
 
 
-def _propose_batch(service: OutboxService, request: GetCommandResult) -> object:
+def _propose_batch(service: AppService, request: GetCommandResult) -> object:
     batch = Path(sys.argv[sys.argv.index("--data") + 1]).with_name("batch")
     if batch.exists():
         envelopes, blobs = msgpack.decode(batch.read_bytes())
@@ -33,7 +33,7 @@ def _propose_batch(service: OutboxService, request: GetCommandResult) -> object:
 
 if __name__ == "__main__":
     with (
-        patch.object(OutboxService, "_command_result", _propose_batch),
+        patch.object(AppService, "_command_result", _propose_batch),
         patch.object(TutorService, "_update_desired_worker", lambda _service: None),
     ):
         sys.exit(main())

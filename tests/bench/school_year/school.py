@@ -19,7 +19,7 @@ from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.protocol.local import GetCommandResult
 from lms_desktop.school.schema import Command
-from lms_desktop.school.submissions import Submission
+from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, FileKey
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.primitives import random_bytes

@@ -3,15 +3,16 @@
 from collections.abc import Sequence
 
 from lms_desktop.client.courses import sources
+from lms_desktop.client.discussions import discussions
 from lms_desktop.client.errors import InvalidInputError, TutorDisabledError
 from lms_desktop.client.home import dashboard
-from lms_desktop.client.questions import discussions, tutor, tutor_settings
 from lms_desktop.client.session import Session
+from lms_desktop.client.tutor import tutor, tutor_settings
 from lms_desktop.demo.cluster import poll_until
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.school import deadlines
-from lms_desktop.school.discussions import ReplyRow, ThreadState
-from lms_desktop.school.tutor import TutorMode
+from lms_desktop.school.discussions.discussions import ReplyRow, ThreadState
+from lms_desktop.school.tutor.tutor import TutorMode
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from tests.e2e.scenario.relevance_steps import FROM_ZOFIA, TO_INSTRUCTOR
 from tests.e2e.scenario.state import ScenarioError, ScenarioState, expect

@@ -18,7 +18,7 @@ from lms_desktop.client.submissions.student_assignment import (
 from lms_desktop.demo.cluster import poll_until
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.school.encrypted_items import WrappedKey
-from lms_desktop.school.grades import GradeRelease, GradeRow, GradeWrappedKey, list_grade_history
+from lms_desktop.school.grading.grades import GradeRelease, GradeRow, GradeWrappedKey, list_grade_history
 from lms_desktop.school.outcomes import Outcome
 from tests.e2e.lab import read_single_file
 from tests.e2e.scenario.setup_steps import POINTS

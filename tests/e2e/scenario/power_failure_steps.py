@@ -5,8 +5,8 @@ import hashlib
 from functools import partial
 
 from lms_desktop.client.courses import course
+from lms_desktop.client.discussions import discussions
 from lms_desktop.client.grading import grades
-from lms_desktop.client.questions import discussions
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.cluster import poll_until, verify_on
@@ -14,8 +14,8 @@ from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.protocol.local import NodeStatus
 from lms_desktop.resources import resource
-from lms_desktop.school.assignments import get_assignment
-from lms_desktop.school.materials import get_material
+from lms_desktop.school.courses.assignments import get_assignment
+from lms_desktop.school.courses.materials import get_material
 from tests.e2e.lab import has_blob, read_single_file, sha256_of
 from tests.e2e.scenario.discussion_steps import REPLY
 from tests.e2e.scenario.grading_steps import GRADES, REGRADED

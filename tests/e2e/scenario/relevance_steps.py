@@ -1,12 +1,13 @@
 """Step 9: the tutor declines off-topic questions, and the student escalates to the instructor."""
 
 from lms_desktop.client.courses.sources import Source
+from lms_desktop.client.discussions import discussions
 from lms_desktop.client.encryption import QuestionContent
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
-from lms_desktop.client.questions import conversations, discussions, tutor
+from lms_desktop.client.tutor import conversations, tutor
 from lms_desktop.demo.cluster import poll_until
 from lms_desktop.demo.school import INSTRUCTOR
-from lms_desktop.school.discussions import get_thread
+from lms_desktop.school.discussions.discussions import get_thread
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from tests.e2e.scenario.state import ScenarioError, ScenarioState, expect
 from tests.e2e.scenario.submission_steps import MIA, YUSUF, ZOFIA

@@ -29,9 +29,9 @@ from lms_desktop.demo.school import (
 )
 from lms_desktop.resources import resource
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import Assignment
-from lms_desktop.school.courses import Course
-from lms_desktop.school.materials import Material
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material
 from lms_desktop.trust.keyring import STAFF_PASSPHRASE_WORDS, STUDENT_PASSPHRASE_WORDS
 from tests.e2e.lab import sha256_of
 from tests.e2e.scenario.state import ScenarioError, ScenarioState, expect

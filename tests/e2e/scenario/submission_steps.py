@@ -18,8 +18,8 @@ from lms_desktop.demo.school import STUDENTS
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
 from lms_desktop.school import deadlines
-from lms_desktop.school.submission_status import SubmissionStatusRow
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
+from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.system.subprocesses import subprocess_environment
 from tests.client.pdfs import grow_pdf, unique
 from tests.e2e.lab import read_single_file, sha256_of

@@ -8,20 +8,20 @@ import psutil
 
 from lms_desktop.client.courses import course, sources
 from lms_desktop.client.machines import machines
-from lms_desktop.client.questions import tutor
-from lms_desktop.client.questions.exchanges import Exchange
-from lms_desktop.client.questions.tutor import (
+from lms_desktop.client.session import Session
+from lms_desktop.client.tutor import tutor
+from lms_desktop.client.tutor.exchanges import Exchange
+from lms_desktop.client.tutor.tutor import (
     TextDelta,
     TutorAnswered,
     TutorFailed,
     TutorRequest,
     TutorUpdate,
 )
-from lms_desktop.client.session import Session
 from lms_desktop.demo.cluster import poll_until
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import ADMINISTRATOR, INSTRUCTOR
-from lms_desktop.school.materials import Material
+from lms_desktop.school.courses.materials import Material
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from tests.e2e.scenario.language_model import add_model, can_generate
 from tests.e2e.scenario.state import ScenarioError, ScenarioState, expect

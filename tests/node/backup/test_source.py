@@ -15,7 +15,7 @@ from lms_desktop.node.storage.compaction import compact, is_compaction_due
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.storage.segment_files import SegmentDirectory
 from lms_desktop.protocol.consensus import HardState
-from lms_desktop.school.machines import MachineUpdate
+from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.trust.primitives import SigningKey
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.node.storage.helpers import run_steps

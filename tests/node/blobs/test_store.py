@@ -18,7 +18,7 @@ from lms_desktop.node.blobs.store import (
 )
 from lms_desktop.node.errors import DiskFullError
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
-from lms_desktop.trust.wire import WireError, encode
+from lms_desktop.wire import WireError, encode
 from tests.node.blobs.files import manifest_of, store_blob
 from tests.support.fd_limit import no_descriptors
 

@@ -16,8 +16,8 @@ from lms_desktop.node.raft.types import Divergence
 from lms_desktop.node.recovery.rebuild import MAX_EVIDENCE_FOLDERS, REPORT_FILE, save_evidence
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school import rules
-from lms_desktop.school.audit import Checkpoint
-from lms_desktop.school.lifecycle import RulesUpgrade
+from lms_desktop.school.audit.audit import Checkpoint
+from lms_desktop.school.machines.lifecycle import RulesUpgrade
 from lms_desktop.school.outcomes import Outcome
 from tests.node.endpoints import until
 from tests.node.log_builder import LedgerReplica, LogBuilder

@@ -23,7 +23,7 @@ from lms_desktop.protocol.consensus import (
     Server,
     VoteReply,
 )
-from lms_desktop.trust.wire import decode
+from lms_desktop.wire import decode
 from tests.bench.opaque import chain_hash
 from tests.node.endpoints import Endpoint, LoopTime, until
 from tests.node.raft_hosts import HostNode, host_cluster, run, wait_for_leader

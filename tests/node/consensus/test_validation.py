@@ -28,8 +28,7 @@ from lms_desktop.protocol.consensus import (
     Server,
     encode_configuration,
 )
-from lms_desktop.trust.errors import TrustError
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import InvalidDataError, encode
 
 NOW = 1_800_000_000_000
 NIGHT = 12 * 3_600_000
@@ -116,7 +115,7 @@ class FakeRegistry:
         return machine in self._enrolled
 
     def configuration_of(self, entry: Entry) -> Configuration:
-        raise TrustError("This genesis belongs to another cluster.")
+        raise InvalidDataError("This genesis belongs to another cluster.")
 
 
 def change(configuration: Configuration, admitted: int = 5, index: int = 10) -> list[Entry]:

@@ -4,13 +4,14 @@ import pytest
 
 from lms_desktop.node.ledger.clock_correction import ClockCorrection
 from lms_desktop.protocol.consensus import EntryType
-from lms_desktop.school import machines, submissions
+from lms_desktop.school.courses.materials import MaterialRead
 from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, Timing, classify_timing, effective_deadline
-from lms_desktop.school.machines import TokenAdd
-from lms_desktop.school.materials import MaterialRead
-from lms_desktop.school.people import Role
+from lms_desktop.school.machines import machines
+from lms_desktop.school.machines.machines import TokenAdd
+from lms_desktop.school.people.people import Role
+from lms_desktop.school.submissions import submissions
 from lms_desktop.trust.primitives import CurveKeys, SigningKey
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests.node.log_builder import DUE, NOW, LedgerReplica, LogBuilder
 
 MACHINE = 2

@@ -13,14 +13,14 @@ from lms_desktop.node.machine.runtime import Clock, Listeners
 from lms_desktop.node.replication.missing_content import GRACE_TICKS
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, Server
-from lms_desktop.school.audit import Purge
-from lms_desktop.school.lifecycle import Void
+from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.people import PersonAdd, Role
+from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.school.records import RecordSave
 from lms_desktop.trust.envelope import ErasedPayload, Tombstone, encode_payload, erase_payload
 from lms_desktop.trust.primitives import SigningKey
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests.node.endpoints import connected_endpoints, until
 from tests.node.ledger.test_purge import FakeHost, SignedLog, make_monitor, scenario
 from tests.node.log_builder import LedgerReplica, LogBuilder

@@ -7,7 +7,7 @@ from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.storage.compaction import compact
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.consensus import HardState
-from lms_desktop.school.people import WrappedKeysSet
+from lms_desktop.school.people.people import WrappedKeysSet
 from tests.node.log_builder import LogBuilder
 from tests.node.storage.helpers import SIZE, run_steps
 

@@ -15,18 +15,17 @@ from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, Server, encode_configuration
 from lms_desktop.school import limits, rules
-from lms_desktop.school.courses import Course, CourseCreate, KeyGeneration, StaffWrappedKey
+from lms_desktop.school.courses.courses import Course, CourseCreate, KeyGeneration, StaffWrappedKey
+from lms_desktop.school.courses.materials import MaterialRead
 from lms_desktop.school.encrypted_items import WrappedKey
-from lms_desktop.school.lifecycle import RulesUpgrade, Void
-from lms_desktop.school.materials import MaterialRead
+from lms_desktop.school.machines.lifecycle import RulesUpgrade, Void
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people import PersonAdd, Role
+from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.trust.envelope import Envelope, decode_payload, effects_hash, encode_payload, envelope_hash
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.trust.receipts import StorageAttestation
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import InvalidDataError, encode
 from tests.node.log_builder import Author, LedgerReplica, LogBuilder
 
 
@@ -399,10 +398,10 @@ def test_another_schools_log_is_rejected() -> None:
     replica = LedgerReplica(pinned=other.cluster_id)
     assert replica.apply(school.entries) == []
     assert "different school" in str(replica.ledger.halt_reason)
-    with pytest.raises(TrustError, match="different school"):
+    with pytest.raises(InvalidDataError, match="different school"):
         replica.ledger.configuration_of(school.entries[0])
     for first in (Entry(1, 1, EntryType.NOOP, 0, b"", b""), replace(school.entries[0], index=2)):
-        with pytest.raises(TrustError, match="does not start"):
+        with pytest.raises(InvalidDataError, match="does not start"):
             LedgerReplica().ledger.configuration_of(first)
 
 

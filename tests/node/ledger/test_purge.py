@@ -19,8 +19,8 @@ from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Entry, EntryType, HardState
 from lms_desktop.protocol.peers import MachineStatus
 from lms_desktop.school import rules
-from lms_desktop.school.audit import Purge
-from lms_desktop.school.lifecycle import Void
+from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.records import RecordSave
 from lms_desktop.school.rules import COMMAND_SPECS, is_erasable
@@ -34,7 +34,7 @@ from lms_desktop.trust.envelope import (
     entry_head,
 )
 from lms_desktop.trust.primitives import SigningKey
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests.node.log_builder import LedgerReplica, dump_tables
 from tests.node.storage.helpers import SIZE, crash_and_reopen, run_steps
 from tests.school.first_week import FirstWeek

@@ -16,7 +16,7 @@ from lms_desktop.trust.envelope import (
     payload_hash,
 )
 from lms_desktop.trust.primitives import SigningKey, random_bytes
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 SCHOOL = random_bytes(32)
 AUTHOR = 7

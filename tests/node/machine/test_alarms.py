@@ -11,7 +11,7 @@ from lms_desktop.i18n import set_language
 from lms_desktop.node.machine.alarms import AlarmRegistry, make_alarm
 from lms_desktop.protocol.alarms import Alarm, Capability
 from lms_desktop.protocol.local import ActiveAlarm, NodeStatus
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import decode, encode
 
 SOURCES = Path(lms_desktop.__file__).parent
 

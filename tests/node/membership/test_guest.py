@@ -9,7 +9,7 @@ from lms_desktop.node.membership import guest
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.protocol.local import ListMachines, ListPeersSeenBy
 from lms_desktop.protocol.peers import PeerObservation
-from lms_desktop.school.machines import GuestTokenAdd, list_machines
+from lms_desktop.school.machines.machines import GuestTokenAdd, list_machines
 from lms_desktop.trust.keyring import derive_join_keys
 from lms_desktop.trust.primitives import random_bytes
 from tests.node.processes import NodeProcess, ProcessCluster, process_cluster, until

@@ -5,7 +5,7 @@ import os
 from pathlib import Path
 
 from lms_desktop.protocol.peers import ForwardedCommands, GetFreeSpace
-from lms_desktop.school.machines import MachineUpdate
+from lms_desktop.school.machines.machines import MachineUpdate
 from tests.node.endpoints import Endpoint, until
 from tests.node.joined_peer import guest_credentials, joined_peer
 from tests.node.processes import WAIT_S, process_cluster

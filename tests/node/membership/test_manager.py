@@ -15,7 +15,7 @@ from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
 from lms_desktop.protocol.consensus import HardState, Server
 from lms_desktop.protocol.peers import Peer
-from lms_desktop.school.machines import MachineAddress
+from lms_desktop.school.machines.machines import MachineAddress
 from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.trust.envelope import Envelope, encode_payload
 from lms_desktop.trust.primitives import CurveKeys, random_bytes

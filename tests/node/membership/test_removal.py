@@ -21,8 +21,8 @@ from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID, NotifyRemoved
-from lms_desktop.school.machines import MachineUpdate
-from lms_desktop.school.people import PersonSetActive, Role
+from lms_desktop.school.machines.machines import MachineUpdate
+from lms_desktop.school.people.people import PersonSetActive, Role
 from lms_desktop.trust.envelope import Envelope
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.node.outbox.test_epoch_migration import PENDING, fill_outbox

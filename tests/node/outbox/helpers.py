@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import Coroutine
 from typing import Any
 
-from lms_desktop.school.people import WrappedKeysSet
-from lms_desktop.school.submissions import Submission
+from lms_desktop.school.people.people import WrappedKeysSet
+from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.receipts import file_commitment
 from tests.node.blobs.files import store_blob

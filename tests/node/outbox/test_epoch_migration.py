@@ -22,12 +22,12 @@ from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.protocol.consensus import HardState
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.school.audit import Purge
-from lms_desktop.school.grades import GradeSeen
-from lms_desktop.school.lifecycle import Void
-from lms_desktop.school.materials import MaterialRead
+from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.courses.materials import MaterialRead
+from lms_desktop.school.grading.grades import GradeSeen
+from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.people import PersonSetActive, PersonSetRole, Role
+from lms_desktop.school.people.people import PersonSetActive, PersonSetRole, Role
 from lms_desktop.school.schema import Command
 from lms_desktop.system import filesystem
 from lms_desktop.trust.primitives import CurveKeys

@@ -14,11 +14,11 @@ from lms_desktop.node.outbox import hinted_handoff
 from lms_desktop.node.outbox.outbox import Outbox
 from lms_desktop.protocol.local import ItemChanged
 from lms_desktop.protocol.peers import StoreHandoff
-from lms_desktop.school.lifecycle import Void
-from lms_desktop.school.people import WrappedKeysSet
+from lms_desktop.school.machines.lifecycle import Void
+from lms_desktop.school.people.people import WrappedKeysSet
 from lms_desktop.trust.envelope import MAX_ATTESTATION_BYTES, MAX_ATTESTATIONS, Envelope, envelope_hash
 from lms_desktop.trust.primitives import SigningKey
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.wire import WireError, decode, encode
 from tests.node.endpoints import WAIT_S, until
 from tests.node.in_process import InProcessCluster, SeededSchool, in_process_cluster
 from tests.node.log_builder import Author

@@ -7,7 +7,7 @@ from unittest.mock import patch
 from lms_desktop.node.storage.log_storage import disk_full_error
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.protocol.peers import GetOrphans, Orphan, OrphanDetails
-from lms_desktop.school.materials import FileSet, Material, MaterialPublish
+from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.receipts import FileEntry
 from tests.node.blobs.files import store_blob

@@ -19,7 +19,7 @@ from lms_desktop.node.outbox.outbox_db import Item
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.primitives import SigningKey
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 
 CLUSTER = bytes(32)
 KEY = SigningKey(bytes(range(32)))

@@ -35,7 +35,7 @@ from lms_desktop.protocol.consensus import (
     Server,
     TimeoutNow,
 )
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import decode, encode
 from tests.node.raft.cluster import Cluster, FixedTimeouts, configuration, server
 from tests.node.raft.disk import Disk, chain, configuration_of
 

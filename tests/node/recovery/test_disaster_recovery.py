@@ -35,15 +35,15 @@ from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, HardState, Server
 from lms_desktop.protocol.local import GetRecoveryPreview, RecoverSchool
 from lms_desktop.protocol.peers import NotifyNewEpoch, Peer
-from lms_desktop.school.lifecycle import (
+from lms_desktop.school.machines.lifecycle import (
     RecoveryEntryError,
     SchoolRecovery,
     parse_recovery_entry,
     recovery_message,
 )
-from lms_desktop.school.machines import MachineRegistration
+from lms_desktop.school.machines.machines import MachineRegistration
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.people import PersonAdd, PersonSetActive, Role
+from lms_desktop.school.people.people import PersonAdd, PersonSetActive, Role
 from lms_desktop.trust.envelope import Envelope, encode_payload, entry_head, envelope_hash
 from lms_desktop.trust.primitives import CurveKeys, SigningKey
 from tests.node.consensus.test_validation import FakeRegistry

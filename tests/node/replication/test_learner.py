@@ -18,8 +18,8 @@ from lms_desktop.node.transport.peer_transport import FORGED_ENTRIES
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, Server, encode_configuration
 from lms_desktop.protocol.peers import PulledEntries, PullEntries, PullRedirect, SegmentsAvailable
-from lms_desktop.school.machines import MachineUpdate
-from lms_desktop.school.people import PersonAdd, Role
+from lms_desktop.school.machines.machines import MachineUpdate
+from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.signed import CommitAnnouncement

@@ -21,9 +21,9 @@ from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.consensus import Entry, Position
 from lms_desktop.protocol.peers import GetSegmentIndex, GetSegmentPayloads
 from lms_desktop.protocol.rpc import Request
-from lms_desktop.school.people import WrappedKeysSet
+from lms_desktop.school.people.people import WrappedKeysSet
 from lms_desktop.trust.envelope import erase_payload
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests.node.endpoints import Endpoint, connected_endpoints, until
 from tests.node.log_builder import LogBuilder
 from tests.node.storage.helpers import (

@@ -28,14 +28,14 @@ from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
 from lms_desktop.protocol.peers import GetLogEntry, GetSnapshotChunk, GetSnapshotOffer, SnapshotOffer
-from lms_desktop.school.audit import Checkpoint, Purge
-from lms_desktop.school.machines import GuestTokenAdd
-from lms_desktop.school.people import PersonRename
+from lms_desktop.school.audit.audit import Checkpoint, Purge
+from lms_desktop.school.machines.machines import GuestTokenAdd
+from lms_desktop.school.people.people import PersonRename
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.voter_chain import voter_pin
-from lms_desktop.trust.wire import WireError
+from lms_desktop.wire import WireError
 from tests.node.endpoints import WAIT_S, Endpoint, connect_all, now_ms, until
 from tests.node.in_process import VOTERS, InProcessCluster, SeededSchool
 from tests.node.log_builder import dump_tables

@@ -44,7 +44,7 @@ from lms_desktop.protocol.rpc import (
     encode_reply,
 )
 from lms_desktop.trust.primitives import CurveKeys
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.wire import decode, encode
 from tests.node.endpoints import now_ms, until
 
 

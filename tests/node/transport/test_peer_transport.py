@@ -26,7 +26,7 @@ from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.protocol.peers import ForwardedCommands, GetKnownBoot, GetSponsor, KnownBoot, Peer
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, Request
 from lms_desktop.trust.primitives import CurveKeys
-from lms_desktop.trust.wire import encode
+from lms_desktop.wire import encode
 from tests.node.endpoints import TEST_CLUSTER_ID, WAIT_S, Endpoint, connect_all, connected_endpoints, until
 
 

@@ -13,10 +13,10 @@ from lms_desktop.node.replication.gossip import GOSSIP_INTERVAL_S, Gossip, Local
 from lms_desktop.node.tutoring.service import TutorService
 from lms_desktop.node.tutoring.streams import TERMINAL_UPDATES
 from lms_desktop.protocol.tutor import AnswerSigned, AnswerUpdate
-from lms_desktop.school.courses import CourseEnrol
-from lms_desktop.school.machines import MachineUpdate
-from lms_desktop.school.materials import FileSet, Material, MaterialPublish
-from lms_desktop.school.people import Role
+from lms_desktop.school.courses.courses import CourseEnrol
+from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish
+from lms_desktop.school.machines.machines import MachineUpdate
+from lms_desktop.school.people.people import Role
 from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.manifest import manifest_hash
 from lms_desktop.trust.primitives import SigningKey, random_bytes

@@ -7,13 +7,13 @@ import pytest
 from lms_desktop.node.errors import PeerError
 from lms_desktop.protocol.peers import CancelRelayedQuestion, PollQuestionUpdates, RelayQuestion
 from lms_desktop.protocol.tutor import QuestionQueued
-from lms_desktop.school.assignments import Assignment, AssignmentPublish
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
 from lms_desktop.school.schema import Command, derive_record_id
-from lms_desktop.school.tutor import TutorConfigure, TutorMode
+from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode
 from lms_desktop.trust.envelope import encode_payload
-from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.tutor_messages import AnswerStatus, TutorAnswer, TutorQuestion
+from lms_desktop.wire import InvalidDataError
 from tests.node.endpoints import WAIT_S, now_ms, until
 from tests.node.tutoring.cluster import (
     ON_TOPIC,
@@ -246,7 +246,7 @@ def test_unknown_and_malformed_questions(tmp_path: Path) -> None:
         async with tutor_cluster(tmp_path, HOST, WORKSTATION, hosts=[HOST]) as cluster:
             workstation = cluster.node(WORKSTATION)
             assert updates_for(workstation, random_bytes(16)) == ()
-            with pytest.raises(TrustError):
+            with pytest.raises(InvalidDataError):
                 await workstation.tutoring.relay.submit(b"no ask")
 
     run(scenario())

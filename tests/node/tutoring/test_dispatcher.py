@@ -27,8 +27,8 @@ from lms_desktop.protocol.tutor import (
     WorkerBusy,
     WorkerCommand,
 )
-from lms_desktop.school.courses import CourseArchive, CourseUnenrol
-from lms_desktop.school.tutor import TutorConfigure, TutorMode
+from lms_desktop.school.courses.courses import CourseArchive, CourseUnenrol
+from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, TutorQuestion
 from tests.node.endpoints import now_ms

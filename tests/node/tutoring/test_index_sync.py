@@ -14,8 +14,8 @@ from lms_desktop.node.tutoring.active_courses import LEASE_S, ActiveCourses
 from lms_desktop.node.tutoring.index_sync import IndexSync
 from lms_desktop.node.tutoring.library import CourseLibrary
 from lms_desktop.protocol.tutor import DocumentStatus, IndexCourse, IndexProgress, IndexState, WorkerCommand
-from lms_desktop.school.materials import FileSet, Material, MaterialEdit, MaterialPublish
-from lms_desktop.school.people import Role
+from lms_desktop.school.courses.materials import FileSet, Material, MaterialEdit, MaterialPublish
+from lms_desktop.school.people.people import Role
 from lms_desktop.trust.manifest import manifest_hash
 from lms_desktop.trust.receipts import FileEntry
 from tests.node.blobs.files import manifest_of, store_blob

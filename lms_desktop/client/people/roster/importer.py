@@ -10,15 +10,15 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
+from lms_desktop.client.cohorts.cohorts import save_cohort
 from lms_desktop.client.errors import ClientError, CommandRejectedError, InvalidInputError, NodeRequestError
 from lms_desktop.client.files.csv_export import save_csv
 from lms_desktop.client.people import people
-from lms_desktop.client.people.cohorts import save_cohort
 from lms_desktop.client.people.roster.files import RosterTable, read_tables
 from lms_desktop.client.people.roster.plan import Leaver, RosterOptions, RosterPlan, plan_import
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
-from lms_desktop.school.cohorts import list_cohorts
+from lms_desktop.school.cohorts.cohorts import list_cohorts
 
 _Step = tuple[str, Callable[[], Awaitable[object]]]
 """The name of a person or class, and a write that concerns it."""

@@ -8,7 +8,7 @@ from itertools import chain, count
 
 from lms_desktop.client.people.roster.rows import RosterEntry, strip_leading_zeros
 from lms_desktop.i18n import _
-from lms_desktop.school.people import ROSTER_HASH_BYTES, AccountRow, Role
+from lms_desktop.school.people.people import ROSTER_HASH_BYTES, AccountRow, Role
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 
 _HASH_TAG = domain_tag("roster-identifier")

@@ -3,16 +3,16 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from lms_desktop.client.cohorts.cohorts import titles_by_member
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.people.cohorts import titles_by_member
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, suggest_mapping
 from lms_desktop.client.people.roster.files import RosterTable
 from lms_desktop.client.people.roster.matching import AccountMatcher, UsernameGenerator, identifier_hash
 from lms_desktop.client.people.roster.rows import RosterEntry, read_entries, strip_leading_zeros
 from lms_desktop.i18n import _
-from lms_desktop.school.cohorts import CohortRow
-from lms_desktop.school.people import AccountRow, PersonRename, Role
+from lms_desktop.school.cohorts.cohorts import CohortRow
+from lms_desktop.school.people.people import AccountRow, PersonRename, Role
 
 
 @dataclass(frozen=True, slots=True)

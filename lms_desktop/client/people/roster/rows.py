@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, normalize_label
 from lms_desktop.client.people.roster.files import RosterTable
 from lms_desktop.i18n import _
-from lms_desktop.school.people import Role
+from lms_desktop.school.people.people import Role
 from lms_desktop.school.schema import CommandError, Name, Title, Username, validate_field
 
 _ROLES = {

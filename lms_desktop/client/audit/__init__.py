@@ -1,0 +1,1 @@
+"""Client API for the audit log and data erasure."""

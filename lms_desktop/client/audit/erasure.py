@@ -1,0 +1,132 @@
+"""Permanently erase a person's data, or a single log entry's content, from every machine.
+
+Only administrators may do this.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.audit.audit import Purge, list_erasable_entries, list_name_entries
+from lms_desktop.school.discussions.discussions import ThreadCreate, ThreadPost
+from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile
+from lms_desktop.school.limits import MAX_PURGE_ENTRIES
+from lms_desktop.school.people.people import PersonRename
+from lms_desktop.school.submissions.receipts import ReceiptClaim
+from lms_desktop.school.submissions.submissions import Submission
+from lms_desktop.school.tutor.tutor import TutorExchange
+
+SUBMISSION_KINDS = (Submission.KIND, ReceiptClaim.KIND)
+FEEDBACK_KINDS = (GradeDraft.KIND, GradeCorrect.KIND, GradeFile.KIND)
+DISCUSSION_KINDS = (ThreadCreate.KIND, ThreadPost.KIND)
+TUTOR_KINDS = (TutorExchange.KIND,)
+
+
+@dataclass(frozen=True, slots=True)
+class PersonalContent:
+    """The erasable log entries that relate to one person.
+
+    Attributes:
+        own: Log indexes of their own work and of entries about them.
+        published: Log indexes of the course content they published.
+        names: Log indexes of the entries that set their name and username.
+        file_bytes: Total plaintext size of the files in `own`.
+        kinds: Number of entries in `own` by command kind.
+    """
+
+    own: tuple[int, ...]
+    published: tuple[int, ...]
+    names: tuple[int, ...]
+    file_bytes: int
+    kinds: Counter[int]
+
+    @property
+    def summary(self) -> tuple[str, ...]:
+        """One translated line per non-empty category of `own`, such as "3 tutor questions"."""
+        submissions, feedback, posts, tutor = (
+            sum(self.kinds[kind] for kind in group)
+            for group in (SUBMISSION_KINDS, FEEDBACK_KINDS, DISCUSSION_KINDS, TUTOR_KINDS)
+        )
+        other = self.kinds.total() - submissions - feedback - posts - tutor
+        counts = (
+            (
+                submissions,
+                ngettext("{n} submission and its files", "{n} submissions and their files", submissions),
+            ),
+            (feedback, ngettext("{n} grade or feedback file", "{n} grades and feedback files", feedback)),
+            (posts, ngettext("{n} discussion post", "{n} discussion posts", posts)),
+            (tutor, ngettext("{n} tutor question", "{n} tutor questions", tutor)),
+            (other, ngettext("{n} other course record", "{n} other course records", other)),
+        )
+        return tuple(text.format(n=count) for count, text in counts if count)
+
+
+async def find_personal_content(session: Session, *, person: int) -> PersonalContent:
+    """Return the log entries relating to a person that can still be erased."""
+    rows = await session.query(list_erasable_entries, person)
+    names = await session.query(list_name_entries, person)
+    own = [row for row in rows if row.own]
+    return PersonalContent(
+        tuple(row.position for row in own),
+        tuple(row.position for row in rows if not row.own),
+        tuple(row.position for row in names),
+        sum(row.size for row in own),
+        Counter(row.kind for row in own),
+    )
+
+
+def erased_name(person: int) -> str:
+    """Return the placeholder that replaces an erased person's name."""
+    return _("Former member {number}").format(number=person)
+
+
+def erased_username(person: int) -> str:
+    """Return the placeholder that replaces an erased person's username."""
+    return f"former.{person}"
+
+
+async def erase(
+    session: Session,
+    *,
+    entries: Sequence[int],
+    reason: str,
+    person: int | None = None,
+    on_progress: Callable[[int], None] = lambda done: None,
+) -> bool:
+    """Purge the content of log entries on every machine.
+
+    Args:
+        entries: Log indexes.
+        reason: Recorded in the audit log.
+        person: Set when erasing all of a person's data. Their instructors' clients then also erase the
+            reasons for their extensions and exemptions.
+        on_progress: Called with the number of entries sent so far.
+
+    Returns:
+        True if every purge has committed, False if some are still in the outbox.
+
+    Raises:
+        InvalidInputError: `reason` is empty.
+        CommandRejectedError: A purge was rejected.
+    """
+    clean_reason = " ".join(reason.split())
+    if not clean_reason:
+        raise InvalidInputError(_("Enter a reason for the audit log."), location=_("Reason"))
+    indexes = sorted(entries)
+    is_committed = True
+    for start in range(0, len(indexes), MAX_PURGE_ENTRIES):
+        batch = tuple(indexes[start : start + MAX_PURGE_ENTRIES])
+        sent = await session.send(Purge(batch, clean_reason, person), label=_("Erase content"))
+        is_committed = is_committed and not sent.is_pending
+        on_progress(start + len(batch))
+    return is_committed
+
+
+async def erase_names(session: Session, *, person: int, entries: Sequence[int], reason: str) -> bool:
+    """Replace a person's name and username with placeholders, then `erase` the entries that held them."""
+    command = PersonRename(person, erased_name(person), erased_username(person))
+    sent = await session.send(command, label=_("Change name and username"))
+    return await erase(session, entries=entries, reason=reason, person=person) and not sent.is_pending

@@ -1,0 +1,1 @@
+"""Client API for discussions between students and course staff."""

@@ -1,0 +1,482 @@
+"""Discussions between a student and course staff, and answers published to the whole class.
+
+Questions and replies are encrypted for the student and the staff, with context types `question` and `post`.
+The plaintext is [text, [[document, page, quote], ...]].
+"""
+
+import asyncio
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from msgspec.structs import asdict
+
+from lms_desktop.client.courses.course import get_course, list_courses
+from lms_desktop.client.courses.sources import Source, build_source, list_documents, to_citation
+from lms_desktop.client.encryption import (
+    POST,
+    QUESTION,
+    PostContent,
+    QuestionContent,
+    Recipient,
+    encrypt_item,
+)
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.files import printouts
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.tutor import conversations
+from lms_desktop.client.tutor.conversations import to_transcript_entries, to_transcript_quotes
+from lms_desktop.client.tutor.exchanges import Exchange
+from lms_desktop.i18n import _, format_integer
+from lms_desktop.school import deadlines, limits
+from lms_desktop.school.discussions import discussions as school_discussions
+from lms_desktop.school.discussions.discussions import (
+    Citation,
+    ClassAnswer,
+    ClassAnswerRow,
+    ClassAnswerWithdraw,
+    DiscussionCountsRow,
+    PostRow,
+    ReplySeen,
+    ThreadCreate,
+    ThreadPost,
+    ThreadResolve,
+    ThreadRow,
+    get_discussion_counts,
+    get_thread,
+    list_posts,
+    list_student_threads,
+    list_threads,
+    list_unanswered_counts,
+)
+from lms_desktop.school.encrypted_items import EncryptedRow
+from lms_desktop.school.tutor.tutor import DocumentRow
+
+PREVIEW_CHARS = 200
+MAX_SIMILAR_ANSWERS = 3
+_MIN_QUERY_STEMS = 2
+_MIN_OVERLAP = 0.4
+_STEM_LENGTH = 5  # prefix stemming: search, searches and searching all match
+_STOP_WORDS = frozenset(
+    re.findall(
+        r"\w+",
+        """
+    a about an and are as at be by can could did do does for from had has have how i if in into is it its me
+    must my no not of on one or our should so some than that the their them then there these they this to up
+    use used was we were what when where which who why will with would you your
+    """,
+    )
+)
+
+
+class ThreadSummary(ThreadRow):
+    """A discussion thread as shown in a list.
+
+    Attributes:
+        text: The start of the question, up to `PREVIEW_CHARS` characters.
+        age: How long it has been waiting, such as "3 days". Empty under a minute.
+        error: Why the question cannot be decrypted. If set, `text` is empty.
+    """
+
+    text: str
+    age: str
+    error: str
+
+
+@dataclass(frozen=True, slots=True)
+class Post:
+    """One message in a thread.
+
+    Attributes:
+        post: The ID of the reply or class answer. None for the opening question.
+        is_class_answer: The post was published to everyone in the course.
+        error: Why the post cannot be decrypted, if it cannot.
+    """
+
+    post: int | None
+    author: int
+    name: str
+    is_staff: bool
+    posted_ms: int
+    text: str
+    pages: tuple[Source, ...]
+    is_class_answer: bool = False
+    unread: bool = False
+    error: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class DiscussionThread:
+    """A question and its replies, oldest first.
+
+    Attributes:
+        conversation: The tutor conversation that the student linked to the question.
+        is_staff: The user teaches the whole course and so may publish a class answer.
+    """
+
+    summary: ThreadSummary
+    posts: tuple[Post, ...]
+    conversation: tuple[Exchange, ...]
+    is_staff: bool
+
+
+class PublishedAnswer(ClassAnswerRow):
+    """An answer published to the whole class, with its citations resolved."""
+
+    sources: tuple[Source, ...]
+
+
+async def list_own_threads(session: Session, *, course: int | None = None) -> tuple[ThreadSummary, ...]:
+    """Return the signed-in student's threads, most recently active first."""
+    rows = await session.query(list_student_threads, session.person.number)
+    rows = [row for row in rows if course in (None, row.course)]
+    return await _load_summaries(session, rows)
+
+
+async def list_course_threads(session: Session, *, course: int | None = None) -> tuple[ThreadSummary, ...]:
+    """Return the threads of one or all courses that the user teaches: unanswered first, then newest."""
+    taught = [
+        row.course for row in await list_courses(session) if row.teaches and course in (None, row.course)
+    ]
+    return await _load_summaries(session, await _query_threads(session, taught))
+
+
+async def list_unanswered_threads(session: Session, *, limit: int) -> tuple[ThreadSummary, ...]:
+    """Return the longest-waiting unanswered threads in the courses that the user teaches."""
+    waiting = await session.query(list_unanswered_counts, session.person.number)
+    rows = await _query_threads(session, [row.course for row in waiting])
+    return await _load_summaries(session, [row for row in rows if row.waiting is not None][:limit])
+
+
+async def load_thread(session: Session, *, question: int) -> DiscussionThread:
+    """Load and decrypt a thread with its replies, class answers and linked tutor conversation.
+
+    Raises:
+        InvalidInputError: It has not synced yet, or the user is neither its author nor course staff.
+    """
+    row = await _get_thread_row(session, question)
+    documents_by_id = await _load_documents(session, row.course)
+    (summary,) = await _load_summaries(session, [row])
+    rows: list[ThreadRow | PostRow] = [row, *await session.query(list_posts, question)]
+    decrypted = await _decrypt(session, row.author, [row], QuestionContent)
+    decrypted += await _decrypt(session, row.author, rows[1:], PostContent)
+    posts = [
+        _to_post(post_row, content, documents_by_id)
+        for post_row, content in zip(rows, decrypted, strict=True)
+    ]
+    for answer in await list_class_answers(session, course=row.course):
+        if answer.question == question:
+            posts.append(_class_answer_to_post(answer))
+    posts.sort(key=lambda post: post.posted_ms)
+    course = await get_course(session, row.course)
+    return DiscussionThread(
+        summary, tuple(posts), await _load_linked_exchanges(session, row), course.is_staff
+    )
+
+
+async def list_class_answers(session: Session, *, course: int | None = None) -> tuple[PublishedAnswer, ...]:
+    """Return the class answers of one course, or of all the user's courses, newest first."""
+    course_ids = [course] if course is not None else [row.course for row in await list_courses(session)]
+    answers = []
+    for course_id in course_ids:
+        documents_by_id = await _load_documents(session, course_id)
+        for row in await session.query(
+            school_discussions.list_class_answers, course_id, session.person.number
+        ):
+            answers.append(
+                PublishedAnswer(**asdict(row), sources=_resolve_citations(documents_by_id, row.pages))
+            )
+    return tuple(sorted(answers, key=lambda answer: answer.timestamp, reverse=True))
+
+
+async def load_counts(session: Session) -> DiscussionCountsRow:
+    """Return the user's numbers of unread replies and unanswered questions."""
+    (row,) = await session.query(get_discussion_counts, session.person.number)
+    return row
+
+
+async def ask_instructor(
+    session: Session,
+    *,
+    course: int,
+    assignment: int | None = None,
+    text: str,
+    conversation: bytes | None = None,
+    pages: Sequence[Source] = (),
+) -> WriteResult:
+    """Start a private thread, encrypted for the student and the course staff.
+
+    Args:
+        conversation: The ID of a tutor conversation to link.
+        pages: Passages of the course materials to cite.
+
+    Raises:
+        InvalidInputError: The text is empty or too long, or there are too many citations.
+        CommandRejectedError: The cluster rejected the command.
+    """
+    _validate_post(text, pages)
+    content = QuestionContent(text.strip(), tuple(map(to_citation, pages)))
+    staff = await session.decryptor.staff_recipient(course, session.person.number)
+    own = session.decryptor.own_recipient()
+    return await session.send(
+        lambda command_id: ThreadCreate(
+            course,
+            assignment,
+            conversation,
+            encrypt_item(
+                content, command_id.context(QUESTION, course, assignment or 0), staff=staff, student=own
+            ),
+        ),
+        label=_("Question to the instructor"),
+    )
+
+
+async def post_reply(
+    session: Session, *, question: int, text: str, pages: Sequence[Source] = ()
+) -> WriteResult:
+    """Add a private reply to a thread, as its student or as staff. Fails as `ask_instructor` does."""
+    row = await _get_thread_row(session, question)
+    _validate_post(text, pages)
+    content = PostContent(text.strip(), tuple(map(to_citation, pages)))
+    staff = await session.decryptor.staff_recipient(row.course, row.author)
+    own = row.author == session.person.number
+    student: Recipient = (
+        session.decryptor.own_recipient() if own else await session.decryptor.student_recipient(row.author)
+    )
+    return await session.send(
+        lambda command_id: ThreadPost(
+            question,
+            encrypt_item(
+                content, command_id.context(POST, row.course, row.assignment), staff=staff, student=student
+            ),
+        ),
+        label=_("Message to the instructor") if own else _("Reply to {name}").format(name=row.name),
+    )
+
+
+async def publish_class_answer(
+    session: Session,
+    *,
+    course: int,
+    assignment: int | None = None,
+    question: int | None = None,
+    title: str,
+    text: str,
+    pages: Sequence[Source] = (),
+) -> WriteResult:
+    """Publish an unencrypted answer to everyone in a course. Fails as `ask_instructor` does.
+
+    Args:
+        question: The thread that this answers, if any. Its author is not shown to the class.
+        title: The question as the class sees it.
+    """
+    _validate_post(text, pages)
+    command = ClassAnswer(
+        course, assignment, question, title.strip(), text.strip(), tuple(map(to_citation, pages))
+    )
+    return await session.send(command, label=_("Class answer: “{title}”").format(title=title.strip()))
+
+
+async def unpublish_class_answer(session: Session, *, answer: int) -> WriteResult:
+    """Hide a class answer from everyone.
+
+    Raises:
+        CommandRejectedError: The cluster rejected the command.
+    """
+    return await session.send(ClassAnswerWithdraw(answer), label=_("Class answer unpublished"))
+
+
+async def set_resolved(session: Session, *, question: int, resolved: bool = True) -> WriteResult:
+    """Mark a thread as needing no reply, or reopen it."""
+    label = _("Question resolved") if resolved else _("Question reopened")
+    return await session.send(ThreadResolve(question, resolved), label=label)
+
+
+async def mark_read(session: Session, *, item: int) -> None:
+    """Mark a class answer, or a reply and all earlier ones, as read. Does not wait for the commit."""
+    await session.send(ReplySeen(item), label=_("Reply marked as read"), wait_s=0)
+
+
+async def render_thread_pdf(session: Session, *, question: int) -> bytes:
+    """Render a thread as a PDF for printing. Fails as `load_thread` does."""
+    return await asyncio.to_thread(
+        printouts.render_transcript_pdf, await _build_transcript(session, question)
+    )
+
+
+async def _build_transcript(session: Session, question: int) -> printouts.Transcript:
+    thread = await load_thread(session, question=question)
+    summary = thread.summary
+    subject = summary.course_title + (f": {summary.assignment_title}" if summary.assignment_title else "")
+    entries = [_to_transcript_entry(post, session.zone) for post in thread.posts]
+    if thread.conversation:
+        entries.append(printouts.TranscriptEntry(_("Earlier conversation with the tutor"), ""))
+        entries += to_transcript_entries(thread.conversation, session.zone)
+    lines = ((_("School"), session.school), (_("Course"), subject), (_("Asked by"), summary.name))
+    return printouts.Transcript(_("Question to the instructor"), lines, tuple(entries))
+
+
+async def _query_threads(session: Session, taught: Sequence[int]) -> list[ThreadRow]:
+    """Return the courses' threads: unanswered ones by longest wait, then the rest, newest first."""
+    person = session.person.number
+    rows = [row for course in taught for row in await session.query(list_threads, course, person)]
+    return sorted(rows, key=lambda row: (row.waiting is None, row.waiting or -row.last_timestamp))
+
+
+async def _get_thread_row(session: Session, question: int) -> ThreadRow:
+    rows = await session.query(get_thread, question)
+    if not rows:
+        raise InvalidInputError(
+            _("This question has not synced to this computer yet."),
+            hint=_("Try again after this computer has synced."),
+        )
+    row = rows[0]
+    if row.author != session.person.number and not (await get_course(session, row.course)).teaches:
+        raise InvalidInputError(_("Only its author and course staff can view this question."))
+    return row
+
+
+async def _load_linked_exchanges(session: Session, row: ThreadRow) -> tuple[Exchange, ...]:
+    if row.conversation is None:
+        return ()
+    try:
+        conversation = await conversations.load_conversation(session, conversation=row.conversation)
+    except InvalidInputError:  # the exchanges are still in the outbox of the student's machine
+        return ()
+    return conversation.exchanges if conversation.first_exchange.author == row.author else ()
+
+
+async def _load_summaries(session: Session, rows: Sequence[ThreadRow]) -> tuple[ThreadSummary, ...]:
+    now = await session.now_ms()
+    decrypted: dict[int, QuestionContent | CannotDecryptError] = {}
+    for author in {row.author for row in rows}:
+        author_rows = [row for row in rows if row.author == author]
+        contents = await _decrypt(session, author, author_rows, QuestionContent)
+        decrypted.update(zip((row.question for row in author_rows), contents, strict=True))
+    return tuple(_to_summary(row, decrypted[row.question], now, session.zone) for row in rows)
+
+
+def _to_summary(
+    row: ThreadRow, decrypted: QuestionContent | CannotDecryptError, now: int, zone: str
+) -> ThreadSummary:
+    text = "" if isinstance(decrypted, CannotDecryptError) else decrypted.text
+    return ThreadSummary(
+        **asdict(row),
+        text=text if len(text) <= PREVIEW_CHARS else text[: PREVIEW_CHARS - 1] + "…",
+        age=_format_age(row.waiting if row.waiting is not None else row.timestamp, now, zone),
+        error=str(decrypted) if isinstance(decrypted, CannotDecryptError) else "",
+    )
+
+
+def _format_age(since: int, now: int, zone: str) -> str:
+    return deadlines.format_interval(since, now, zone) if now - since >= deadlines.MINUTE else ""
+
+
+async def _decrypt(
+    session: Session, student: int, rows: Sequence[EncryptedRow], kind: type[QuestionContent]
+) -> list[QuestionContent | CannotDecryptError]:
+    """Decrypt rows from one student's threads, as that student or as staff."""
+    await session.wait_for_keys()
+    if student != session.person.number:
+        return await session.decryptor.decrypt_all_as_staff(rows, kind)
+    return await asyncio.to_thread(session.decryptor.decrypt_all_as_student, rows, kind)
+
+
+def _to_post(
+    row: ThreadRow | PostRow,
+    decrypted: QuestionContent | CannotDecryptError,
+    documents_by_id: Mapping[int, DocumentRow],
+) -> Post:
+    content = QuestionContent("", ()) if isinstance(decrypted, CannotDecryptError) else decrypted
+    reply = row if isinstance(row, PostRow) else None
+    staff = reply is not None and reply.staff
+    return Post(
+        None if reply is None else reply.post,
+        row.author,
+        row.name,
+        staff,
+        row.timestamp,
+        content.text,
+        _resolve_citations(documents_by_id, content.pages),
+        False,
+        staff and reply is not None and reply.seen is None,
+        str(decrypted) if isinstance(decrypted, CannotDecryptError) else "",
+    )
+
+
+def _class_answer_to_post(answer: PublishedAnswer) -> Post:
+    return Post(
+        answer.answer,
+        answer.author,
+        answer.name,
+        True,
+        answer.timestamp,
+        f"{answer.title}\n\n{answer.text}",
+        answer.sources,
+        True,
+        answer.new,
+    )
+
+
+def _resolve_citations(
+    documents_by_id: Mapping[int, DocumentRow], pages: Sequence[Citation]
+) -> tuple[Source, ...]:
+    return tuple(
+        build_source(documents_by_id, page.document, page.page, page.quote, file=page.file) for page in pages
+    )
+
+
+async def _load_documents(session: Session, course: int) -> dict[int, DocumentRow]:
+    return {document.document: document for document in await list_documents(session, course=course)}
+
+
+def _validate_post(text: str, pages: Sequence[Source]) -> None:
+    if not text.strip():
+        raise InvalidInputError(_("The message is empty."), location="text", hint=_("Enter a message."))
+    if len(text) > limits.MAX_POST_LENGTH:
+        raise InvalidInputError(
+            _("The text is longer than {limit} characters.").format(
+                limit=format_integer(limits.MAX_POST_LENGTH)
+            ),
+            location="text",
+            hint=_("Shorten it and try again."),
+        )
+    if len(pages) > limits.MAX_CITATIONS:
+        raise InvalidInputError(
+            _("You can cite up to {limit} pages.").format(limit=limits.MAX_CITATIONS),
+            location="pages",
+            hint=_("Remove some and try again."),
+        )
+
+
+def _to_transcript_entry(post: Post, zone: str) -> printouts.TranscriptEntry:
+    heading = _("{name}, to the class, {time}") if post.is_class_answer else _("{name}, {time}")
+    heading = heading.format(name=post.name, time=deadlines.format_time_with_zone(post.posted_ms, zone))
+    unquoted = tuple(page for page in post.pages if not page.quote)
+    note = _("See {places}").format(places="; ".join(page.location for page in unquoted)) if unquoted else ""
+    quoted = to_transcript_quotes([page for page in post.pages if page.quote])
+    return printouts.TranscriptEntry(heading, post.error or post.text, quoted, note)
+
+
+def _stems(text: str) -> frozenset[str]:
+    """Return the stems of a text's words, without stop words."""
+    return frozenset(
+        word[:_STEM_LENGTH]
+        for word in re.findall(r"\w+", text.casefold())
+        if word not in _STOP_WORDS and len(word) > 1
+    )
+
+
+def find_similar_answers(query: str, answers: Sequence[PublishedAnswer]) -> tuple[PublishedAnswer, ...]:
+    """Return up to `MAX_SIMILAR_ANSWERS` class answers by word overlap with `query`, best first."""
+    query_stems = _stems(query)
+    if len(query_stems) < _MIN_QUERY_STEMS:
+        return ()
+    scored = []
+    for answer in answers:
+        title, text = _stems(answer.title), _stems(answer.text)
+        overlap = len(query_stems & title) + 0.5 * len(query_stems & (text - title))
+        if overlap / len(query_stems) >= _MIN_OVERLAP:
+            scored.append((overlap, answer))
+    scored.sort(key=lambda item: (-item[0], -item[1].timestamp))
+    return tuple(answer for _, answer in scored[:MAX_SIMILAR_ANSWERS])

@@ -1,0 +1,124 @@
+"""Tests submissions in a staff member's app, and fills the rubric of their draft grades."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+
+from lms_desktop.assessment.rubrics import Criterion, Rubric
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.errors import ClientError, SignedOutError
+from lms_desktop.client.grading.grades import GradingRow, load_grading_roster, open_submission
+from lms_desktop.client.grading.rubric_scores import manual_part
+from lms_desktop.client.grading.rubrics import save_criterion_scores
+from lms_desktop.client.programming.running import ProgramRunner, read_stored_program
+from lms_desktop.client.programming.suites import CRITERION_IDS
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.sandbox.autograder import CaseResult, CaseStatus, score
+
+_COMMENT_CHARS = 40
+"""Comments are padded, because nodes can see their length."""
+
+
+class AutogradeState(Enum):
+    """What became of a student's results."""
+
+    SAVED = auto()
+    MANUAL = auto()
+    KEPT = auto()
+    """This submission already has a different score, or an earlier version was graded by hand."""
+    NOT_SAVED = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class AutogradeLine:
+    """A student's results. `problem` says why there are none, or why they were not saved."""
+
+    row: GradingRow
+    state: AutogradeState
+    results: tuple[CaseResult, ...] = ()
+    problem: str = ""
+
+
+async def autograde_student(
+    session: Session, runner: ProgramRunner, row: GradingRow, rubric: Rubric
+) -> AutogradeLine:
+    """Test a student's current submission and save the scores. Raises only if nobody can be graded."""
+    assert row.current_version is not None
+    try:
+        files = await read_stored_program(await open_submission(session, version=row.current_version))
+    except SignedOutError:
+        raise
+    except ClientError as error:
+        return AutogradeLine(row, AutogradeState.MANUAL, problem=str(error))
+    line = AutogradeLine(row, AutogradeState.NOT_SAVED, tuple(await runner.test(files)))
+    return await save_results(session, line, rubric)
+
+
+async def save_results(
+    session: Session, line: AutogradeLine, rubric: Rubric, *, overwrite: bool = False
+) -> AutogradeLine:
+    """Fill the tests' criteria in a draft, and return the line with its new state.
+
+    `overwrite` replaces the scores that would otherwise be `AutogradeState.KEPT`.
+    """
+    try:
+        return replace(line, state=await _save(session, line, rubric, overwrite))
+    except SignedOutError:
+        raise
+    except ClientError as error:
+        return replace(line, state=AutogradeState.NOT_SAVED, problem=str(error))
+
+
+async def _save(session: Session, line: AutogradeLine, rubric: Rubric, overwrite: bool) -> AutogradeState:
+    assignment = line.row.assignment
+    roster = await load_grading_roster(session, assignment=assignment, students=[line.row.student])
+    row = next((row for row in roster.rows if row.submission == line.row.submission), None)
+    if row is None:
+        raise ClientError(_("The submission has changed."), hint=_("Autograde again."))
+    if row.decryption_error:
+        raise ClientError(row.decryption_error)
+    grade, scores, has_conflict = row.latest_grade or GradeContent(), {}, False
+    if row.is_outdated:  # saving would pass the whole grade off as one for the new version
+        grade, has_conflict = GradeContent(), row.has_local_draft or _has_manual_grading(grade)
+    for criterion, results in _by_criterion(line.results, rubric).items():
+        points = score(results, criterion.points)
+        selections = grade.rubric.selections(criterion) if grade.rubric else []
+        existing = {selection.score(criterion) for selection in selections} - {None}
+        is_graded = bool(existing) or grade.points is not None
+        if points is not None or not is_graded:
+            has_conflict |= is_graded and existing != {points}
+            scores[criterion.id] = points, format_pass_count(results).ljust(_COMMENT_CHARS)
+    if scores and has_conflict and not overwrite:
+        return AutogradeState.KEPT
+    if scores:
+        await save_criterion_scores(session, assignment=assignment, row=row, rubric=rubric, scores=scores)
+    return AutogradeState.MANUAL if total_points(line.results, rubric) is None else AutogradeState.SAVED
+
+
+def _has_manual_grading(grade: GradeContent) -> bool:
+    manual, adjustment = manual_part(grade)
+    scored = {entry.criterion for entry in grade.scores if entry.selection}
+    return bool(adjustment or not manual.is_blank or scored.difference(CRITERION_IDS.values()))
+
+
+def _by_criterion(results: Sequence[CaseResult], rubric: Rubric) -> dict[Criterion, list[CaseResult]]:
+    return {
+        criterion: group
+        for criterion in rubric.criteria
+        if (group := [result for result in results if CRITERION_IDS[result.case.hidden] == criterion.id])
+    }
+
+
+def total_points(results: Sequence[CaseResult], rubric: Rubric) -> int | None:
+    """Return the hundredths of a point that results earn in a rubric, or None if a person must grade."""
+    points = [score(group, criterion.points) for criterion, group in _by_criterion(results, rubric).items()]
+    return None if not points or None in points else sum(filter(None, points))
+
+
+def format_pass_count(results: Sequence[CaseResult]) -> str:
+    """Return a localised summary such as "3 of 4 tests passed"."""
+    if any(result.status is CaseStatus.UNSUPPORTED for result in results):
+        return _("Could not be tested automatically")
+    text = ngettext("{passed} of {total} test passed", "{passed} of {total} tests passed", len(results))
+    return text.format(passed=sum(result.passed for result in results), total=len(results))

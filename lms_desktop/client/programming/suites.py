@@ -1,0 +1,111 @@
+"""Saves and loads an assignment's tests, and keeps their rubric criteria up to date."""
+
+import re
+
+from lms_desktop.assessment.code_tests import MAX_SUITE_BYTES, MAX_TESTS, CaseKind, CodeTestSuite
+from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.grades import GradingRoster
+from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.grading.rubrics import check_rubric, save_rubric
+from lms_desktop.client.records import load_record, read_blob, save_record, upload_blob
+from lms_desktop.client.session import Role, Session, WriteResult
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import Assignment, GradingType
+from lms_desktop.school.programming.code_tests import StaffCodeTests, VisibleCodeTests
+from lms_desktop.wire import decode, encode
+
+CRITERION_IDS = {False: 0x7E570001, True: 0x7E570002}
+"""The rubric criteria of the tests, by `CodeTest.hidden`."""
+_FILE_NAME = re.compile(r"\w[\w .-]*")
+
+
+def check_suite(suite: CodeTestSuite) -> None:
+    """Raise `InvalidInputError` if a suite cannot be run or stored."""
+    if len(suite.cases) > MAX_TESTS or len(encode(suite)) > MAX_SUITE_BYTES:
+        hint = _("Use at most {count} tests and {size} kB.")
+        raise InvalidInputError(
+            _("The tests are too large."), hint=hint.format(count=MAX_TESTS, size=MAX_SUITE_BYTES // 1000)
+        )
+    if not (_FILE_NAME.fullmatch(suite.script) and suite.script.endswith(".py")):
+        raise InvalidInputError(_("Enter the name of the program's file, such as main.py."))
+    names: set[str] = set()
+    for case in suite.cases:
+        if not case.name or case.name in names:
+            raise InvalidInputError(_("Give each test and file a name of its own."), location=case.name)
+        names.add(case.name)
+        if case.kind is CaseKind.UNIT and not re.fullmatch(r"test_[\w-]*\.py", case.name):
+            raise InvalidInputError(_("Name unit test files like test_main.py."), location=case.name)
+        if case.kind is not CaseKind.OUTPUT and not _FILE_NAME.fullmatch(case.name):
+            raise InvalidInputError(_("“{name}” is not a valid file name.").format(name=case.name))
+        if case.kind is CaseKind.SUPPORT and case.name == suite.script:
+            message = _("This support file would replace the students' programs. Rename it.")
+            raise InvalidInputError(message, location=case.name)
+
+
+async def save_suite(
+    session: Session, suite: CodeTestSuite, content: Assignment, *, course: int, assignment: int
+) -> WriteResult:
+    """Save the tests, publish the visible ones and update the rubric. Follow it with `save_rescored_drafts`.
+
+    Raises:
+        InvalidInputError: See `check_suite` and `check_rubric`.
+        CommandRejectedError: The user is not an instructor of the course.
+    """
+    check_suite(suite)
+    current = await load_rubric(session, course=course, assignment=assignment) or Rubric()
+    rubric = fit_rubric(current, suite, content)
+    check_rubric(rubric)
+    for record in (
+        StaffCodeTests(await upload_blob(session, encode(suite))),
+        VisibleCodeTests(await upload_blob(session, encode(suite.for_students()))),
+    ):
+        result = await save_record(session, record, course=course, assignment=assignment)
+    if rubric != current:
+        await save_rubric(session, course=course, assignment=assignment, rubric=rubric)
+    return result
+
+
+async def load_suite(session: Session, *, course: int, assignment: int) -> CodeTestSuite:
+    """Return the tests that the user may see, which may be none. Raises like `load_record`."""
+    kind = VisibleCodeTests if session.person.role is Role.STUDENT else StaffCodeTests
+    record = await load_record(session, kind, course=course, assignment=assignment)
+    if record is None:
+        return CodeTestSuite()
+    assert isinstance(record.content, VisibleCodeTests | StaffCodeTests)
+    return decode(CodeTestSuite, await read_blob(session, record.content.blob), limit=MAX_SUITE_BYTES)
+
+
+def fit_rubric(rubric: Rubric, suite: CodeTestSuite, content: Assignment) -> Rubric:
+    """Give the visible and the hidden tests one criterion each, if they are worth points.
+
+    They share the assignment's points that the other criteria leave. If none are left, they are not scaled.
+    """
+    criteria = {criterion.id: criterion for criterion in rubric.criteria}
+    cases = [case for case in suite.cases if case.is_scored and content.grading is GradingType.POINTS]
+    total = sum(case.points for case in cases)
+    taken = sum(other.points for other in rubric.criteria if other.id not in CRITERION_IDS.values())
+    available = content.points - taken if total and content.points > taken else total
+    visible = total and round(available * sum(case.points for case in cases if not case.hidden) / total)
+    for number, default_title, points in (
+        (CRITERION_IDS[False], _("Visible tests"), visible),
+        (CRITERION_IDS[True], _("Hidden tests"), available - visible),
+    ):
+        if points:
+            title = criteria[number].title if number in criteria else default_title
+            criteria[number] = Criterion(number, title, CriterionKind.POINTS, points)
+        else:
+            criteria.pop(number, None)
+    return Rubric(tuple(criteria.values()))
+
+
+async def prepare_rubric(session: Session, suite: CodeTestSuite, roster: GradingRoster) -> Rubric:
+    """Return the rubric to autograde with. For an instructor, first refit one that no longer adds up."""
+    row = roster.row
+    current = await load_rubric(session, course=row.course, assignment=row.assignment) or Rubric()
+    fitted = fit_rubric(current, suite, row.content)
+    before, after = ({criterion.id for criterion in rubric.criteria} for rubric in (current, fitted))
+    if (before, current.points) == (after, fitted.points) or not roster.course.is_staff:
+        return current
+    await save_rubric(session, course=row.course, assignment=row.assignment, rubric=fitted)
+    return fitted

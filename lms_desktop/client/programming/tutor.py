@@ -1,0 +1,46 @@
+"""Turns a failed test into a question for the tutor."""
+
+from lms_desktop.assessment.code_tests import CaseKind
+from lms_desktop.client.drafts import TextDraft, run_draft_io
+from lms_desktop.client.session import Session
+from lms_desktop.client.tutor.tutor import question_draft_names
+from lms_desktop.documents.text.encoding import decode_text
+from lms_desktop.formats.tracebacks import find_traceback
+from lms_desktop.i18n import _
+from lms_desktop.sandbox.autograder import CaseResult, CaseStatus
+from lms_desktop.trust.tutor_messages import MAX_ATTACHED_TEXT_LENGTH
+
+
+async def draft_question(
+    session: Session, result: CaseResult, source: bytes, *, course: int, assignment: int
+) -> None:
+    """Attach a failure and the program to the student's unsent question. Nothing is sent.
+
+    They replace an earlier failure, and follow anything else that the student has attached.
+    """
+    parts = []
+    if result.case.kind is CaseKind.OUTPUT:
+        texts = {
+            _("Input"): result.case.text,
+            _("Expected output"): result.case.expected,
+            _("Actual output"): result.output,
+        }
+        parts = [f"{title}:\n{text.rstrip()[:400]}" for title, text in texts.items()]
+    message = result.message[-1_200:]
+    # The tutor recognises a failure by the name of its exception.
+    if result.status is CaseStatus.TIMEOUT:
+        message = f"TimeoutError: {result.title[:200]}"
+    elif result.status is CaseStatus.FAILED and find_traceback(message) is None:
+        message = f"{message}\nAssertionError: {result.title[:200]}".strip()
+    failure = "\n\n".join(["", *parts, message])
+    question, attachment = question_draft_names(course, assignment)
+    draft = await run_draft_io(session.drafts.load, attachment, TextDraft)
+    own_work = draft.text if draft and find_traceback(draft.text) is None else ""
+    work = f"{own_work}\n\n{decode_text(source) or ''}"
+    attached = work[: max(len(own_work), MAX_ATTACHED_TEXT_LENGTH - len(failure))] + failure
+    await run_draft_io(
+        session.drafts.save, attachment, TextDraft(attached[:MAX_ATTACHED_TEXT_LENGTH].strip())
+    )
+    if await run_draft_io(session.drafts.load, question, TextDraft) is None:
+        text = _("Why does my program fail the test “{name}”?").format(name=result.title[:200])
+        await run_draft_io(session.drafts.save, question, TextDraft(text))

@@ -1,1 +1,0 @@
-"""Asking for help: tutor conversations and settings, and discussions with course staff."""

@@ -1,0 +1,171 @@
+"""Reads and changes a course's question bank."""
+
+import asyncio
+import secrets
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from itertools import accumulate
+from typing import Final, NamedTuple
+
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.quiz import MAX_BANK_ITEMS
+from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidInputError
+from lms_desktop.client.records import delete_records, load_records, read_blob, save_record, upload_blob
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.i18n import _, format_integer
+from lms_desktop.school.quizzes.bank import MAX_INLINE_BYTES, BankBatch, BankRevision, BankRevisions
+from lms_desktop.school.records import RecordRow
+from lms_desktop.wire import WireError, decode, encode
+
+MAX_BANK_BYTES: Final = 200_000_000
+"""Of all current questions with their images, which the app holds in memory."""
+
+
+class BankQuestion(NamedTuple):
+    """A question with what lists need, computed once. `size` is in bytes."""
+
+    question: int
+    item: QuizItem
+    title: str
+    search_text: str
+    size: int
+
+
+class _LoadedBatch(NamedTuple):
+    row: RecordRow
+    revisions: BankRevisions
+
+
+def random_id() -> int:
+    return secrets.randbits(62) + 1
+
+
+class ItemBank:
+    """One course's questions, decrypted. `load` fetches only the batches that are new.
+
+    Attributes:
+        questions: By ID, oldest first.
+    """
+
+    def __init__(self, session: Session, course: int) -> None:
+        self.session, self.course = session, course
+        self.questions: dict[int, BankQuestion] = {}
+        self._batches: dict[int, _LoadedBatch] = {}
+        self._latest: dict[int, BankRevision] = {}
+        self._lock = asyncio.Lock()
+
+    @property
+    def items(self) -> dict[int, QuizItem]:
+        return {key: question.item for key, question in self.questions.items()}
+
+    @property
+    def categories(self) -> list[str]:
+        """Every category in use and its parents, sorted."""
+        paths = {question.item.category for question in self.questions.values()} - {""}
+        return sorted({parent for path in paths for parent in accumulate(path.split("/"), "{}/{}".format)})
+
+    async def load(self) -> None:
+        """Bring `questions` up to date. Raises `ClientError` if a batch is unavailable."""
+        async with self._lock:
+            batches = {}
+            for record in await load_records(self.session, BankBatch, course=self.course):
+                cached = self._batches.get(record.row.slot)
+                batches[record.row.slot] = _LoadedBatch(
+                    record.row, cached.revisions if cached else await self._read(record.content)
+                )
+            if batches.keys() != self._batches.keys():
+                self._latest, self.questions = await asyncio.to_thread(self._merge, batches)
+            self._batches = batches
+
+    async def _read(self, batch: BankBatch) -> BankRevisions:
+        data = await read_blob(self.session, batch.blob) if batch.blob else batch.inline
+        try:
+            revisions: BankRevisions = decode(BankRevisions, data, limit=2 * MAX_BANK_BYTES)
+        except WireError as error:
+            raise CannotDecryptError(
+                _("Some questions cannot be read."), hint=_("Update the app, or contact an administrator.")
+            ) from error
+        return revisions
+
+    def _merge(
+        self, batches: dict[int, _LoadedBatch]
+    ) -> tuple[dict[int, BankRevision], dict[int, BankQuestion]]:
+        revisions = (revision for slot in sorted(batches) for revision in batches[slot].revisions)
+        latest = {
+            revision.question: revision
+            for revision in sorted(revisions, key=lambda revision: (revision.question, revision.version))
+        }
+        questions = {}
+        for key, revision in latest.items():
+            if (item := revision.item) is not None:
+                questions[key] = (
+                    self.questions[key]
+                    if self._latest.get(key) is revision
+                    else BankQuestion(
+                        key,
+                        item,
+                        item.title,
+                        f"{item.name} {item.category} {item.text}".casefold(),
+                        len(encode(item)),
+                    )
+                )
+        return latest, questions
+
+    async def add(self, items: Sequence[QuizItem]) -> tuple[list[int], WriteResult]:
+        """Add valid questions, all or none, and return their IDs. Raises like `change`."""
+        first = (await self.session.now_ms() << 20) + secrets.randbits(19)  # IDs sort by creation time
+        added = dict(enumerate(items, first))
+        return list(added), await self.change(added)
+
+    async def change(self, items: Mapping[int, QuizItem | None]) -> WriteResult:
+        """Replace questions by ID in one command. None deletes a question.
+
+        Raises:
+            InvalidInputError: The bank would be too large.
+            CommandRejectedError: The user is not an instructor of the course.
+        """
+        await self.load()
+        now = await self.session.now_ms()
+        revisions = [
+            BankRevision(key, max(now, self._latest[key].version + 1) if key in self._latest else now, item)
+            for key, item in items.items()
+        ]
+        data = await asyncio.to_thread(encode, revisions)
+        kept = [question.size for key, question in self.questions.items() if key not in items]
+        is_full = len(kept) + len(items) > MAX_BANK_ITEMS or sum(kept) + len(data) > MAX_BANK_BYTES
+        if len(items) > MAX_BANK_ITEMS or (is_full and any(items.values())):
+            raise InvalidInputError(
+                _("A question bank holds up to {count} questions and {size} MB.").format(
+                    count=format_integer(MAX_BANK_ITEMS), size=MAX_BANK_BYTES // 1_000_000
+                ),
+                hint=_("Delete questions that you no longer need, or import fewer."),
+            )
+        batch = (
+            BankBatch(data)
+            if len(data) <= MAX_INLINE_BYTES
+            else BankBatch(blob=await upload_blob(self.session, data=data))
+        )
+        result = await save_record(self.session, batch, course=self.course, slot=random_id())
+        if not result.is_pending:
+            with suppress(ClientError):  # the change is saved, and the next one tidies up
+                await self.load()
+                await self._delete_superseded()
+        return result
+
+    async def _delete_superseded(self) -> None:
+        """Delete batches that no longer matter. A deletion marker matters while it hides an older version."""
+        versions = Counter(
+            revision.question for batch in self._batches.values() for revision in batch.revisions
+        )
+        rows = [
+            batch.row
+            for batch in self._batches.values()
+            if not any(
+                self._latest[revision.question] is revision
+                and (revision.item or versions[revision.question] > 1)
+                for revision in batch.revisions
+            )
+        ]
+        if rows:
+            await delete_records(self.session, rows)

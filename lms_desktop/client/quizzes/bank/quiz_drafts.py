@@ -1,0 +1,52 @@
+"""Saves and publishes quiz drafts."""
+
+import asyncio
+import secrets
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.quiz import QuizKey, QuizPlan, build_quiz
+from lms_desktop.client.errors import ClientError, InvalidInputError, as_input_error
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.publishing import publish_quiz
+from lms_desktop.client.records import save_record
+from lms_desktop.client.session import WriteResult
+from lms_desktop.i18n import _, format_integer
+from lms_desktop.school import limits
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.quizzes.bank import QuizDraft
+
+
+async def build_key(bank: ItemBank, plan: QuizPlan) -> QuizKey:
+    """Build a quiz from the bank's current questions. Raises `InvalidInputError` if that is not possible."""
+    await bank.load()
+    with as_input_error():
+        return await asyncio.to_thread(build_quiz, plan, bank.items, secrets.token_bytes())
+
+
+async def save_quiz_draft(bank: ItemBank, slot: int, draft: QuizDraft) -> WriteResult:
+    """Store a draft, which need not be complete. `slot` identifies it within the course."""
+    if len(draft.text) > limits.MAX_TEXT_LENGTH:
+        raise InvalidInputError(
+            _("The instructions are too long."), hint=_("Move part of them to a text-only question.")
+        )
+    return await save_record(bank.session, draft, course=bank.course, slot=slot)
+
+
+async def publish_quiz_draft(bank: ItemBank, slot: int, draft: QuizDraft) -> int:
+    """Save a draft, publish it as a new assignment and return that assignment's ID."""
+    key = await build_key(bank, draft.plan)
+    if not 0 < key.points <= limits.MAX_POINTS:
+        raise InvalidInputError(
+            _("A quiz must be worth more than 0 and at most {points} points.").format(
+                points=format_integer(limits.MAX_POINTS // 100)
+            ),
+            hint=_("Change the points of its questions."),
+        )
+    await save_quiz_draft(bank, slot, draft)
+    content = Assignment(draft.title, draft.text, None, draft.due, bank.session.zone, key.points)
+    assignment = await publish_quiz(bank.session, bank.course, content, key)
+    with suppress(ClientError):  # reporting a failure now would invite publishing twice
+        await save_quiz_draft(bank, slot, replace(draft, published_as=assignment))
+    return assignment

@@ -1,0 +1,1 @@
+"""Client API for tutor conversations and settings."""

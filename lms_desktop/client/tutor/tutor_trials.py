@@ -1,0 +1,113 @@
+"""Lets staff test a course's tutor. Trial questions are handled like students' but never stored."""
+
+import asyncio
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+
+from lms_desktop.client.encryption import ExchangeContent
+from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError, file_read_error
+from lms_desktop.client.files.csv_export import save_csv
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.tutor import safety
+from lms_desktop.client.tutor.exchanges import Exchange, ExchangeHeader
+from lms_desktop.client.tutor.tutor import TutorAnswered, TutorFailed, TutorRequest
+from lms_desktop.documents.text.markup import message_to_plain_text
+from lms_desktop.formats.csv_table import CsvFormatError
+from lms_desktop.i18n import _
+from lms_desktop.protocol.question_lists import (
+    VERDICT_LABELS,
+    TrialQuestion,
+    read_questions,
+    validate_questions,
+)
+from lms_desktop.trust.tutor_messages import TutorQuestion
+
+TrialResult = tuple[TrialQuestion, Exchange]
+CSV_COLUMNS = ("question", "previous", "verdict", "reason", "quotes", "answer")
+
+
+class _TrialRequest(TutorRequest):
+    """A request that is not stored and whose history is at most one preceding question."""
+
+    def __init__(
+        self, session: Session, course: int, assignment: int | None, question: TrialQuestion
+    ) -> None:
+        super().__init__(session, course, assignment, b"", question.question, False)
+        self._previous = question.previous
+
+    async def _load_history(self) -> list[tuple[str, str]]:
+        return [(self._previous, "")] if self._previous else []
+
+    async def _store(
+        self, header: ExchangeHeader, question: TutorQuestion, content: ExchangeContent
+    ) -> tuple[WriteResult | None, str]:
+        return None, ""
+
+
+async def read_questions_csv(path: Path) -> str:
+    """Read a CSV file of trial questions and return them in the text format of `parse_questions`.
+
+    Raises:
+        InvalidFileError: The file is unreadable or malformed.
+    """
+    try:
+        questions = await asyncio.to_thread(read_questions, path)
+    except OSError as error:
+        raise file_read_error(path.name, error) from error
+    except CsvFormatError as error:
+        raise InvalidFileError(str(error), location=path.name) from error
+    return "\n".join("\t".join(filter(None, question)) for question in questions)
+
+
+def parse_questions(text: str) -> list[TrialQuestion]:
+    """Parse one trial question per line, each optionally followed by a tab and the preceding question.
+
+    Raises:
+        InvalidInputError: The list is not valid.
+    """
+    lines = (line.partition("\t") for line in text.splitlines())
+    questions = [TrialQuestion(question.strip(), previous.strip()) for question, _tab, previous in lines]
+    try:
+        return validate_questions([trial for trial in questions if trial.question])
+    except CsvFormatError as error:
+        raise InvalidInputError(str(error), location="questions") from error
+
+
+async def try_question(
+    session: Session, *, course: int, assignment: int | None, question: TrialQuestion
+) -> Exchange:
+    """Ask a trial question and return the exchange. If it is unfinished, its `reason` says why.
+
+    Raises:
+        ClientError: The tutor is busy, or the request failed to start; see `TutorRequest`.
+    """
+    detected = asyncio.Event()
+    await safety.check_message(session, question.question, detected.set)
+    exchange: Exchange | None = None
+    async for update in _TrialRequest(session, course, assignment, question):
+        if isinstance(update, TutorAnswered | TutorFailed):
+            exchange = update.exchange
+    if exchange is None:
+        raise ClientError(_("The tutor is busy."), hint=_("Try again in a few minutes."))
+    if detected.is_set():
+        note = _("Students see the safety message first and are not shown a refusal.")
+        return replace(exchange, reason=f"{note} {exchange.reason}".strip())
+    return exchange
+
+
+async def export_results(path: Path, results: Iterable[TrialResult]) -> Path:
+    """Write trial results as CSV and return the path written.
+
+    Raises:
+        FileWriteError: The file could not be written.
+    """
+    return await save_csv(path, CSV_COLUMNS, [_to_csv_row(*result) for result in results])
+
+
+def _to_csv_row(question: TrialQuestion, exchange: Exchange) -> tuple[str, ...]:
+    quotes = "\n".join(
+        f"{source.location}: “{message_to_plain_text(source.quote)}”" for source in exchange.sources
+    )
+    answer = "" if exchange.is_extractive else message_to_plain_text(exchange.text)
+    return (*question, VERDICT_LABELS[exchange.status], exchange.reason, quotes, answer)

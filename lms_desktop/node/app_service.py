@@ -1,0 +1,302 @@
+"""Wires up the outbox and blob components, and serves apps' queries, writes and blob requests."""
+
+import asyncio
+from collections.abc import Coroutine, Sequence
+
+from lms_desktop.errors import Text, translatable
+from lms_desktop.node.blobs.reconciler import BlobReconciler, RequiredBlobs
+from lms_desktop.node.blobs.store import BlobStore
+from lms_desktop.node.blobs.swarm import Swarm
+from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.node.consensus.proposals import ProposalRouter
+from lms_desktop.node.errors import RequestRejectedError
+from lms_desktop.node.latest_values.service import LatestValueService
+from lms_desktop.node.ledger.erasure import attached_blob
+from lms_desktop.node.ledger.ledger import EntryOutcome
+from lms_desktop.node.outbox.blob_replicator import BlobReplicator
+from lms_desktop.node.outbox.dispatcher import OutboxDispatcher
+from lms_desktop.node.outbox.hinted_handoff import HintedHandoff
+from lms_desktop.node.outbox.orphans import OrphanTracker
+from lms_desktop.node.outbox.outbox import Outbox
+from lms_desktop.node.outbox.outbox_db import Item
+from lms_desktop.node.purge_cleaner import PurgeCleaner
+from lms_desktop.node.query_service import QueryService
+from lms_desktop.node.receipts.claimer import ReceiptClaimer
+from lms_desktop.node.receipts.service import ReceiptService
+from lms_desktop.node.scheduled_publisher import ScheduledPublisher
+from lms_desktop.node.transport.cluster_file import LocalMachine
+from lms_desktop.node.transport.local_server import LocalServer
+from lms_desktop.node.tutoring.service import TutorService
+from lms_desktop.protocol import local
+from lms_desktop.protocol.consensus import Entry
+from lms_desktop.protocol.local import ItemState, OutboxItem
+from lms_desktop.school.changes import ChangeScope, ChangeSet
+from lms_desktop.school.courses.materials import current_manifests, material_manifests
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.quizzes.quizzes import current_quiz_manifests
+from lms_desktop.school.records import linked_blob_manifests
+from lms_desktop.school.rules import has_trait
+from lms_desktop.school.schema import Trait
+from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
+from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.manifest import Manifest
+
+_BLOB_CHANGES = (
+    Changes.MATERIALS | Changes.ASSIGNMENTS | Changes.SUBMISSIONS | Changes.DRAFTS | Changes.MACHINES
+)
+
+
+class AppService:
+    """Owns the node's write path and blob replication. Create it on the event loop, then `start` it.
+
+    The caller opens `outbox` and `store`, because either may raise an alarm before this service exists.
+    `tutoring` is notified of ledger changes and purges.
+    """
+
+    def __init__(
+        self,
+        me: LocalMachine,
+        host: RaftHost,
+        server: LocalServer,
+        store: BlobStore,
+        outbox: Outbox,
+        tutoring: TutorService,
+    ) -> None:
+        self._host = host
+        self._ledger = host.ledger
+        self._db = db = host.ledger.db
+        self._server = server
+        self._store = store
+        self._outbox = outbox
+        self._tutoring = tutoring
+        self._online = online = host.transport.online_peers
+        self._swarm = swarm = Swarm(store, host.transport)
+        self._receipts = ReceiptService(me, host, outbox)
+        self._replicator = replicator = BlobReplicator(
+            me, host, store, swarm, outbox, self._receipts, self._publish_item
+        )
+        self._orphans = OrphanTracker(me, host, outbox, server)
+        self.proposals = ProposalRouter(host)
+        self._dispatcher = OutboxDispatcher(outbox, host, self.proposals, replicator, self._publish_item)
+        self.reconciler = BlobReconciler(store, swarm, self._required_blobs, self._referenced, online)
+        self._purge_cleaner = PurgeCleaner(
+            db, store, outbox, self.reconciler, self._referenced, replicator.cancel, tutoring.clear_index
+        )
+        self._handoff = HintedHandoff(host, swarm, outbox, self.proposals, replicator, self._publish_item)
+        self.scheduled_publisher = ScheduledPublisher(me, host, store, swarm, self.proposals)
+        self._receipt_claimer = ReceiptClaimer(me, host, outbox, self.proposals)
+        self._queries = QueryService(host)
+        self.latest_values = LatestValueService(me, host, server, store, swarm, self._referenced)
+        self._register_handlers(server)
+        host.on_applied(self._on_applied)
+
+    def start(self) -> None:
+        """Start all components, resuming work from the previous boot."""
+        self._orphans.start()
+        self._replicator.start(self._orphans.blocks)
+        self._dispatcher.start()
+        self._dispatcher.resume()
+        self.reconciler.start()
+        self._handoff.start()
+        self.latest_values.start()
+        self._purge_cleaner.start()
+        self._receipt_claimer.start()
+
+    async def close(self) -> None:
+        """Stop all components. Pending work resumes at the next boot."""
+        await self._queries.close()
+        await self._orphans.close()
+        await self._receipt_claimer.close()
+        await self.scheduled_publisher.close()
+        await self._handoff.close()
+        await self.latest_values.close()
+        self._dispatcher.close()
+        await self._purge_cleaner.close()
+        await self._replicator.close()
+        await self.reconciler.close()
+        await self._swarm.close()
+        await self._outbox.close()
+
+    @property
+    def store_full_reason(self) -> Text:
+        """Why the blob store is out of space, or "" if it is not."""
+        return self._store.full_reason
+
+    def unsynced_count(self) -> int:
+        """Count the items that would be lost or late if this disk were rolled back now.
+
+        These are pending items, and accepted ones whose blob is on fewer than two storage nodes, including
+        this one.
+        """
+        others = self._replicator.other_storage_nodes()
+        required_copies = min(1 if self._ledger.is_storage_node(self._host.machine) else 2, len(others))
+        return sum(_is_unsynced(item, required_copies) for item in self._outbox.items.values())
+
+    # --- Requests from apps ---
+
+    def _register_handlers(self, server: LocalServer) -> None:
+        server.register(local.RunQuery, self._queries.run)
+        server.register(local.FetchRows, self._queries.fetch)
+        server.register(local.ActivateCourses, self._activate_courses)
+        server.register(
+            local.GetClusterTime, lambda _request: self._host.health.clock.time_of(self._host.leader)
+        )
+        server.register(local.GetEntry, self._entry)
+        server.register(local.GetCommandResult, self._command_result)
+        server.register(local.Submit, self._submit)
+        server.register(local.Drop, lambda request: _saved_record(self._dispatcher.drop(request.envelope)))
+        server.register(local.ListOutbox, self._items)
+        server.register(local.GetEnvelope, self._envelope)
+        server.register(local.GetReceipt, self._receipt)
+        server.register(local.ListEarlierReceipts, self._earlier_receipts)
+        server.register(local.PutManifest, self._put_manifest)
+        server.register(local.PutChunk, self._put_chunk)
+        server.register(
+            local.FetchManifest, lambda request: self._swarm.fetch_manifest(request.digest, self._online)
+        )
+        server.register(
+            local.FetchChunk, lambda request: self._swarm.fetch_chunk(request.digest, self._online)
+        )
+        server.register(local.ListStorageSpace, lambda _request: self._replicator.free_space())
+
+    def _entry(self, request: local.GetEntry) -> local.CommittedEntry | None:
+        outcome = self._ledger.outcome_at(request.index)
+        position = self._ledger.position_at(request.index)
+        if position is None or outcome is None:
+            return None
+        voters = tuple(map(tuple, self._ledger.voters_since(request.index)))
+        return local.CommittedEntry(*position, *outcome, voters)
+
+    def _activate_courses(self, request: local.ActivateCourses) -> None:
+        self._tutoring.activate(request.courses)
+        self.reconciler.wake()
+
+    def _command_result(self, request: local.GetCommandResult) -> local.CommandResult | None:
+        outcome = self._ledger.outcome(*request.key)
+        return (
+            None if outcome is None else local.CommandResult(outcome.index, outcome.code, outcome.timestamp)
+        )
+
+    def _submit(self, request: local.Submit) -> Coroutine[None, None, OutboxItem]:
+        if request.manifest is not None:
+            return self._submit_file(request, request.manifest)
+        return _saved_record(self._dispatcher.submit(request.envelope, None, request.label))
+
+    async def _submit_file(self, request: local.Submit, manifest: bytes) -> OutboxItem:
+        if (attached_blob(Envelope.parse(request.envelope)) or (None,))[0] != manifest:
+            raise RequestRejectedError(
+                "malformed", translatable("The attached file does not match the request")
+            )
+        if await asyncio.to_thread(self._missing, manifest):
+            raise RequestRejectedError(
+                "missing_chunks",
+                translatable("The file was only partly saved on this computer"),
+                hint=translatable("Choose the file again."),
+            )
+        return await _saved_record(self._dispatcher.submit(request.envelope, manifest, request.label))
+
+    async def _items(self, request: local.ListOutbox) -> tuple[OutboxItem, ...]:
+        return tuple(item.as_record() for item in await self._outbox.list_items(request.author))
+
+    def _envelope(self, request: local.GetEnvelope) -> bytes | None:
+        item = self._outbox.items.get(request.key)
+        return None if item is None else item.envelope.raw
+
+    async def _receipt(self, request: local.GetReceipt) -> local.SignedReceipt | None:
+        stored = await self._replicator.receipt(request.key)
+        return None if stored is None else local.SignedReceipt(*stored)
+
+    async def _earlier_receipts(self, request: local.ListEarlierReceipts) -> tuple[bytes, ...]:
+        return tuple(await self._outbox.earlier_receipts(request.author, request.start))
+
+    async def _put_manifest(self, request: local.PutManifest) -> tuple[bytes, ...]:
+        manifest = Manifest.decode(request.manifest)
+        digest = await asyncio.to_thread(self._store.put_manifest, request.manifest)
+        missing = await asyncio.to_thread(self._missing, digest)
+        if not missing:
+            self._outbox.trace("all-chunks-stored")
+        return tuple(manifest.hashes[position] for position in missing)
+
+    def _missing(self, digest: bytes) -> list[int]:
+        manifest = self._store.manifest(digest)
+        return [0] if manifest is None else self._store.missing_chunks(manifest)
+
+    async def _put_chunk(self, request: local.PutChunk) -> None:
+        await asyncio.to_thread(self._store.put_chunk, request.digest, request.data)
+        self._outbox.trace("chunk-stored")
+
+    # --- Events ---
+
+    def _publish_item(self, item: Item) -> None:
+        self._server.publish(local.ItemChanged(item.as_record()))
+
+    def _on_applied(self, _entries: Sequence[Entry], outcomes: Sequence[object]) -> None:
+        scopes = set()
+        for outcome in outcomes:
+            assert isinstance(outcome, EntryOutcome)
+            scopes.add((outcome.changes, outcome.scope))
+        change_set = ChangeSet(ChangeScope(int(areas), *ids) for areas, ids in scopes)
+        changes = change_set.areas
+        if changes:
+            self._server.publish(local.Changed(int(changes), self._ledger.applied, tuple(change_set.scopes)))
+            self._tutoring.on_ledger_changed(changes)
+        if changes & Changes.ERASED:
+            self._queries.on_purge()
+            self._host.raft.evict_entries(self._ledger.applied)
+            self._purge_cleaner.on_purge(changes)
+            self.latest_values.on_purge()
+        if changes & _BLOB_CHANGES:
+            self.reconciler.wake()
+
+    def _required_blobs(self, after: int) -> RequiredBlobs:
+        if self._ledger.is_storage_node(self._host.machine):
+            # Nobody attests to linked blobs, so a missing one must not make this node count as incomplete.
+            unattested = [*material_manifests(self._db), *linked_blob_manifests(self._db, after)]
+            return RequiredBlobs(unattested, encrypted_blob_manifests(self._db, after))
+        record = self._ledger.machine(self._host.machine)
+        if record is None:  # still replaying the time before it joined
+            return RequiredBlobs((), ())
+        courses = None if record.guest_token is None else self._tutoring.served_courses()
+        now = self._ledger.timestamp
+        return RequiredBlobs(
+            [*current_quiz_manifests(self._db, now), *current_manifests(self._db, courses, now)], ()
+        )
+
+    def _referenced(self) -> set[bytes] | None:
+        if self._ledger.applied < self._host.raft.commit_index or not self._orphans.loaded:
+            return None
+        autosaved = self.latest_values.manifests()
+        if autosaved is None:
+            return None
+        referenced = {
+            *autosaved,
+            *linked_blob_manifests(self._db),
+            *material_manifests(self._db),
+            *(manifest for manifest, _ in encrypted_blob_manifests(self._db)),
+        }
+        referenced |= self._handoff.held_manifests() | self._orphans.pending_manifests()
+        for item in self._outbox.items.values():
+            if item.manifest is not None:
+                referenced.add(item.manifest)
+            elif (
+                item.is_pending
+                and has_trait(item.envelope.kind, Trait.COURSE_FILES)
+                and (file := attached_blob(item.envelope))
+            ):
+                referenced.add(file[0])
+        return referenced
+
+
+async def _saved_record(saved: asyncio.Future[Item]) -> OutboxItem:
+    """Wait for a save and return the item's record. Cancelling the wait does not cancel the save."""
+    return (await asyncio.shield(saved)).as_record()
+
+
+def _is_unsynced(item: Item, required_copies: int) -> bool:
+    if item.state in (ItemState.SAVED, ItemState.SENDING):
+        return True
+    return (
+        item.state is ItemState.ACCEPTED
+        and item.manifest is not None
+        and len(item.attestations) < required_copies
+    )

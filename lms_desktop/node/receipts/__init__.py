@@ -1,0 +1,1 @@
+"""Issuing receipts, and claiming those whose submissions a disaster recovery lost."""

@@ -1,0 +1,1 @@
+"""Courses with their enrolments, materials, assignments, announcements and drafts."""

@@ -1,0 +1,354 @@
+"""Course and school-wide announcements, and who has read them.
+
+A ``course`` of 0 denotes a school-wide announcement.
+"""
+
+from typing import Annotated
+
+from lms_desktop.i18n import N_
+from lms_desktop.school import limits
+from lms_desktop.school.courses.courses import is_enrolled, is_staff_or_assistant, require_instructor
+from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publish_to_course
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.people import require_administrator
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.revisions import ReaderRow, add_first_revision, add_revision, revision_eraser
+from lms_desktop.school.rules import (
+    CommandContext,
+    RuleResult,
+    insert,
+    register_tables,
+    require,
+    require_row,
+    rule,
+)
+from lms_desktop.school.schema import Command, Database, Erasable, Number, Title, Trait, multiline
+from lms_desktop.wire import Record
+
+
+class Announcement(Record):
+    """The content of an announcement."""
+
+    title: Title
+    text: Annotated[str, multiline(limits.MAX_ANNOUNCEMENT_LENGTH), Erasable("")]
+
+
+class AnnouncementPublish(Command):
+    """Post an unencrypted announcement to a course (staff) or to the whole school (administrators)."""
+
+    TRAITS = Trait.RESTORABLE
+
+    course: Number | None
+    content: Announcement
+    draft: DraftReference | None = None
+
+
+class AnnouncementEdit(Command):
+    """Edit an announcement. ``replaces`` is the revision that the edit is based on."""
+
+    TRAITS = Trait.RESTORABLE
+
+    announcement: Number
+    replaces: Number
+    content: Announcement
+
+
+class AnnouncementWithdraw(Command):
+    """Withdraw an announcement, or reinstate a withdrawn one."""
+
+    TRAITS = Trait.RESTORABLE
+
+    announcement: Number
+    withdrawn: bool
+
+
+class AnnouncementSeen(Command):
+    """Mark an announcement as read by the command's author."""
+
+    TRAITS = Trait.BOOKKEEPING | Trait.RESENT
+
+    announcement: Number
+
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_announcements (
+    announcement INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    revision INTEGER NOT NULL,
+    withdrawn INTEGER NOT NULL,
+    author INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_announcements_course ON school_announcements (course, position);
+CREATE TABLE IF NOT EXISTS school_announcements_seen (
+    announcement INTEGER NOT NULL,
+    person INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    PRIMARY KEY (announcement, person)
+) WITHOUT ROWID;
+""")
+
+
+def _require_publisher(db: Database, course: int | None, ctx: CommandContext) -> None:
+    """Require staff of an active course, or an administrator if `course` is None."""
+    if course is None:
+        require_administrator(db, ctx)
+    else:
+        require_instructor(db, course, ctx)
+
+
+def _require_announcement(db: Database, number: int) -> int | None:
+    """Return the announcement's course, or None if it is school-wide. Reject an unknown ID."""
+    (course,) = require_row(
+        db,
+        Outcome.UNKNOWN_ANNOUNCEMENT,
+        "SELECT course FROM school_announcements WHERE announcement = ?",
+        (number,),
+    )
+    return course or None
+
+
+@rule(
+    AnnouncementPublish,
+    220,
+    N_("{who} tried to publish an announcement."),
+    N_("{who} posted the announcement “{subject}” to {audience}."),
+    N_("{who} posted the announcement “{subject}” to {audience}, as scheduled by {person}."),
+    signers=PUBLISHERS,
+    erase=revision_eraser(Announcement),
+)
+def _apply_announcement_publish(
+    db: Database, command: AnnouncementPublish, ctx: CommandContext
+) -> RuleResult:
+    scheduled_by = None
+    if command.course is None:
+        require_administrator(db, ctx)
+        announcement = add_first_revision(db, command.content, ctx)
+    else:
+        announcement, scheduled_by, *_ = publish_to_course(db, command, command.course, ctx)
+    insert(
+        db,
+        "school_announcements",
+        announcement=announcement,
+        course=command.course or 0,
+        revision=announcement,
+        withdrawn=False,
+        author=scheduled_by or ctx.author,
+        timestamp=ctx.timestamp,
+        position=ctx.index,
+    )
+    return RuleResult(
+        (announcement, command.course),
+        Changes.ANNOUNCEMENTS,
+        course=command.course,
+        person=scheduled_by,
+        count=int(scheduled_by is not None),
+        subject=command.content.title,
+        subject_index=ctx.index,
+    )
+
+
+@rule(
+    AnnouncementEdit,
+    221,
+    N_("{who} tried to edit an announcement."),
+    N_("{who} edited the announcement “{subject}” to {audience}."),
+    erase=revision_eraser(Announcement),
+)
+def _apply_announcement_edit(db: Database, command: AnnouncementEdit, ctx: CommandContext) -> RuleResult:
+    course = _require_announcement(db, command.announcement)
+    _require_publisher(db, course, ctx)
+    conflicting = add_revision(
+        db, "announcement", command.announcement, command.replaces, command.content, ctx
+    )
+    return RuleResult(
+        (command.announcement, ctx.record_id, conflicting),
+        Changes.ANNOUNCEMENTS,
+        course=course,
+        subject=command.content.title,
+        subject_index=ctx.index,
+    )
+
+
+@rule(
+    AnnouncementWithdraw,
+    222,
+    N_("{who} tried to unpublish an announcement."),
+    N_("{who} republished the announcement “{subject}” to {audience}."),
+    N_("{who} unpublished the announcement “{subject}” to {audience}."),
+)
+def _apply_announcement_withdraw(
+    db: Database, command: AnnouncementWithdraw, ctx: CommandContext
+) -> RuleResult:
+    course = _require_announcement(db, command.announcement)
+    _require_publisher(db, course, ctx)
+    title, subject_index = db.execute(
+        "SELECT r.title, r.position FROM school_announcements a "
+        "JOIN school_revisions r ON r.revision = a.revision WHERE a.announcement = ?",
+        (command.announcement,),
+    ).fetchone()
+    db.execute(
+        "UPDATE school_announcements SET withdrawn = ? WHERE announcement = ?",
+        (command.withdrawn, command.announcement),
+    )
+    return RuleResult(
+        (command.announcement, command.withdrawn),
+        Changes.ANNOUNCEMENTS,
+        course=course,
+        count=int(command.withdrawn),
+        subject=title,
+        subject_index=subject_index,
+    )
+
+
+@rule(
+    AnnouncementSeen,
+    223,
+    N_("{who} tried to mark an announcement as read."),
+    N_("{who} read an announcement."),
+)
+def _apply_announcement_seen(db: Database, command: AnnouncementSeen, ctx: CommandContext) -> RuleResult:
+    """Record only the first time it was read."""
+    course = _require_announcement(db, command.announcement)
+    if course is not None:
+        is_member = is_enrolled(db, course, ctx.author) or is_staff_or_assistant(db, course, ctx.author)
+        require(is_member, Outcome.NOT_IN_COURSE)
+    db.execute(
+        "INSERT OR IGNORE INTO school_announcements_seen VALUES (?, ?, ?)",
+        (command.announcement, ctx.author, ctx.timestamp),
+    )
+    return RuleResult(
+        (command.announcement,), Changes.ANNOUNCEMENTS, course=course, audited=False, student=ctx.author
+    )
+
+
+class AnnouncementRow(Row):
+    """An announcement as one person sees it.
+
+    Attributes:
+        course: 0, with an empty `course_title`, if the announcement is school-wide.
+        edited: When it was last edited, or None.
+        seen: When this person read it, or None.
+        new: It is unread, and was posted by someone else after this person joined.
+        readers: How many of the audience have read it.
+        audience: The number of enrolled students, or of everyone but the author if it is school-wide.
+        can_edit: This person may edit and withdraw it.
+    """
+
+    announcement: int
+    course: int
+    course_title: str
+    revision: int
+    content: Announcement
+    author: int
+    author_name: str
+    timestamp: int
+    edited: int | None
+    withdrawn: bool
+    seen: int | None
+    new: bool
+    readers: int
+    audience: int
+    can_edit: bool
+
+
+_CAN_EDIT = """CASE WHEN a.course = 0
+        THEN EXISTS (SELECT 1 FROM school_people i WHERE i.person = :person AND i.role = 1)
+        ELSE EXISTS (SELECT 1 FROM school_staff s
+            WHERE s.course = a.course AND s.person = :person AND s."group" = 0) END"""
+_ENROLLED_AT = """(SELECT e.timestamp FROM school_enrolments e
+        WHERE e.course = a.course AND e.student = :person AND e.active)"""
+_ANNOUNCEMENTS = f"""
+SELECT a.*, coalesce(c.title, '') AS course_title, r.content, p.name AS author_name,
+    CASE WHEN a.revision <> a.announcement THEN r.timestamp END AS edited, d.timestamp AS seen,
+    NOT a.withdrawn AND d.timestamp IS NULL AND a.author <> :person AND a.timestamp >= coalesce(
+        CASE WHEN a.course = 0 THEN (SELECT i.timestamp FROM school_people i WHERE i.person = :person)
+            ELSE {_ENROLLED_AT} END, 0) AS new,
+    CASE WHEN a.course = 0
+        THEN (SELECT count(*) FROM school_announcements_seen o
+            JOIN school_principals q ON q.number = o.person AND q.active
+            WHERE o.announcement = a.announcement AND o.person <> a.author)
+        ELSE (SELECT count(*) FROM school_announcements_seen o
+            JOIN school_enrolments e ON e.course = a.course AND e.student = o.person AND e.active
+            WHERE o.announcement = a.announcement) END AS readers,
+    CASE WHEN a.course = 0
+        THEN (SELECT count(*) FROM school_people everyone
+            JOIN school_principals q ON q.number = everyone.person AND q.active)
+            - EXISTS (SELECT 1 FROM school_principals q WHERE q.number = a.author AND q.active)
+        ELSE (SELECT count(*) FROM school_enrolments e WHERE e.course = a.course AND e.active)
+        END AS audience,
+    {_CAN_EDIT} AS can_edit
+FROM school_announcements a
+JOIN school_revisions r ON r.revision = a.revision
+JOIN school_people p ON p.person = a.author
+LEFT JOIN school_courses k ON k.course = a.course
+LEFT JOIN school_revisions c ON c.revision = k.revision
+LEFT JOIN school_announcements_seen d ON d.announcement = a.announcement AND d.person = :person
+"""
+_NEWEST_FIRST = f"ORDER BY a.position DESC LIMIT {limits.MAX_ANNOUNCEMENTS_PER_QUERY}"
+
+
+@query
+def list_announcements(db: Database, person: int, course: int) -> list[AnnouncementRow]:
+    """Return the latest announcements of a course (0 for school-wide), newest first.
+
+    Withdrawn announcements are included only if `person` may edit them.
+    """
+    where = f"WHERE a.course = :course AND (NOT a.withdrawn OR {_CAN_EDIT}) {_NEWEST_FIRST}"
+    return fetch_rows(
+        AnnouncementRow, db.execute(_ANNOUNCEMENTS + where, {"person": person, "course": course})
+    )
+
+
+@query
+def list_announcements_for_person(db: Database, person: int) -> list[AnnouncementRow]:
+    """Return the latest announcements of the school and of a person's active courses, newest first.
+
+    The row limit is applied before readers are counted, to keep the query cheap.
+    """
+    where = f"""WHERE a.announcement IN (
+        SELECT a.announcement FROM school_announcements a WHERE NOT a.withdrawn AND a.course IN (
+            SELECT 0
+            UNION SELECT e.course FROM school_enrolments e JOIN school_courses o ON o.course = e.course
+                WHERE e.student = :person AND e.active AND NOT o.archived
+            UNION SELECT s.course FROM school_staff s JOIN school_courses o ON o.course = s.course
+                WHERE s.person = :person AND NOT o.archived)
+        {_NEWEST_FIRST}) ORDER BY a.position DESC"""
+    return fetch_rows(AnnouncementRow, db.execute(_ANNOUNCEMENTS + where, {"person": person}))
+
+
+@query
+def get_announcement(db: Database, number: int, person: int) -> list[AnnouncementRow]:
+    """Return an announcement by ID, or no rows if `person` cannot see it."""
+    return fetch_rows(
+        AnnouncementRow,
+        db.execute(
+            _ANNOUNCEMENTS + f"WHERE a.announcement = :number AND (NOT a.withdrawn OR {_CAN_EDIT})",
+            {"number": number, "person": person},
+        ),
+    )
+
+
+@query
+def list_announcement_readers(db: Database, announcement: int) -> list[ReaderRow]:
+    """Return an announcement's audience with each person's read status, sorted by name."""
+    return fetch_rows(
+        ReaderRow,
+        db.execute(
+            """
+            SELECT p.person, p.name, p.username, d.timestamp AS read, d.timestamp IS NOT NULL AS current
+            FROM (
+                SELECT e.student AS person FROM school_announcements a
+                JOIN school_enrolments e ON e.course = a.course AND e.active WHERE a.announcement = :id
+                UNION ALL
+                SELECT q.number FROM school_announcements a JOIN school_principals q ON q.active
+                    AND q.kind = 1 AND q.number <> a.author WHERE a.announcement = :id AND a.course = 0
+            ) m
+            JOIN school_people p ON p.person = m.person
+            LEFT JOIN school_announcements_seen d ON d.announcement = :id AND d.person = p.person
+            ORDER BY p.name, p.person
+            """,
+            {"id": announcement},
+        ),
+    )

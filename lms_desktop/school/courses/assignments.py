@@ -1,0 +1,469 @@
+"""Assignments: publishing, editing, closing and archiving."""
+
+from collections.abc import Sequence
+from enum import IntEnum
+from typing import Annotated, NamedTuple
+
+from msgspec import Meta
+
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.i18n import N_
+from lms_desktop.school import limits
+from lms_desktop.school.courses.courses import (
+    is_enrolled,
+    require_active_course,
+    require_ever_enrolled,
+    require_staff,
+    require_staff_for_student,
+)
+from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publish_to_course
+from lms_desktop.school.courses.materials import Files
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.revisions import add_revision, revision_eraser
+from lms_desktop.school.rules import (
+    CommandContext,
+    Effects,
+    RuleResult,
+    column_eraser,
+    insert,
+    register_tables,
+    require,
+    require_row,
+    rule,
+)
+from lms_desktop.school.schema import (
+    ERASED_HASH,
+    AttachedBlob,
+    Command,
+    ContentHash,
+    Database,
+    Erasable,
+    FileSize,
+    Number,
+    Points,
+    Text,
+    Timestamp,
+    Title,
+    Trait,
+    Zone,
+    length_range,
+    single_line,
+)
+from lms_desktop.trust.receipts import MAX_FILES
+from lms_desktop.wire import Record, encode
+
+FileNames = Annotated[
+    tuple[Annotated[str, single_line(limits.MAX_NAME_LENGTH)], ...], length_range(1, limits.MAX_FILE_PATTERNS)
+]
+
+
+class RequiredFile(Record):
+    """A requirement that a submission has at least ``count`` files matching one of ``names``.
+
+    Names may contain the wildcard ``*``.
+    """
+
+    names: FileNames
+    count: Annotated[int, Meta(ge=1, le=MAX_FILES)] = 1
+
+
+class GradingType(IntEnum):
+    """How an assignment is scored. Any grade may consist of feedback alone."""
+
+    POINTS = 0
+    COMPLETION = 1
+    """Complete earns the points possible, and incomplete earns 0."""
+    UNGRADED = 2
+    """There are no points possible, and it does not count towards the course total."""
+
+
+class SubmissionType(IntEnum):
+    """What the app asks students for. A typed answer is submitted as a text file."""
+
+    FILES = 0
+    TEXT = 1
+
+
+class Assignment(Record):
+    """The content of an assignment.
+
+    Attributes:
+        due: The due date, as Unix time in ms, or `deadlines.NO_DUE_DATE`.
+        zone: The time zone in which the due date was entered.
+        points: Points possible, in hundredths.
+        required_files: Checked by the app. The rules cannot check them, because file names are encrypted.
+        required_files_only: The app accepts no other files.
+        max_bytes: Maximum size of one submission.
+        section: The stable ID of the section that lists it. An unknown or removed section counts as none.
+    """
+
+    title: Title
+    text: Text
+    files: Files
+    due: Timestamp
+    zone: Zone
+    points: Points
+    required_files: Annotated[
+        tuple[RequiredFile, ...], length_range(0, limits.MAX_REQUIRED_FILES), Erasable(())
+    ] = ()
+    required_files_only: bool = False
+    max_bytes: Annotated[int, Meta(ge=1, le=limits.MAX_SUBMISSION_BYTES)] = limits.DEFAULT_SUBMISSION_BYTES
+    grading: GradingType = GradingType.POINTS
+    submission_type: SubmissionType = SubmissionType.FILES
+    section: Number | None = None
+
+
+class QuizDefinition(Record):
+    """Makes an assignment a quiz.
+
+    Attributes:
+        manifest: Of the encrypted questions, ``size`` bytes that computers download like course files.
+        key: Their key, or None for an exam, whose key is released to each sitting.
+    """
+
+    settings: QuizSettings
+    manifest: ContentHash
+    size: FileSize
+    key: ContentHash | None
+
+
+class AssignmentPublish(Command):
+    """Publish an assignment (course staff)."""
+
+    TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID | Trait.COURSE_FILES
+
+    course: Number
+    content: Assignment
+    draft: DraftReference | None = None
+    quiz: QuizDefinition | None = None
+
+    def attached_blob(self) -> AttachedBlob | None:
+        files = self.quiz or self.content.files
+        return None if files is None else AttachedBlob(files.manifest, files.size)
+
+
+class AssignmentEdit(Command):
+    """Edit an assignment (course staff). ``replaces`` is the revision that the edit is based on."""
+
+    TRAITS = Trait.RESTORABLE | Trait.COURSE_FILES
+
+    assignment: Number
+    replaces: Number
+    content: Assignment
+
+    def attached_blob(self) -> AttachedBlob | None:
+        files = self.content.files
+        return None if files is None else AttachedBlob(files.manifest, files.size)
+
+
+class AssignmentArchive(Command):
+    """Archive or restore an assignment (course staff). Archived assignments accept no submissions."""
+
+    TRAITS = Trait.RESTORABLE
+
+    assignment: Number
+    archived: bool
+
+
+class AssignmentClose(Command):
+    """Close or reopen an assignment (course staff).
+
+    A closed assignment accepts submissions only from students with an unexpired extension.
+    """
+
+    TRAITS = Trait.RESTORABLE
+
+    assignment: Number
+    closed: bool
+
+
+class AssignmentSeen(Command):
+    """Record that a student has opened an assignment, which clears its notification on every computer."""
+
+    TRAITS = Trait.BOOKKEEPING | Trait.RESENT
+
+    assignment: Number
+
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_assignments (
+    assignment INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    revision INTEGER NOT NULL,
+    archived INTEGER NOT NULL,
+    closed INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL,
+    quiz BLOB,
+    quiz_manifest BLOB,
+    quiz_key BLOB,
+    stable_id INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_assignments_course ON school_assignments (course);
+CREATE TABLE IF NOT EXISTS school_assignments_seen (
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    PRIMARY KEY (assignment, student)
+) WITHOUT ROWID;
+""")
+
+
+class AssignmentInfo(NamedTuple):
+    """The assignment fields that rules need. ``position`` is the log index of the current revision."""
+
+    number: int
+    course: int
+    title: str
+    position: int
+    due: int
+    archived: bool
+    closed: bool
+    max_bytes: int
+
+    def rule_result(
+        self,
+        effects: Effects,
+        changes: Changes,
+        *,
+        person: int | None = None,
+        count: int | None = None,
+        student: int | None = None,
+    ) -> RuleResult:
+        """Build a `RuleResult` whose audit entry names this assignment and its course.
+
+        The change is scoped to `student`, who defaults to the `person` in the audit entry.
+        """
+        return RuleResult(
+            effects,
+            changes,
+            self.course,
+            person,
+            count,
+            self.title,
+            self.position,
+            assignment=self.number,
+            student=student or person,
+        )
+
+
+def require_assignment(db: Database, number: int) -> AssignmentInfo:
+    """Return an assignment, even if its course is archived. Reject the command if it does not exist."""
+    sql = """
+        SELECT a.assignment, a.course, r.title, r.position, r.due, a.archived, a.closed, r.max_bytes
+        FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision WHERE a.assignment = ?
+        """
+    return AssignmentInfo(*require_row(db, Outcome.UNKNOWN_ASSIGNMENT, sql, (number,)))
+
+
+def require_active_assignment(db: Database, number: int) -> AssignmentInfo:
+    """Return an assignment. Reject the command if it does not exist or its course is archived."""
+    info = require_assignment(db, number)
+    require_active_course(db, info.course)
+    return info
+
+
+def require_assignment_staff(
+    db: Database, number: int, ctx: CommandContext, student: int | None = None
+) -> AssignmentInfo:
+    """Return an assignment. Reject the command unless its author is on the course staff.
+
+    If `student` is given, they must be a current or former student of the course, and their group's teaching
+    assistants are also allowed.
+    """
+    assignment = require_active_assignment(db, number)
+    if student is None:
+        require_staff(db, assignment.course, ctx)
+    else:
+        require_staff_for_student(db, assignment.course, student, ctx)
+        require_ever_enrolled(db, assignment.course, student)
+    return assignment
+
+
+def require_course_assignment(db: Database, course: int, assignment: int | None) -> AssignmentInfo | None:
+    """Require an active course and return `assignment`, which must belong to it, or None if not given."""
+    require_active_course(db, course)
+    if assignment is None:
+        return None
+    info = require_active_assignment(db, assignment)
+    require(info.course == course, Outcome.UNKNOWN_ASSIGNMENT)
+    return info
+
+
+def _erase_publication(db: Database, positions: Sequence[int]) -> None:
+    revision_eraser(Assignment)(db, positions)
+    column_eraser("school_assignments", quiz_manifest=ERASED_HASH, quiz_key=ERASED_HASH)(db, positions)
+
+
+@rule(
+    AssignmentPublish,
+    80,
+    N_("{who} tried to publish an assignment."),
+    N_("{who} published the assignment “{subject}” in “{course}”."),
+    N_("{who} published the assignment “{subject}” in “{course}”, as scheduled by {person}."),
+    signers=PUBLISHERS,
+    erase=_erase_publication,
+)
+def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: CommandContext) -> RuleResult:
+    quiz = command.quiz
+    require(quiz is None or command.draft is None, Outcome.INVALID)  # A schedule does not commit to a quiz.
+    assignment, scheduled_by, stable_id, _ = publish_to_course(db, command, command.course, ctx)
+    insert(
+        db,
+        "school_assignments",
+        assignment=assignment,
+        course=command.course,
+        revision=assignment,
+        stable_id=stable_id,
+        quiz=None if quiz is None else encode(quiz.settings),
+        quiz_manifest=None if quiz is None else quiz.manifest,
+        quiz_key=None if quiz is None else quiz.key,
+        archived=False,
+        closed=False,
+        timestamp=ctx.timestamp,
+        position=ctx.index,
+    )
+    return RuleResult(
+        (command.course, assignment, command.content.due),
+        Changes.ASSIGNMENTS,
+        course=command.course,
+        person=scheduled_by,
+        count=int(scheduled_by is not None),
+        subject=command.content.title,
+        subject_index=ctx.index,
+    )
+
+
+@rule(
+    AssignmentEdit,
+    81,
+    N_("{who} tried to edit an assignment."),
+    N_("{who} edited the assignment “{subject}” in “{course}”."),
+    erase=revision_eraser(Assignment),
+)
+def _apply_assignment_edit(db: Database, command: AssignmentEdit, ctx: CommandContext) -> RuleResult:
+    assignment = require_assignment_staff(db, command.assignment, ctx)
+    conflicting = add_revision(db, "assignment", assignment.number, command.replaces, command.content, ctx)
+    return RuleResult(
+        (assignment.number, ctx.record_id, conflicting, command.content.due),
+        Changes.ASSIGNMENTS,
+        course=assignment.course,
+        subject=command.content.title,
+        subject_index=ctx.index,
+    )
+
+
+@rule(
+    AssignmentArchive,
+    82,
+    N_("{who} tried to archive or unarchive an assignment."),
+    N_("{who} unarchived the assignment “{subject}” in “{course}”."),
+    N_("{who} archived the assignment “{subject}” in “{course}”."),
+)
+def _apply_assignment_archive(db: Database, command: AssignmentArchive, ctx: CommandContext) -> RuleResult:
+    assignment = require_assignment_staff(db, command.assignment, ctx)
+    db.execute(
+        "UPDATE school_assignments SET archived = ? WHERE assignment = ?",
+        (command.archived, assignment.number),
+    )
+    return assignment.rule_result(
+        (assignment.number, command.archived), Changes.ASSIGNMENTS, count=int(command.archived)
+    )
+
+
+@rule(
+    AssignmentClose,
+    85,
+    N_("{who} tried to close or reopen an assignment."),
+    N_("{who} reopened the assignment “{subject}” in “{course}”."),
+    N_("{who} closed the assignment “{subject}” in “{course}”."),
+)
+def _apply_assignment_close(db: Database, command: AssignmentClose, ctx: CommandContext) -> RuleResult:
+    assignment = require_assignment_staff(db, command.assignment, ctx)
+    db.execute(
+        "UPDATE school_assignments SET closed = ? WHERE assignment = ?", (command.closed, assignment.number)
+    )
+    return assignment.rule_result(
+        (assignment.number, command.closed), Changes.ASSIGNMENTS, count=int(command.closed)
+    )
+
+
+@rule(
+    AssignmentSeen,
+    380,
+    N_("{who} tried to mark an assignment as seen."),
+    N_("{who} viewed an assignment in “{course}”."),
+)
+def _apply_assignment_seen(db: Database, command: AssignmentSeen, ctx: CommandContext) -> RuleResult:
+    assignment = require_assignment(db, command.assignment)
+    require(is_enrolled(db, assignment.course, ctx.author), Outcome.NOT_ENROLLED)
+    db.execute("INSERT OR IGNORE INTO school_assignments_seen VALUES (?, ?)", (assignment.number, ctx.author))
+    return RuleResult(
+        (assignment.number,),
+        Changes.PROGRESS,
+        course=assignment.course,
+        assignment=assignment.number,
+        student=ctx.author,
+        audited=False,
+    )
+
+
+class AssignmentRow(Row):
+    """An assignment with its current content.
+
+    Attributes:
+        published: When it was published.
+        timestamp: When the current revision was saved.
+        stable_id: Constant from the first draft on, even if it is unpublished and published again.
+        quiz: None unless it is a quiz.
+    """
+
+    course: int
+    assignment: int
+    revision: int
+    content: Assignment
+    archived: bool
+    closed: bool
+    published: int
+    timestamp: int
+    stable_id: int
+    quiz: QuizSettings | None = None
+
+
+_ASSIGNMENTS = """
+SELECT a.*, r.content, r.timestamp, a.timestamp AS published
+FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
+"""
+
+
+@query
+def list_assignments(db: Database, course: int) -> list[AssignmentRow]:
+    """Return a course's assignments, sorted by due date."""
+    where = "WHERE a.course = ? ORDER BY r.due, a.position"
+    return fetch_rows(AssignmentRow, db.execute(_ASSIGNMENTS + where, (course,)))
+
+
+@query
+def get_assignment(db: Database, number: int) -> list[AssignmentRow]:
+    """Return an assignment by ID, or no rows."""
+    return fetch_rows(AssignmentRow, db.execute(_ASSIGNMENTS + "WHERE a.assignment = ?", (number,)))
+
+
+class UnseenAssignmentRow(Row):
+    """An assignment that a student has not opened. ``published`` is Unix time in ms."""
+
+    assignment: int
+    published: int
+
+
+@query
+def list_unseen_assignments(db: Database, student: int) -> list[UnseenAssignmentRow]:
+    """Return the assignments of a student's courses that they have not opened."""
+    sql = """
+        SELECT a.assignment, a.timestamp AS published
+        FROM school_enrolments e JOIN school_assignments a ON a.course = e.course
+        WHERE e.student = ? AND e.active AND NOT EXISTS (
+            SELECT 1 FROM school_assignments_seen s
+            WHERE s.assignment = a.assignment AND s.student = e.student)
+        ORDER BY a.position"""
+    return fetch_rows(UnseenAssignmentRow, db.execute(sql, (student,)))

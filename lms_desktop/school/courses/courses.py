@@ -1,0 +1,757 @@
+"""Courses with their staff, enrolments, groups and encryption keys.
+
+A group is a set of students with teaching assistants who can see only those students. Each group has its own
+key generations, and its students' items are encrypted to them. ``school_staff`` lists the current staff:
+``group`` is 0 for instructors of the whole course, and otherwise the group that the person assists.
+"""
+
+from collections.abc import Collection
+from typing import Annotated, Any
+
+from lms_desktop.i18n import N_
+from lms_desktop.school import limits
+from lms_desktop.school.encrypted_items import WrappedKey, WrappedKeyBytes
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.people import Role, role_of
+from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, query
+from lms_desktop.school.revisions import add_first_revision, add_revision, revision_eraser
+from lms_desktop.school.rules import (
+    CommandContext,
+    RuleResult,
+    column_eraser,
+    insert,
+    register_tables,
+    require,
+    require_row,
+    require_unused_id,
+    rule,
+)
+from lms_desktop.school.schema import (
+    ERASED_TEXT,
+    Command,
+    Database,
+    Erasable,
+    Number,
+    PublicKey,
+    Text,
+    Title,
+    Trait,
+    length_range,
+    single_line,
+)
+from lms_desktop.trust.primitives import is_valid_encryption_key
+from lms_desktop.wire import Record
+
+Students = Annotated[tuple[Number, ...], length_range(1, limits.MAX_STUDENTS_PER_COMMAND)]
+
+
+class StaffWrappedKey(Record):
+    """The private key of a key generation, wrapped for one staff member."""
+
+    person: Number
+    wrapped_key: WrappedKey
+
+
+class KeyGeneration(Record):
+    """One generation of a course or group key.
+
+    Attributes:
+        number: Starts at 1 and increases by one with each rotation.
+        staff: The private key, wrapped for each staff member.
+        wrapped_for_parent: The private key, wrapped for the school's recovery key (always generation 1) or,
+            for a group, for the current course key.
+        predecessor: The previous private key, encrypted under this one. None exactly when `number` is 1.
+    """
+
+    number: Number
+    public: PublicKey
+    staff: Annotated[tuple[StaffWrappedKey, ...], length_range(0, limits.MAX_STAFF)]
+    wrapped_for_parent: WrappedKey
+    predecessor: WrappedKeyBytes | None
+
+
+class Course(Record):
+    """The title, code and description of a course."""
+
+    title: Title
+    code: Annotated[str, single_line(limits.MAX_COURSE_CODE_LENGTH, allow_empty=True), Erasable("")]
+    description: Text
+
+
+class CourseCreate(Command):
+    """Create a course (instructors, administrators). The holders of ``generation`` become its staff."""
+
+    TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
+
+    content: Course
+    generation: KeyGeneration
+
+
+class CourseEdit(Command):
+    """Edit a course's details (course staff). ``replaces`` is the revision that the edit is based on."""
+
+    TRAITS = Trait.RESTORABLE
+
+    course: Number
+    replaces: Number
+    content: Course
+
+
+class CourseArchive(Command):
+    """Archive or restore a course (course staff, administrators)."""
+
+    TRAITS = Trait.RESTORABLE
+
+    course: Number
+    archived: bool
+
+
+class GroupKeyGeneration(Record):
+    """The next key generation of a group, wrapped for its teaching assistants."""
+
+    group: Number
+    generation: KeyGeneration
+
+
+class CourseSetStaff(Command):
+    """Rotate the course key and make the holders of the new generation the course's staff.
+
+    Departing staff also knew every group key, so ``groups`` must rotate all of them.
+    """
+
+    course: Number
+    generation: KeyGeneration
+    groups: Annotated[tuple[GroupKeyGeneration, ...], length_range(0, limits.MAX_GROUPS)] = ()
+
+
+class CourseSetGroup(Command):
+    """Update a group, or create one if ``group`` is None (course staff).
+
+    ``students`` leave their previous groups, and the holders of ``generation`` become the teaching
+    assistants. A group with neither is deleted.
+    """
+
+    course: Number
+    group: Number | None
+    title: Title
+    students: Annotated[tuple[Number, ...], length_range(0, limits.MAX_STUDENTS_PER_COMMAND)]
+    generation: KeyGeneration
+
+
+class CourseEnrol(Command):
+    """Enrol students (course staff, administrators). Existing enrolments are unchanged."""
+
+    course: Number
+    students: Students
+
+
+class CourseUnenrol(Command):
+    """Unenrol students (course staff, administrators). Their submissions and grades are kept."""
+
+    course: Number
+    students: Students
+
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_courses (
+    course INTEGER PRIMARY KEY,
+    revision INTEGER NOT NULL,
+    generation INTEGER NOT NULL,
+    archived INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL
+);
+CREATE TABLE IF NOT EXISTS school_groups (
+    "group" INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    generation INTEGER NOT NULL,
+    title TEXT NOT NULL,
+    position INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_groups_course ON school_groups (course);
+CREATE TABLE IF NOT EXISTS school_key_generations (
+    owner INTEGER NOT NULL,
+    generation INTEGER NOT NULL,
+    public BLOB NOT NULL,
+    parent_generation INTEGER NOT NULL,
+    wrapped_for_parent BLOB NOT NULL,
+    predecessor BLOB,
+    PRIMARY KEY (owner, generation)
+) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_staff_wrapped_keys (
+    owner INTEGER NOT NULL,
+    generation INTEGER NOT NULL,
+    person INTEGER NOT NULL,
+    key INTEGER NOT NULL,
+    ciphertext BLOB NOT NULL,
+    PRIMARY KEY (owner, generation, person)
+) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_staff (
+    course INTEGER NOT NULL,
+    person INTEGER NOT NULL,
+    "group" INTEGER NOT NULL,
+    PRIMARY KEY (course, person, "group")
+) WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS school_staff_person ON school_staff (person);
+CREATE TABLE IF NOT EXISTS school_enrolments (
+    course INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    active INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    "group" INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (course, student)
+) WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS school_enrolments_student ON school_enrolments (student, active);
+CREATE TABLE IF NOT EXISTS school_cohort_enrolments ( -- those that a cohort created and may end
+    course INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    PRIMARY KEY (course, student)
+) WITHOUT ROWID;
+""")
+
+
+def is_staff(db: Database, course: int, person: int) -> bool:
+    """Return whether a person is on the staff of the whole course, and so holds its current key."""
+    sql = 'SELECT 1 FROM school_staff WHERE course = ? AND person = ? AND "group" = 0'
+    return db.execute(sql, (course, person)).fetchone() is not None
+
+
+def is_staff_or_assistant(db: Database, course: int, person: int) -> bool:
+    """Return whether a person is on the course staff or is a teaching assistant of one of its groups."""
+    sql = "SELECT 1 FROM school_staff WHERE course = ? AND person = ?"
+    return db.execute(sql, (course, person)).fetchone() is not None
+
+
+def require_staff(db: Database, course: int, ctx: CommandContext) -> None:
+    """Reject the command unless its author is on the course staff."""
+    require(is_staff(db, course, ctx.author), Outcome.NOT_STAFF)
+
+
+def teaches_student_sql(student: str) -> str:
+    """Return an SQL condition: the ``school_staff`` row aliased ``f`` covers `student`, an SQL expression."""
+    return f"""(f."group" = 0 OR f."group" IS (SELECT m."group" FROM school_enrolments m
+        WHERE m.course = f.course AND m.student = {student}))"""
+
+
+def can_view_student_sql(course: str, student: str, person: str = "?") -> str:
+    """Return an SQL condition: `person` may see `student`'s rows. All arguments are SQL expressions.
+
+    Only teaching assistants are restricted, to their own groups. The condition is true for people who are not
+    on the staff at all, such as administrators.
+    """
+    return f"""coalesce((SELECT max({teaches_student_sql(student)}) FROM school_staff f
+        WHERE f.course = {course} AND f.person = {person}), 1)"""
+
+
+def require_staff_for_student(db: Database, course: int, student: int, ctx: CommandContext) -> None:
+    """Reject the command unless its author is on the course staff or assists the student's group."""
+    sql = f"SELECT 1 FROM school_staff f WHERE f.course = ? AND f.person = ? AND {teaches_student_sql('?')}"
+    require_row(db, Outcome.NOT_STAFF, sql, (course, ctx.author, student))
+
+
+def require_staff_or_administrator(db: Database, course: int, ctx: CommandContext) -> None:
+    """Reject the command unless its author is on the course staff or is an administrator."""
+    allowed = is_staff(db, course, ctx.author) or role_of(db, ctx.author) is Role.ADMINISTRATOR
+    require(allowed, Outcome.NOT_STAFF)
+
+
+def is_enrolled(db: Database, course: int, student: int) -> bool:
+    """Return whether a student is currently enrolled in a course."""
+    return (
+        db.execute(
+            "SELECT 1 FROM school_enrolments WHERE course = ? AND student = ? AND active", (course, student)
+        ).fetchone()
+        is not None
+    )
+
+
+def add_enrolments(db: Database, course: int, students: Collection[int], timestamp: int) -> None:
+    """Enrol students who are not currently enrolled."""
+    db.executemany(
+        "INSERT INTO school_enrolments VALUES (?, ?, 1, ?, 0) "
+        "ON CONFLICT DO UPDATE SET active = 1, timestamp = excluded.timestamp",
+        [(course, student, timestamp) for student in students],
+    )
+
+
+def end_enrolments(db: Database, course: int, students: Collection[int], timestamp: int) -> None:
+    """Unenrol students and remove them from their groups."""
+    db.executemany(
+        'UPDATE school_enrolments SET active = 0, timestamp = ?, "group" = 0 '
+        "WHERE course = ? AND student = ?",
+        [(timestamp, course, student) for student in students],
+    )
+    _detach_from_cohorts(db, course, students)
+
+
+def _detach_from_cohorts(db: Database, course: int, students: Collection[int]) -> None:
+    sql = "DELETE FROM school_cohort_enrolments WHERE course = ? AND student = ?"
+    db.executemany(sql, [(course, student) for student in students])
+
+
+def require_ever_enrolled(db: Database, course: int, student: int) -> None:
+    """Reject the command unless `student` is or was enrolled in the course."""
+    require_row(
+        db,
+        Outcome.NOT_A_STUDENT,
+        "SELECT 1 FROM school_enrolments WHERE course = ? AND student = ?",
+        (course, student),
+    )
+
+
+def require_active_course(db: Database, course: int) -> None:
+    """Reject the command unless the course exists and is not archived."""
+    row = require_row(
+        db, Outcome.UNKNOWN_COURSE, "SELECT archived FROM school_courses WHERE course = ?", (course,)
+    )
+    require(not row[0], Outcome.COURSE_ARCHIVED)
+
+
+def require_instructor(db: Database, course: int, ctx: CommandContext) -> None:
+    """Reject the command unless the course is active and the author is on its staff."""
+    require_active_course(db, course)
+    require_staff(db, course, ctx)
+
+
+def _check_generation(db: Database, generation: KeyGeneration, previous: int, parent_generation: int) -> None:
+    """Require a direct successor of `previous`, wrapped for the current parent key and eligible staff."""
+    require(is_valid_encryption_key(generation.public), Outcome.INVALID)
+    require(generation.number == previous + 1, Outcome.WRONG_GENERATION)
+    require(generation.wrapped_for_parent.key == parent_generation, Outcome.WRONG_GENERATION)
+    require((generation.predecessor is None) == (previous == 0), Outcome.WRONG_GENERATION)
+    staff = [holder.person for holder in generation.staff]
+    require(len(set(staff)) == len(staff), Outcome.DUPLICATE)
+    for holder in generation.staff:
+        role, key, active = require_row(
+            db,
+            Outcome.UNKNOWN_PERSON,
+            "SELECT p.role, p.key, q.active FROM school_people p "
+            "JOIN school_principals q ON q.number = p.person WHERE p.person = ?",
+            (holder.person,),
+        )
+        require(role != Role.STUDENT, Outcome.WRONG_ROLE)
+        require(active, Outcome.PERSON_INACTIVE)
+        require(holder.wrapped_key.key == key, Outcome.WRONG_KEY)
+
+
+def _check_course_key(db: Database, generation: KeyGeneration, previous: int) -> None:
+    """Validate a course key generation, which needs at least one holder."""
+    _check_generation(db, generation, previous, 1)
+    require(generation.staff, Outcome.STAFF_MISMATCH)
+
+
+def _check_group_key(
+    db: Database, generation: KeyGeneration, previous: int, parent_generation: int, staff: Collection[int]
+) -> None:
+    """Validate a group key generation, whose holders must not be staff of the whole course."""
+    _check_generation(db, generation, previous, parent_generation)
+    require(len(generation.staff) <= limits.MAX_ASSISTANTS, Outcome.INVALID)
+    require(not any(holder.person in staff for holder in generation.staff), Outcome.STAFF_MISMATCH)
+
+
+def _add_generation(db: Database, course: int, generation: KeyGeneration, group: int = 0) -> None:
+    """Store a new course or group key generation and make its holders the staff."""
+    owner = group or course
+    insert(
+        db,
+        "school_key_generations",
+        owner=owner,
+        generation=generation.number,
+        public=generation.public,
+        parent_generation=generation.wrapped_for_parent.key,
+        wrapped_for_parent=generation.wrapped_for_parent.ciphertext,
+        predecessor=generation.predecessor,
+    )
+    db.executemany(
+        "INSERT INTO school_staff_wrapped_keys VALUES (?, ?, ?, ?, ?)",
+        [
+            (owner, generation.number, member.person, member.wrapped_key.key, member.wrapped_key.ciphertext)
+            for member in generation.staff
+        ],
+    )
+    db.execute('DELETE FROM school_staff WHERE course = ? AND "group" = ?', (course, group))
+    db.executemany(
+        "INSERT INTO school_staff VALUES (?, ?, ?)",
+        [(course, member.person, group) for member in generation.staff],
+    )
+
+
+_STAFF = 'SELECT person FROM school_staff WHERE course = ? AND "group" = 0'
+_GROUPS = """
+SELECT * FROM school_groups g WHERE g.course = ? AND (
+    EXISTS (SELECT 1 FROM school_staff s WHERE s.course = g.course AND s."group" = g."group")
+    OR EXISTS (SELECT 1 FROM school_enrolments e WHERE e.course = g.course AND e."group" = g."group"))
+ORDER BY g.title, g."group"
+"""
+"""Selects a course's groups that have students or teaching assistants."""
+
+
+@rule(
+    CourseCreate,
+    40,
+    N_("{who} tried to create a course."),
+    N_("{who} created the course “{course}”."),
+    erase=revision_eraser(Course),
+)
+def _apply_course_create(db: Database, command: CourseCreate, ctx: CommandContext) -> RuleResult:
+    role = role_of(db, ctx.author)
+    require(role is not Role.STUDENT, Outcome.NOT_STAFF)
+    staff = tuple(holder.person for holder in command.generation.staff)
+    require(role is Role.ADMINISTRATOR or ctx.author in staff, Outcome.STAFF_MISMATCH)
+    _check_course_key(db, command.generation, 0)
+    course = add_first_revision(db, command.content, ctx)
+    insert(
+        db,
+        "school_courses",
+        course=course,
+        revision=course,
+        generation=1,
+        archived=False,
+        timestamp=ctx.timestamp,
+        position=ctx.index,
+    )
+    _add_generation(db, course, command.generation)
+    return RuleResult((course, staff), Changes.COURSES, course=course)
+
+
+@rule(
+    CourseEdit,
+    41,
+    N_("{who} tried to edit a course."),
+    N_("{who} edited the course “{course}”."),
+    erase=revision_eraser(Course),
+)
+def _apply_course_edit(db: Database, command: CourseEdit, ctx: CommandContext) -> RuleResult:
+    require_instructor(db, command.course, ctx)
+    conflicting = add_revision(db, "course", command.course, command.replaces, command.content, ctx)
+    return RuleResult((command.course, ctx.record_id, conflicting), Changes.COURSES, course=command.course)
+
+
+def _require_course(db: Database, course: int) -> int:
+    """Return the current key generation of a course, archived or not. Reject an unknown ID."""
+    row = require_row(
+        db, Outcome.UNKNOWN_COURSE, "SELECT generation FROM school_courses WHERE course = ?", (course,)
+    )
+    return int(row[0])
+
+
+@rule(
+    CourseArchive,
+    42,
+    N_("{who} tried to archive or unarchive a course."),
+    N_("{who} unarchived the course “{course}”."),
+    N_("{who} archived the course “{course}”."),
+)
+def _apply_course_archive(db: Database, command: CourseArchive, ctx: CommandContext) -> RuleResult:
+    _require_course(db, command.course)
+    require_staff_or_administrator(db, command.course, ctx)
+    db.execute("UPDATE school_courses SET archived = ? WHERE course = ?", (command.archived, command.course))
+    return RuleResult(
+        (command.course, command.archived),
+        Changes.COURSES,
+        course=command.course,
+        count=int(command.archived),
+    )
+
+
+@rule(
+    CourseSetStaff,
+    43,
+    N_("{who} tried to change a course's staff."),
+    N_("{who} updated the staff of “{course}” ({people}) and rotated its keys."),
+)
+def _apply_course_set_staff(db: Database, command: CourseSetStaff, ctx: CommandContext) -> RuleResult:
+    previous = _require_course(db, command.course)
+    require_staff_or_administrator(db, command.course, ctx)
+    _check_course_key(db, command.generation, previous)
+    number, staff = command.generation.number, tuple(holder.person for holder in command.generation.staff)
+    groups = {row[0]: row[2] for row in db.execute(_GROUPS, (command.course,))}
+    require(sorted(rotation.group for rotation in command.groups) == sorted(groups), Outcome.WRONG_GENERATION)
+    for rotation in command.groups:
+        _check_group_key(db, rotation.generation, groups[rotation.group], number, staff)
+    _add_generation(db, command.course, command.generation)
+    db.execute("UPDATE school_courses SET generation = ? WHERE course = ?", (number, command.course))
+    for rotation in command.groups:
+        _add_generation(db, command.course, rotation.generation, rotation.group)
+        db.execute(
+            'UPDATE school_groups SET generation = ? WHERE "group" = ?',
+            (rotation.generation.number, rotation.group),
+        )
+    return RuleResult(
+        (command.course, number, staff),
+        Changes.COURSES | Changes.PEOPLE,
+        course=command.course,
+        count=len(staff),
+    )
+
+
+@rule(
+    CourseSetGroup,
+    46,
+    N_("{who} tried to edit a group."),
+    N_("{who} assigned {students} to the group “{subject}” in “{course}”."),
+    erase=column_eraser("school_groups", title=ERASED_TEXT),
+)
+def _apply_course_set_group(db: Database, command: CourseSetGroup, ctx: CommandContext) -> RuleResult:
+    require_instructor(db, command.course, ctx)
+    require(len(set(command.students)) == len(command.students), Outcome.DUPLICATE)
+    enrolled = all(is_enrolled(db, command.course, student) for student in command.students)
+    require(enrolled, Outcome.NOT_A_STUDENT)
+    if command.group is None:
+        is_below_limit = len(db.execute(_GROUPS, (command.course,)).fetchall()) < limits.MAX_GROUPS
+        require(is_below_limit, Outcome.TOO_MANY_GROUPS)
+        group, previous = require_unused_id(db, "school_groups", '"group"', ctx), 0
+    else:
+        sql = 'SELECT "group", generation FROM school_groups WHERE "group" = ? AND course = ?'
+        group, previous = require_row(db, Outcome.UNKNOWN_GROUP, sql, (command.group, command.course))
+    staff = [row[0] for row in db.execute(_STAFF, (command.course,))]
+    _check_group_key(db, command.generation, previous, _require_course(db, command.course), staff)
+    _add_generation(db, command.course, command.generation, group)
+    db.execute(
+        "INSERT OR REPLACE INTO school_groups VALUES (?, ?, ?, ?, ?)",
+        (group, command.course, command.generation.number, command.title, ctx.index),
+    )
+    db.execute(
+        'UPDATE school_enrolments SET "group" = 0 WHERE course = ? AND "group" = ?', (command.course, group)
+    )
+    db.executemany(
+        'UPDATE school_enrolments SET "group" = ? WHERE course = ? AND student = ?',
+        [(group, command.course, student) for student in command.students],
+    )
+    return RuleResult(
+        (command.course, group, command.students),
+        Changes.COURSES | Changes.PEOPLE,
+        course=command.course,
+        count=len(command.students),
+        subject=command.title,
+        subject_index=ctx.index,
+    )
+
+
+@rule(CourseEnrol, 44, N_("{who} tried to enrol students."), N_("{who} enrolled {students} in “{course}”."))
+def _apply_course_enrol(db: Database, command: CourseEnrol, ctx: CommandContext) -> RuleResult:
+    require_active_course(db, command.course)
+    require_staff_or_administrator(db, command.course, ctx)
+    require(len(set(command.students)) == len(command.students), Outcome.DUPLICATE)
+    for student in command.students:
+        row = require_row(
+            db,
+            Outcome.UNKNOWN_PERSON,
+            "SELECT p.role, q.active FROM school_people p JOIN school_principals q ON q.number = p.person "
+            "WHERE p.person = ?",
+            (student,),
+        )
+        require(row[0] == Role.STUDENT, Outcome.WRONG_ROLE)
+        require(row[1], Outcome.PERSON_INACTIVE)
+    new = tuple(student for student in command.students if not is_enrolled(db, command.course, student))
+    add_enrolments(db, command.course, new, ctx.timestamp)
+    _detach_from_cohorts(db, command.course, command.students)
+    return RuleResult((command.course, new), Changes.COURSES, course=command.course, count=len(new))
+
+
+@rule(
+    CourseUnenrol,
+    45,
+    N_("{who} tried to unenrol students."),
+    N_("{who} unenrolled {students} from “{course}”."),
+)
+def _apply_course_unenrol(db: Database, command: CourseUnenrol, ctx: CommandContext) -> RuleResult:
+    require_active_course(db, command.course)
+    require_staff_or_administrator(db, command.course, ctx)
+    require(len(set(command.students)) == len(command.students), Outcome.DUPLICATE)
+    unenrolled = tuple(student for student in command.students if is_enrolled(db, command.course, student))
+    end_enrolments(db, command.course, unenrolled, ctx.timestamp)
+    return RuleResult(
+        (command.course, unenrolled), Changes.COURSES, course=command.course, count=len(unenrolled)
+    )
+
+
+class CourseRow(Row):
+    """A course and one person's role in it. The counts exclude archived items."""
+
+    course: int
+    revision: int
+    content: Course
+    archived: bool
+    generation: int
+    is_staff: bool
+    is_assistant: bool
+    is_student: bool
+    students: int
+    materials: int
+    assignments: int
+
+    @property
+    def teaches(self) -> bool:
+        """Whether the person is an instructor or teaching assistant in the course."""
+        return self.is_staff or self.is_assistant
+
+
+class MemberRow(Row):
+    """A staff member or student of a course.
+
+    Attributes:
+        key: The generation of the person's keys, or 0 if they have never signed in.
+        encryption: Their X25519 public key.
+        group: A student's group, or 0. For a teaching assistant, one of their groups.
+    """
+
+    person: int
+    name: str
+    username: str
+    staff: bool
+    key: int
+    encryption: bytes | None
+    group: int
+
+
+class GroupRow(Row):
+    """A course group and the IDs of its teaching assistants."""
+
+    group: int
+    title: str
+    generation: int
+    assistants: Annotated[tuple[int, ...], length_range(0, limits.MAX_ASSISTANTS)]
+
+
+class StaffKeyRow(Row):
+    """The current public key of a ``group``'s staff, or of the course staff if that is None."""
+
+    group: int | None
+    generation: int
+    public: bytes
+
+
+class KeyGenerationRow(Row):
+    """A stored `KeyGeneration`. ``parent_generation`` identifies the parent key that it is wrapped for."""
+
+    generation: int
+    public: bytes
+    parent_generation: int
+    wrapped_for_parent: bytes
+    predecessor: bytes | None
+
+
+class StaffWrappedKeyRow(Row):
+    """A course or group private key, wrapped for generation ``key`` of a staff member's keys."""
+
+    generation: int
+    key: int
+    ciphertext: bytes
+
+
+_COURSES = """
+SELECT c.*, r.content,
+    EXISTS (SELECT 1 FROM school_staff s
+        WHERE s.course = c.course AND s.person = :person AND s."group" = 0) AS is_staff,
+    EXISTS (SELECT 1 FROM school_staff s
+        WHERE s.course = c.course AND s.person = :person AND s."group" <> 0) AS is_assistant,
+    EXISTS (SELECT 1 FROM school_enrolments e
+        WHERE e.course = c.course AND e.student = :person AND e.active) AS is_student,
+    (SELECT count(*) FROM school_enrolments e WHERE e.course = c.course AND e.active) AS students,
+    (SELECT count(*) FROM school_materials m WHERE m.course = c.course AND NOT m.archived) AS materials,
+    (SELECT count(*) FROM school_assignments a WHERE a.course = c.course AND NOT a.archived) AS assignments
+FROM school_courses c
+JOIN school_revisions r ON r.revision = c.revision
+"""
+_VISIBLE_TO_PERSON = """
+WHERE EXISTS (SELECT 1 FROM school_staff s WHERE s.course = c.course AND s.person = :person)
+    OR EXISTS (SELECT 1 FROM school_enrolments e
+        WHERE e.course = c.course AND e.student = :person AND e.active)
+    OR EXISTS (SELECT 1 FROM school_people p WHERE p.person = :person AND p.role = 1)
+ORDER BY r.title, c.course
+"""
+
+
+@query
+def list_courses(db: Database, person: int) -> list[CourseRow]:
+    """Return the courses that a person teaches, assists or takes. Administrators get all courses."""
+    return fetch_rows(CourseRow, db.execute(_COURSES + _VISIBLE_TO_PERSON, {"person": person}))
+
+
+@query
+def get_course(db: Database, number: int, person: int) -> list[CourseRow]:
+    """Return a course by ID with `person`'s role in it, or no rows."""
+    return fetch_rows(
+        CourseRow,
+        db.execute(_COURSES + "WHERE c.course = :course", {"course": number, "person": person}),
+    )
+
+
+@query
+def list_members(db: Database, course: int, people: IdFilter = None) -> list[MemberRow]:
+    """Return a course's staff followed by its enrolled students, each sorted by name."""
+    return fetch_rows(
+        MemberRow,
+        db.execute(
+            f"""
+            SELECT p.person, p.name, p.username, m.staff, p.key, p.encryption, m."group"
+            FROM (
+                SELECT s.person AS person, 1 AS staff, 0 AS "group" FROM school_staff s
+                WHERE s.course = :course AND s."group" = 0
+                UNION ALL
+                SELECT e.student, 0, e."group" FROM school_enrolments e WHERE e.course = :course AND e.active
+            ) m
+            JOIN school_people p ON p.person = m.person
+            WHERE {id_filter_sql("m.person", people)}
+            ORDER BY m.staff DESC, p.name, p.person
+            """,
+            {"course": course},
+        ),
+    )
+
+
+@query
+def list_assistants(db: Database, course: int) -> list[MemberRow]:
+    """Return a course's teaching assistants by name, except any who are also its instructors."""
+    sql = """
+        SELECT p.person, p.name, p.username, 1 AS staff, p.key, p.encryption, min(s."group") AS "group"
+        FROM school_staff s JOIN school_people p ON p.person = s.person WHERE s.course = ?
+        GROUP BY s.person HAVING min(s."group") ORDER BY p.name, p.person"""
+    return fetch_rows(MemberRow, db.execute(sql, (course,)))
+
+
+@query
+def list_groups(db: Database, course: int) -> list[GroupRow]:
+    """Return a course's non-empty groups, sorted by title."""
+    sql = 'SELECT person FROM school_staff WHERE course = ? AND "group" = ? ORDER BY person'
+
+    def assistants(row: dict[str, Any]) -> dict[str, Any]:
+        return {"assistants": tuple(person for (person,) in db.execute(sql, (course, row["group"])))}
+
+    return fetch_rows(GroupRow, db.execute(_GROUPS, (course,)), assistants)
+
+
+@query
+def get_staff_key(db: Database, course: int, student: int) -> list[StaffKeyRow]:
+    """Return the staff public key to which a student's items must be encrypted.
+
+    That is the group key if the student is in a group, and otherwise, or if `student` is 0, the course key.
+    An unknown course gives no rows.
+    """
+    cursor = db.execute(
+        """
+        SELECT p."group", g.generation, g.public FROM school_courses c
+        LEFT JOIN school_enrolments e ON e.course = c.course AND e.student = :student
+        LEFT JOIN school_groups p ON p."group" = e."group"
+        JOIN school_key_generations g ON g.owner = coalesce(p."group", c.course)
+            AND g.generation = coalesce(p.generation, c.generation)
+        WHERE c.course = :course
+        """,
+        {"course": course, "student": student},
+    )
+    return fetch_rows(StaffKeyRow, cursor)
+
+
+@query
+def list_key_generations(db: Database, owner: int) -> list[KeyGenerationRow]:
+    """Return the key generations of the course or group `owner`, newest first."""
+    sql = "SELECT * FROM school_key_generations WHERE owner = ? ORDER BY generation DESC"
+    return fetch_rows(KeyGenerationRow, db.execute(sql, (owner,)))
+
+
+@query
+def list_staff_wrapped_keys(db: Database, owner: int, person: int) -> list[StaffWrappedKeyRow]:
+    """Return the keys of the course or group `owner` that are wrapped for `person`, newest first."""
+    sql = "SELECT * FROM school_staff_wrapped_keys WHERE owner = ? AND person = ? ORDER BY generation DESC"
+    return fetch_rows(StaffWrappedKeyRow, db.execute(sql, (owner, person)))

@@ -1,0 +1,419 @@
+"""Drafts and scheduled publishing. Drafts are encrypted for the course staff.
+
+Every machine can see a draft's author, size and scheduled time, but not its content. A scheduled draft
+carries a commitment to its content, and its key is also wrapped for the storage nodes. When cluster time
+reaches the scheduled time, one of them decrypts it and publishes it on the author's behalf. The rules check
+the commitment and the time, so a storage node can read a scheduled draft early but cannot alter it or publish
+it early.
+"""
+
+from typing import Annotated, ClassVar, NamedTuple, Protocol
+
+from msgspec.structs import replace
+
+from lms_desktop.i18n import N_
+from lms_desktop.school import limits
+from lms_desktop.school.courses.courses import require_active_course, require_instructor
+from lms_desktop.school.encrypted_items import (
+    ITEM_COLUMNS,
+    EncryptedItem,
+    EncryptedRow,
+    ItemPlaintext,
+    WrappedKey,
+    discard_item,
+    item_eraser,
+    join_item,
+    require_new_item,
+    store_item,
+    validate_encrypted_item,
+)
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.queries import fetch_rows, query
+from lms_desktop.school.revisions import add_first_revision
+from lms_desktop.school.rules import (
+    ORIGIN_COLUMNS,
+    CommandContext,
+    PrincipalKind,
+    RuleResult,
+    RuleViolationError,
+    get_principal,
+    insert,
+    register_tables,
+    require,
+    require_no_row,
+    require_row,
+    rule,
+    select_int,
+)
+from lms_desktop.school.schema import (
+    ERASED_CIPHERTEXT,
+    AttachedBlob,
+    Command,
+    ContentHash,
+    Database,
+    Erasable,
+    Hash,
+    Number,
+    Timestamp,
+    Trait,
+    encode_compact,
+    length_range,
+)
+from lms_desktop.trust.item_encryption import EncryptionContext, FileKey
+from lms_desktop.trust.primitives import domain_tag, tagged_hash
+from lms_desktop.wire import Record, encode
+
+_COMMITMENT_TAG = domain_tag("planned")
+
+StorageNodeKeys = Annotated[
+    tuple[WrappedKey, ...], length_range(0, limits.MAX_SCHEDULE_RECIPIENTS), Erasable(())
+]
+
+
+class DraftContent(ItemPlaintext):
+    """The plaintext of a draft.
+
+    Attributes:
+        kind: The kind of command that would publish it.
+        content: The encoded content for that command.
+        nonce: Blinds the commitment, so that a guess at the content cannot be confirmed.
+        key: The item key of its attachments.
+    """
+
+    TYPE = "draft"
+
+    kind: Number
+    content: bytes
+    nonce: Hash
+    key: Hash
+
+    def file_key(self, course: int) -> FileKey:
+        """Return the key for the attachments. It survives edits, so they need not be encrypted again."""
+        return FileKey(self.key, EncryptionContext("draftfile", course, 0, 0, b"", 0))
+
+
+def schedule_commitment(kind: int, content: Record, nonce: bytes) -> bytes:
+    """Return the 32-byte commitment to the content that is scheduled for publication."""
+    return tagged_hash(_COMMITMENT_TAG, nonce, kind.to_bytes(8, "big"), encode_compact(content))
+
+
+class PublishSchedule(Record):
+    """Authorisation for storage nodes to publish a draft.
+
+    Attributes:
+        at: When to publish, as Unix time in ms.
+        commitment: The `schedule_commitment` of the content.
+        wrapped_keys: The item key for each storage node. Here `WrappedKey.key` is the machine's ID.
+    """
+
+    at: Timestamp
+    commitment: Hash
+    wrapped_keys: StorageNodeKeys
+
+
+class DraftSave(Command):
+    """Save a draft (course staff).
+
+    ``replaces`` is either an earlier draft or a published item. A published item is unpublished, provided
+    that it has no student activity. If it no longer exists, the draft is saved as conflicting and is not
+    scheduled.
+
+    With ``reserves_sort_order``, a material is later published at the current end of the course's list, ahead
+    of anything added in between.
+    """
+
+    TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
+
+    course: Number
+    replaces: Number | None
+    content: EncryptedItem
+    schedule: PublishSchedule | None = None
+    files: AttachedBlob | None = None
+    reserves_sort_order: bool = False
+
+    def attached_blob(self) -> AttachedBlob | None:
+        return self.files
+
+
+class DraftDelete(Command):
+    """Delete a draft (course staff)."""
+
+    TRAITS = Trait.RESTORABLE
+
+    draft: Number
+
+
+class DraftReference(Record):
+    """The draft that a command publishes, and the nonce that opens its schedule commitment."""
+
+    draft: Number
+    nonce: ContentHash
+
+
+register_tables(f"""
+CREATE TABLE IF NOT EXISTS school_drafts (
+    draft INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    conflicting INTEGER NOT NULL,
+    scheduled_at INTEGER,
+    schedule_commitment BLOB,
+    wrapped_keys BLOB,
+    stable_id INTEGER NOT NULL,
+    sort_order INTEGER,
+    {ORIGIN_COLUMNS}
+);
+CREATE INDEX IF NOT EXISTS school_drafts_course ON school_drafts (course, position);
+CREATE INDEX IF NOT EXISTS school_drafts_position ON school_drafts (position);
+CREATE INDEX IF NOT EXISTS school_drafts_scheduled ON school_drafts (scheduled_at)
+    WHERE scheduled_at IS NOT NULL;
+""")
+
+_ACTIVITY_QUERIES = {
+    "assignment": """
+        SELECT 1 FROM school_submissions WHERE assignment = :id
+        UNION ALL SELECT 1 FROM school_grades WHERE assignment = :id
+        UNION ALL SELECT 1 FROM school_overrides WHERE assignment = :id
+        UNION ALL SELECT 1 FROM school_records WHERE course = :course AND assignment = :id AND student
+        UNION ALL SELECT 1 FROM school_claims WHERE assignment = :id
+        UNION ALL SELECT 1 FROM school_exchanges WHERE course = :course AND assignment = :id
+        UNION ALL SELECT 1 FROM school_threads WHERE course = :course AND assignment = :id""",
+    "material": "SELECT 1 FROM school_reads WHERE material = :id",
+    "announcement": "SELECT 1 WHERE 0",
+}
+"""For each item type, a query for activity that prevents unpublishing. Announcements have none."""
+
+
+@rule(
+    DraftSave,
+    240,
+    N_("{who} tried to save a draft."),
+    N_("{who} saved a draft in “{course}”."),
+    N_("{who} scheduled an item in “{course}”."),
+    N_("{who} unpublished “{subject}” in “{course}”."),
+    erase=item_eraser("school_drafts", wrapped_keys=encode(())),
+)
+def _apply_draft_save(db: Database, command: DraftSave, ctx: CommandContext) -> RuleResult:
+    require_instructor(db, command.course, ctx)
+    require(command.content.student is None, Outcome.FOR_STAFF_ONLY)
+    validate_encrypted_item(db, command.course, ctx.author, command.content)
+    params = (command.replaces, command.course)
+    replaced = db.execute("SELECT draft FROM school_drafts WHERE draft = ? AND course = ?", params).fetchone()
+    item_type, title, subject_index = _find_unpublishable(db, *params)
+    if replaced is None:
+        draft_count = select_int(db, "SELECT count(*) FROM school_drafts WHERE course = ?", (command.course,))
+        require(draft_count < limits.MAX_DRAFTS, Outcome.TOO_MANY_DRAFTS)
+    draft = require_new_item(db, ctx)
+    stable_id, sort_order = _carry_over(db, command.course, command.replaces, draft)
+    if item_type:
+        _unpublish(db, item_type, command.replaces)
+    if replaced is not None:
+        _delete_draft(db, replaced[0])
+    conflicting = command.replaces is not None and replaced is None and not item_type
+    schedule = None if conflicting else command.schedule
+    store_item(db, command, ctx, DraftContent.TYPE, command.content, course=command.course)
+    insert(
+        db,
+        "school_drafts",
+        draft=draft,
+        course=command.course,
+        stable_id=stable_id,
+        sort_order=ctx.index if command.reserves_sort_order else sort_order,
+        conflicting=conflicting,
+        scheduled_at=None if schedule is None else schedule.at,
+        schedule_commitment=None if schedule is None else schedule.commitment,
+        wrapped_keys=encode(() if schedule is None else schedule.wrapped_keys),
+        **ctx.origin,
+    )
+    return RuleResult(
+        (draft, command.course, command.replaces, None if schedule is None else schedule.at),
+        Changes.DRAFTS | (_PUBLISHED_CONTENT_CHANGES if item_type else Changes.NOTHING),
+        course=command.course,
+        count=2 if item_type else int(schedule is not None),
+        subject=title,
+        subject_index=subject_index,
+    )
+
+
+_PUBLISHED_CONTENT_CHANGES = Changes.ASSIGNMENTS | Changes.MATERIALS | Changes.ANNOUNCEMENTS
+
+
+def _find_unpublishable(db: Database, item: int | None, course: int) -> tuple[str, str, int | None]:
+    """Return (type, title, log index) of a published item, or blanks. Reject one with student activity."""
+    for item_type, activity_sql in _ACTIVITY_QUERIES.items():
+        sql = f"""
+            SELECT r.title, r.position FROM school_{item_type}s t
+            JOIN school_revisions r ON r.revision = t.revision
+            WHERE t.{item_type} = :id AND t.course = :course"""
+        row = db.execute(sql, {"id": item, "course": course}).fetchone()
+        if row is not None:
+            quiz_sql = "SELECT 1 FROM school_assignments WHERE assignment = ? AND quiz IS NOT NULL"
+            require_no_row(db, Outcome.QUIZ_PUBLISHED, quiz_sql, (item,))
+            require_no_row(db, Outcome.HAS_STUDENT_ACTIVITY, activity_sql, {"id": item, "course": course})
+            return item_type, *row
+    return "", "", None
+
+
+def _carry_over(db: Database, course: int, old: int | None, new: int) -> tuple[int, int | None]:
+    """Move the tutor settings of an item to its new ID, and return its stable ID and sort order.
+
+    An item gets a new ID each time it is saved as a draft, published or unpublished.
+    """
+    params = {"course": course, "old": old, "new": new}
+    for table in ("school_current_tutor_settings", "school_tutor_settings"):
+        db.execute(
+            f"UPDATE {table} SET assignment = :new WHERE course = :course AND assignment = :old", params
+        )
+    sql = """
+        SELECT stable_id, sort_order FROM school_drafts WHERE draft = :old AND course = :course
+        UNION ALL SELECT stable_id, NULL FROM school_assignments WHERE assignment = :old AND course = :course
+        UNION ALL SELECT material, sort_order FROM school_materials
+            WHERE material = :old AND course = :course"""
+    stable_id, sort_order = db.execute(sql, params).fetchone() or (new, None)
+    return stable_id, sort_order
+
+
+def _delete_draft(db: Database, draft: int) -> None:
+    db.execute("DELETE FROM school_drafts WHERE draft = ?", (draft,))
+    discard_item(db, draft)
+
+
+def _unpublish(db: Database, item_type: str, item: int | None) -> None:
+    """Delete a published item with its revisions and read marks."""
+    db.execute(f"DELETE FROM school_{item_type}s WHERE {item_type} = ?", (item,))
+    db.execute("DELETE FROM school_revisions WHERE item = ?", (item,))
+    db.execute("DELETE FROM school_assignments_seen WHERE assignment = ?", (item,))
+    db.execute("DELETE FROM school_announcements_seen WHERE announcement = ?", (item,))
+
+
+@rule(
+    DraftDelete,
+    241,
+    N_("{who} tried to delete a draft."),
+    N_("{who} deleted a draft in “{course}”."),
+)
+def _apply_draft_delete(db: Database, command: DraftDelete, ctx: CommandContext) -> RuleResult:
+    sql = "SELECT course FROM school_drafts WHERE draft = ?"
+    (course,) = require_row(db, Outcome.UNKNOWN_DRAFT, sql, (command.draft,))
+    require_instructor(db, course, ctx)
+    _delete_draft(db, command.draft)
+    db.execute(
+        "DELETE FROM school_current_tutor_settings WHERE course = ? AND assignment = ?",
+        (course, command.draft),
+    )
+    return RuleResult((command.draft,), Changes.DRAFTS, course=course)
+
+
+PUBLISHERS = (PrincipalKind.PERSON, PrincipalKind.MACHINE)
+"""Principals that may sign a publish command: staff, or a machine for a scheduled draft."""
+
+
+class PublishCommand(Protocol):
+    """A command that publishes an assignment, material or announcement."""
+
+    KIND: ClassVar[int]
+
+    @property
+    def content(self) -> Record: ...
+    @property
+    def draft(self) -> DraftReference | None: ...
+
+
+class Publication(NamedTuple):
+    """A newly published item. ``scheduled_by`` is set only if a node published it on someone's behalf."""
+
+    number: int
+    scheduled_by: int | None
+    stable_id: int
+    sort_order: int
+
+
+def publish_to_course(db: Database, command: PublishCommand, course: int, ctx: CommandContext) -> Publication:
+    """Authorise a publish command, store the item's first revision and delete its draft.
+
+    A scheduled item is published even if its author has since left the course or changed keys, because the
+    remaining staff could have deleted it.
+    """
+    signer = ctx.signer or get_principal(db, ctx.author)
+    scheduled_by, draft = None, command.draft
+    if signer is not None and signer.kind is PrincipalKind.MACHINE:
+        if draft is None:
+            raise RuleViolationError(Outcome.WRONG_AUTHOR)
+        require_active_course(db, course)
+        scheduled_by, client_session, seq = _require_due(db, command, draft, course, ctx)
+        ctx = replace(ctx, author=scheduled_by, client_session=client_session, seq=seq, signer=None)
+    else:
+        require_instructor(db, course, ctx)
+        if draft is not None:
+            sql = "SELECT 1 FROM school_drafts WHERE draft = ? AND course = ?"
+            require_row(db, Outcome.UNKNOWN_DRAFT, sql, (draft.draft, course))
+    item = add_first_revision(db, command.content, ctx)
+    if draft is None:
+        return Publication(item, scheduled_by, item, ctx.index)
+    stable_id, sort_order = _carry_over(db, course, draft.draft, item)
+    _delete_draft(db, draft.draft)
+    return Publication(item, scheduled_by, stable_id, sort_order or ctx.index)
+
+
+def _require_due(
+    db: Database, command: PublishCommand, draft: DraftReference, course: int, ctx: CommandContext
+) -> tuple[int, bytes, int]:
+    """Return (author, client session, seq) of the command that scheduled this content.
+
+    Reject content that is not scheduled or not yet due. An erased command's commitment was checked before
+    erasure.
+    """
+    sql = """
+        SELECT scheduled_at, schedule_commitment, author, client_session, seq
+        FROM school_drafts WHERE draft = ? AND course = ?"""
+    scheduled_at, commitment, *origin = require_row(db, Outcome.UNKNOWN_DRAFT, sql, (draft.draft, course))
+    require(scheduled_at is not None, Outcome.NOT_SCHEDULED)
+    require(scheduled_at <= ctx.timestamp, Outcome.TOO_EARLY)
+    require(
+        ctx.erased or commitment == schedule_commitment(command.KIND, command.content, draft.nonce),
+        Outcome.NOT_SCHEDULED,
+    )
+    author, client_session, seq = origin
+    return author, client_session, seq
+
+
+class DraftRow(EncryptedRow):
+    """An encrypted draft. ``assignment`` is always 0.
+
+    Attributes:
+        conflicting: The item that it was meant to replace no longer existed.
+        scheduled_at: When it will be published, as Unix time in ms, or None.
+        wrapped_keys: See `PublishSchedule`.
+        stable_id: See `AssignmentRow`.
+        sort_order: Its reserved position among the course's materials, if any.
+    """
+
+    draft: int
+    author_name: str
+    conflicting: bool
+    scheduled_at: int | None
+    wrapped_keys: tuple[WrappedKey, ...]
+    manifest: bytes | None
+    size: int | None
+    stable_id: int
+    sort_order: int | None
+
+
+_DRAFTS = f"""
+SELECT d.*, {ITEM_COLUMNS}, ei.manifest, ei.size, 0 AS assignment, p.name AS author_name
+FROM school_drafts d JOIN school_people p ON p.person = d.author {join_item("d.draft")}
+"""
+
+
+@query
+def list_drafts(db: Database, course: int) -> list[DraftRow]:
+    """Return a course's drafts in the order in which they were saved."""
+    return fetch_rows(DraftRow, db.execute(_DRAFTS + "WHERE d.course = ? ORDER BY d.position", (course,)))
+
+
+def list_due_drafts(db: Database, now: int) -> list[DraftRow]:
+    """Return the drafts of active courses that are scheduled at or before `now` (Unix ms), earliest first."""
+    where = """
+        JOIN school_courses c ON c.course = d.course AND NOT c.archived
+        WHERE d.scheduled_at <= ? AND ei.ciphertext <> ? ORDER BY d.scheduled_at, d.position
+        """
+    return fetch_rows(DraftRow, db.execute(_DRAFTS + where, (now, ERASED_CIPHERTEXT)))

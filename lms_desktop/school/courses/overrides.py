@@ -1,0 +1,227 @@
+"""Per-student assignment overrides: extensions, exemptions and requests to resubmit.
+
+Both the student and the terms are encrypted, so nodes know only that an override exists. The staff's and the
+student's apps decrypt overrides and work out which is in force. Queries that depend on them take an
+`Accommodations` argument, which is never stored.
+"""
+
+from typing import Annotated
+
+import msgspec
+
+from lms_desktop.i18n import N_
+from lms_desktop.school import limits
+from lms_desktop.school.courses.assignments import require_assignment
+from lms_desktop.school.courses.courses import require_staff
+from lms_desktop.school.encrypted_items import (
+    ITEM_COLUMNS,
+    EncryptedItem,
+    EncryptedRow,
+    WrappedKeyBytes,
+    item_eraser,
+    join_item,
+    require_new_item,
+    store_item,
+    validate_encrypted_item,
+)
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.rules import (
+    ORIGIN_COLUMNS,
+    CommandContext,
+    RuleResult,
+    insert,
+    register_tables,
+    require,
+    require_row,
+    rule,
+    select_int,
+)
+from lms_desktop.school.schema import (
+    ERASED_CIPHERTEXT,
+    Command,
+    Database,
+    Erasable,
+    Hash,
+    Number,
+    Numbers,
+    Timestamp,
+    Trait,
+    length_range,
+)
+from lms_desktop.trust.item_encryption import permit_commitment
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
+
+
+class Override(Command):
+    """Grant or change one student's extension or exemption (course staff).
+
+    Attributes:
+        content: The student and the terms, encrypted for the course staff.
+        student: The item key, wrapped for the student, with nothing that identifies the recipient.
+        assistants: The item key, wrapped in the same way for the student's group.
+        permit: The commitment that an `ExtensionPermit` opens.
+    """
+
+    TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
+
+    assignment: Number
+    content: EncryptedItem
+    student: Annotated[WrappedKeyBytes, Erasable(ERASED_CIPHERTEXT)]
+    assistants: Annotated[WrappedKeyBytes, Erasable(ERASED_CIPHERTEXT)]
+    permit: Hash
+
+
+class ExtensionPermit(Record):
+    """A student's proof of an extension ``until`` a time. ``secret`` opens the override's commitment."""
+
+    override: Number
+    until: Timestamp
+    secret: Hash
+
+
+register_tables(f"""
+CREATE TABLE IF NOT EXISTS school_overrides (
+    override INTEGER PRIMARY KEY,
+    assignment INTEGER NOT NULL,
+    permit BLOB NOT NULL,
+    student_wrapped_key BLOB NOT NULL,
+    assistants BLOB NOT NULL,
+    {ORIGIN_COLUMNS}
+);
+CREATE INDEX IF NOT EXISTS school_overrides_assignment ON school_overrides (assignment);
+""")
+
+
+@rule(
+    Override,
+    83,
+    N_("{who} tried to change a student's extension or exemption."),
+    N_("{who} changed a student's extension or exemption for “{subject}” in “{course}”."),
+    erase=item_eraser(
+        "school_overrides", assistants=ERASED_CIPHERTEXT, student_wrapped_key=ERASED_CIPHERTEXT
+    ),
+)
+def _apply_override(db: Database, command: Override, ctx: CommandContext) -> RuleResult:
+    """Store an override, even in an archived course, so that it can be reissued for a student's new keys."""
+    assignment = require_assignment(db, command.assignment)
+    require_staff(db, assignment.course, ctx)
+    content = command.content
+    require(content.student is None and content.group is None, Outcome.FOR_STAFF_ONLY)
+    require(len(content.ciphertext) <= limits.MAX_OVERRIDE_BYTES, Outcome.INVALID)
+    validate_encrypted_item(db, assignment.course, ctx.author, content)
+    override_count = select_int(
+        db, "SELECT count(*) FROM school_overrides WHERE assignment = ?", (assignment.number,)
+    )
+    require(override_count < limits.MAX_OVERRIDES, Outcome.TOO_MANY_OVERRIDES)
+    override = require_new_item(db, ctx)
+    store_item(db, command, ctx, "override", content, course=assignment.course, assignment=assignment.number)
+    insert(
+        db,
+        "school_overrides",
+        override=override,
+        assignment=assignment.number,
+        permit=command.permit,
+        student_wrapped_key=command.student,
+        assistants=command.assistants,
+        **ctx.origin,
+    )
+    return assignment.rule_result((override,), Changes.ASSIGNMENTS | Changes.GRADES | Changes.PROGRESS)
+
+
+def verify_extension_permit(
+    db: Database, assignment: int, student: int, permit: ExtensionPermit | None
+) -> int | None:
+    """Return the extended due date (Unix ms) that a permit proves, or None if there is no permit.
+
+    Raises:
+        RuleViolationError: The permit does not match an override for this assignment and student.
+    """
+    if permit is None:
+        return None
+    (commitment,) = require_row(
+        db,
+        Outcome.INVALID_PERMIT,
+        "SELECT permit FROM school_overrides WHERE override = ? AND assignment = ?",
+        (permit.override, assignment),
+    )
+    require(commitment == permit_commitment(permit.secret, student, permit.until), Outcome.INVALID_PERMIT)
+    return permit.until
+
+
+class OverrideIdRow(Row):
+    """The ID of an override."""
+
+    override: int
+
+
+class OverrideRow(EncryptedRow):
+    """An encrypted override. Its student and group are not identified, so readers use trial decryption."""
+
+    override: int
+    assistants: bytes
+    position: int
+
+
+@query
+def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
+    """Return the IDs of unerased overrides in the courses that a person teaches, takes or took.
+
+    Only the newest `MAX_ARRAY_ITEMS` are returned, in log order.
+    """
+    cursor = db.execute(
+        """
+        SELECT o.override
+        FROM (
+            SELECT s.course FROM school_staff s WHERE s.person = :person
+            UNION SELECT e.course FROM school_enrolments e WHERE e.student = :person
+        ) f
+        CROSS JOIN school_assignments a ON a.course = f.course
+        CROSS JOIN school_overrides o ON o.assignment = a.assignment
+        CROSS JOIN school_items i ON i.item = o.override
+        WHERE i.ciphertext <> x'00' ORDER BY o.position DESC LIMIT :limit
+        """,
+        {"person": person, "limit": MAX_ARRAY_ITEMS},
+    )
+    return fetch_rows(OverrideIdRow, cursor)[::-1]
+
+
+@query
+def list_overrides(db: Database, numbers: Numbers) -> list[OverrideRow]:
+    """Return the overrides with the given IDs, in log order."""
+    sql = f"""
+        SELECT {ITEM_COLUMNS}, o.*, a.course FROM json_each(?) f
+        CROSS JOIN school_overrides o ON o.override = f.value {join_item("o.override")}
+        JOIN school_assignments a ON a.assignment = o.assignment ORDER BY o.position
+        """
+    return fetch_rows(OverrideRow, db.execute(sql, (msgspec.json.encode(numbers).decode(),)))
+
+
+class Accommodation(Record):
+    """The decrypted override in force for one student: an extension ``until`` a time, or an exemption."""
+
+    assignment: Number
+    student: Number
+    until: Timestamp | None
+    exempt: bool
+    resubmit: Number | None = None
+    """The submission that was returned for resubmission."""
+
+
+Accommodations = Annotated[tuple[Accommodation, ...], length_range(0, MAX_ARRAY_ITEMS)]
+
+ACCOMMODATIONS_CTE = """
+WITH accommodations (assignment, student, until, exempt, resubmit) AS MATERIALIZED (
+    SELECT CAST(json_extract(value, '$[0]') AS INTEGER), CAST(json_extract(value, '$[1]') AS INTEGER),
+        json_extract(value, '$[2]'), json_extract(value, '$[3]'), json_extract(value, '$[4]')
+    FROM json_each(?))
+"""
+"""A WITH clause whose single parameter comes from `encode_accommodations`.
+
+The casts let SQLite build an automatic index.
+"""
+
+
+def encode_accommodations(accommodations: Accommodations) -> str:
+    """Encode accommodations as the JSON parameter of `ACCOMMODATIONS_CTE`."""
+    return msgspec.json.encode(accommodations).decode()

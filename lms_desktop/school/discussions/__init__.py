@@ -1,0 +1,1 @@
+"""Discussions between students and course staff."""

@@ -1,0 +1,742 @@
+"""Discussions: private threads between a student and the staff, and answers for the whole class.
+
+A thread is identified by the ID of its opening ``question``. The ``waiting`` column holds the time since
+which it has awaited a reply, or NULL once it is answered.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import IntEnum
+from typing import Annotated
+
+from msgspec import Meta
+
+from lms_desktop.i18n import N_
+from lms_desktop.school import limits
+from lms_desktop.school.courses.assignments import require_course_assignment
+from lms_desktop.school.courses.courses import (
+    can_view_student_sql,
+    is_enrolled,
+    require_active_course,
+    require_instructor,
+    require_staff,
+    require_staff_for_student,
+    teaches_student_sql,
+)
+from lms_desktop.school.encrypted_items import (
+    ITEM_COLUMNS,
+    EncryptedItem,
+    EncryptedRow,
+    erase_items,
+    join_item,
+    require_new_item,
+    store_item,
+    validate_encrypted_item,
+)
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.rules import (
+    ORIGIN_COLUMNS,
+    CommandContext,
+    RuleResult,
+    execute_for_entries,
+    insert,
+    register_tables,
+    require,
+    require_row,
+    require_unused_id,
+    rule,
+    select_int,
+)
+from lms_desktop.school.schema import (
+    ERASED_TEXT,
+    Command,
+    Database,
+    Erasable,
+    Number,
+    Title,
+    Trait,
+    encode_compact,
+    length_range,
+    multiline,
+    without_content,
+)
+from lms_desktop.school.tutor.tutor import ConversationId, require_own_conversation
+from lms_desktop.trust.tutor_messages import FileIndex
+from lms_desktop.wire import Record, decode
+
+
+class Citation(Record):
+    """A reference to a page of a material or assignment, with an optional quote. Page 0 is its own text."""
+
+    document: Number
+    page: Annotated[int, Meta(ge=0, le=limits.MAX_PAGES)]
+    quote: Annotated[str, multiline(limits.MAX_QUOTE_LENGTH), Erasable("")]
+    file: FileIndex = 0
+
+
+class ThreadCreate(Command):
+    """Start a discussion thread with a question to the course staff (students).
+
+    Attributes:
+        conversation: The stored tutor conversation that led to the question, if any.
+        content: The text and citations, encrypted for the student and the staff.
+    """
+
+    TRAITS = Trait.RESTORABLE | Trait.STUDENT_RESTORABLE | Trait.RESENT
+
+    course: Number
+    assignment: Number | None
+    conversation: ConversationId | None
+    content: EncryptedItem
+
+
+class ThreadPost(Command):
+    """Add an encrypted post to a thread (its student, their teaching assistants, course staff)."""
+
+    TRAITS = Trait.RESTORABLE | Trait.STUDENT_RESTORABLE | Trait.RESENT
+
+    question: Number
+    content: EncryptedItem
+
+
+class ThreadResolve(Command):
+    """Mark a thread as needing no reply, or reopen it (course staff)."""
+
+    TRAITS = Trait.RESTORABLE
+
+    question: Number
+    resolved: bool
+
+
+class ClassAnswer(Command):
+    """Publish an unencrypted answer to the whole class (course staff).
+
+    ``title`` is the question as the class sees it, and ``question`` is the thread being answered, if any.
+    """
+
+    TRAITS = Trait.RESTORABLE
+
+    course: Number
+    assignment: Number | None
+    question: Number | None
+    title: Title
+    text: Annotated[str, multiline(limits.MAX_POST_LENGTH), Erasable("")]
+    pages: Annotated[tuple[Citation, ...], length_range(0, limits.MAX_CITATIONS)]
+
+
+class ClassAnswerWithdraw(Command):
+    """Withdraw a class answer (course staff)."""
+
+    TRAITS = Trait.RESTORABLE
+
+    answer: Number
+
+
+class ReplySeen(Command):
+    """Mark a class answer, or a reply and all earlier replies in its thread, as read."""
+
+    TRAITS = Trait.BOOKKEEPING | Trait.RESENT
+
+    item: Number
+
+
+register_tables(f"""
+CREATE TABLE IF NOT EXISTS school_threads (
+    question INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    assignment INTEGER NOT NULL,
+    conversation BLOB,
+    {ORIGIN_COLUMNS},
+    waiting INTEGER,
+    resolved INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_threads_course ON school_threads (
+    course, waiting, resolved, position, author);
+CREATE INDEX IF NOT EXISTS school_threads_author ON school_threads (
+    author, course, position);
+CREATE INDEX IF NOT EXISTS school_threads_conversation ON school_threads (conversation);
+CREATE TABLE IF NOT EXISTS school_posts (
+    post INTEGER PRIMARY KEY,
+    question INTEGER NOT NULL,
+    staff INTEGER NOT NULL,
+    {ORIGIN_COLUMNS},
+    seen INTEGER
+);
+CREATE INDEX IF NOT EXISTS school_posts_question ON school_posts (question, position);
+CREATE TABLE IF NOT EXISTS school_class_answers (
+    answer INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    assignment INTEGER NOT NULL,
+    question INTEGER,
+    title TEXT NOT NULL,
+    text TEXT NOT NULL,
+    pages BLOB NOT NULL,
+    author INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_class_answers_course ON school_class_answers (course, position);
+CREATE INDEX IF NOT EXISTS school_class_answers_question ON school_class_answers (question);
+CREATE TABLE IF NOT EXISTS school_class_answers_seen (
+    answer INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    PRIMARY KEY (answer, student)
+) WITHOUT ROWID;
+""")
+
+
+@dataclass(frozen=True, slots=True)
+class _ThreadInfo:
+    """The thread fields that rules need."""
+
+    number: int
+    course: int
+    asker: int
+    assignment: int
+
+
+def _require_thread(db: Database, number: int) -> _ThreadInfo:
+    """Return a thread. Reject the command if it does not exist or its course is archived."""
+    row = require_row(
+        db,
+        Outcome.UNKNOWN_THREAD,
+        "SELECT course, author, assignment FROM school_threads WHERE question = ?",
+        (number,),
+    )
+    require_active_course(db, row[0])
+    return _ThreadInfo(number, *row)
+
+
+def _validate_recipients(db: Database, course: int, asker: int, content: EncryptedItem) -> None:
+    """Require content that is encrypted for both the staff and the thread's student."""
+    require(content.student is not None, Outcome.WRONG_KEY)
+    validate_encrypted_item(db, course, asker, content)
+
+
+@rule(
+    ThreadCreate,
+    200,
+    N_("{who} tried to start a discussion."),
+    N_("{who} started a discussion in “{course}”."),
+    erase=erase_items,
+)
+def _apply_thread_create(db: Database, command: ThreadCreate, ctx: CommandContext) -> RuleResult:
+    require_course_assignment(db, command.course, command.assignment)
+    require(is_enrolled(db, command.course, ctx.author), Outcome.NOT_ENROLLED)
+    _validate_recipients(db, command.course, ctx.author, command.content)
+    if command.conversation is not None:
+        require_own_conversation(db, command.conversation, command.course, ctx.author)
+    require(
+        select_int(
+            db,
+            "SELECT count(*) FROM school_threads WHERE author = ? AND course = ?",
+            (ctx.author, command.course),
+        )
+        < limits.MAX_THREADS,
+        Outcome.TOO_MANY_THREADS,
+    )
+    question = require_new_item(db, ctx)
+    store_item(
+        db,
+        command,
+        ctx,
+        "question",
+        command.content,
+        course=command.course,
+        assignment=command.assignment or 0,
+        student=ctx.author,
+    )
+    insert(
+        db,
+        "school_threads",
+        question=question,
+        course=command.course,
+        assignment=command.assignment or 0,
+        conversation=command.conversation,
+        **ctx.origin,
+        waiting=ctx.timestamp,
+        resolved=0,
+    )
+    return RuleResult((question, command.course), Changes.DISCUSSIONS, course=command.course)
+
+
+@rule(
+    ThreadPost,
+    201,
+    N_("{who} tried to post in a discussion."),
+    N_("{who} posted a follow-up in a discussion in “{course}”."),
+    N_("{who} replied to a discussion in “{course}”."),
+    erase=erase_items,
+)
+def _apply_thread_post(db: Database, command: ThreadPost, ctx: CommandContext) -> RuleResult:
+    """Add a post. A staff reply answers the thread. A student's post reopens it, keeping any wait time."""
+    question = _require_thread(db, command.question)
+    staff = ctx.author != question.asker
+    if staff:
+        require_staff_for_student(db, question.course, question.asker, ctx)
+    else:
+        require(is_enrolled(db, question.course, ctx.author), Outcome.NOT_ENROLLED)
+        require(
+            select_int(
+                db, "SELECT count(*) FROM school_posts WHERE question = ? AND NOT staff", (question.number,)
+            )
+            < limits.MAX_POSTS,
+            Outcome.TOO_MANY_POSTS,
+        )
+    _validate_recipients(db, question.course, question.asker, command.content)
+    post = require_new_item(db, ctx)
+    store_item(
+        db,
+        command,
+        ctx,
+        "post",
+        command.content,
+        course=question.course,
+        assignment=question.assignment,
+        student=question.asker,
+    )
+    insert(
+        db,
+        "school_posts",
+        post=post,
+        question=question.number,
+        staff=staff,
+        **ctx.origin,
+    )
+    if staff:
+        _mark_answered(db, question.number)
+    else:
+        db.execute(
+            "UPDATE school_threads SET waiting = CASE WHEN resolved THEN :now ELSE coalesce(waiting, :now) "
+            "END, resolved = 0 WHERE question = :question",
+            {"now": ctx.timestamp, "question": question.number},
+        )
+    return RuleResult(
+        (post, question.number, staff),
+        Changes.DISCUSSIONS,
+        course=question.course,
+        count=int(staff),
+    )
+
+
+def _mark_answered(db: Database, question: int) -> None:
+    db.execute("UPDATE school_threads SET waiting = NULL, resolved = 0 WHERE question = ?", (question,))
+
+
+@rule(
+    ThreadResolve,
+    202,
+    N_("{who} tried to resolve a discussion."),
+    N_("{who} reopened a discussion in “{course}”."),
+    N_("{who} resolved a discussion in “{course}”."),
+)
+def _apply_thread_resolve(db: Database, command: ThreadResolve, ctx: CommandContext) -> RuleResult:
+    """Set the flag only, so that reopening restores the thread's previous state."""
+    question = _require_thread(db, command.question)
+    require_staff_for_student(db, question.course, question.asker, ctx)
+    db.execute(
+        "UPDATE school_threads SET resolved = ? WHERE question = ?", (command.resolved, question.number)
+    )
+    return RuleResult(
+        (question.number, command.resolved),
+        Changes.DISCUSSIONS,
+        course=question.course,
+        count=int(command.resolved),
+    )
+
+
+def _check_citation(db: Database, course: int, citation: Citation) -> None:
+    """Require that the cited document is a material or assignment in this course."""
+    require_row(
+        db,
+        Outcome.UNKNOWN_MATERIAL,
+        "SELECT 1 FROM school_materials WHERE material = :id AND course = :course "
+        "UNION ALL SELECT 1 FROM school_assignments WHERE assignment = :id AND course = :course",
+        {"id": citation.document, "course": course},
+    )
+
+
+def _erase_answers(db: Database, positions: Sequence[int]) -> None:
+    answers = execute_for_entries(
+        db, "SELECT answer, pages FROM school_class_answers WHERE position", positions
+    )
+    for answer, pages in answers:
+        erased_pages = encode_compact(tuple(map(without_content, decode(tuple[Citation, ...], pages))))
+        values = (ERASED_TEXT, erased_pages, answer)
+        db.execute("UPDATE school_class_answers SET title = ?, text = '', pages = ? WHERE answer = ?", values)
+
+
+@rule(
+    ClassAnswer,
+    203,
+    N_("{who} tried to post an answer to the class."),
+    N_("{who} answered “{subject}” for the class in “{course}”."),
+    erase=_erase_answers,
+)
+def _apply_class_answer(db: Database, command: ClassAnswer, ctx: CommandContext) -> RuleResult:
+    """Publish the answer and mark its thread, if any, as answered."""
+    require_course_assignment(db, command.course, command.assignment)
+    require_staff(db, command.course, ctx)
+    if command.question is not None:
+        question = _require_thread(db, command.question)
+        require(question.course == command.course, Outcome.UNKNOWN_THREAD)
+    for citation in command.pages:
+        _check_citation(db, command.course, citation)
+    answer = require_unused_id(db, "school_class_answers", "answer", ctx)
+    insert(
+        db,
+        "school_class_answers",
+        answer=answer,
+        course=command.course,
+        assignment=command.assignment or 0,
+        question=command.question,
+        title=command.title,
+        text=command.text,
+        pages=encode_compact(command.pages),
+        author=ctx.author,
+        timestamp=ctx.timestamp,
+        position=ctx.index,
+    )
+    if command.question is not None:
+        _mark_answered(db, command.question)
+    return RuleResult(
+        (answer, command.course, command.question),
+        Changes.DISCUSSIONS,
+        course=command.course,
+        subject=command.title,
+        subject_index=ctx.index,
+    )
+
+
+@rule(
+    ClassAnswerWithdraw,
+    205,
+    N_("{who} tried to unpublish a class answer."),
+    N_("{who} unpublished the class answer “{subject}” in “{course}”."),
+)
+def _apply_class_answer_withdraw(
+    db: Database, command: ClassAnswerWithdraw, ctx: CommandContext
+) -> RuleResult:
+    """Delete the answer. Its thread becomes unanswered unless it has another reply."""
+    course, question, title, position = require_row(
+        db,
+        Outcome.UNKNOWN_REPLY,
+        "SELECT course, question, title, position FROM school_class_answers WHERE answer = ?",
+        (command.answer,),
+    )
+    require_instructor(db, course, ctx)
+    db.execute("DELETE FROM school_class_answers WHERE answer = ?", (command.answer,))
+    db.execute("DELETE FROM school_class_answers_seen WHERE answer = ?", (command.answer,))
+    db.execute(
+        "UPDATE school_threads SET waiting = coalesce(waiting, :now) WHERE question = :id "
+        "AND NOT EXISTS (SELECT 1 FROM school_posts WHERE question = :id AND staff) "
+        "AND NOT EXISTS (SELECT 1 FROM school_class_answers WHERE question = :id)",
+        {"now": ctx.timestamp, "id": question},
+    )
+    return RuleResult(
+        (command.answer,), Changes.DISCUSSIONS, course=course, subject=title, subject_index=position
+    )
+
+
+@rule(ReplySeen, 204, N_("{who} tried to mark a reply as read."), N_("{who} read a reply."))
+def _apply_reply_seen(db: Database, command: ReplySeen, ctx: CommandContext) -> RuleResult:
+    """Record only the first time it was read."""
+    post = db.execute(
+        "SELECT q.author, q.course, o.question, o.position FROM school_posts o "
+        "JOIN school_threads q ON q.question = o.question WHERE o.post = ?",
+        (command.item,),
+    ).fetchone()
+    if post is not None:
+        asker, course, question, position = post
+        require(asker == ctx.author, Outcome.NOT_OWNER)
+        db.execute(
+            "UPDATE school_posts SET seen = ? "
+            "WHERE question = ? AND position <= ? AND staff AND seen IS NULL",
+            (ctx.timestamp, question, position),
+        )
+        return RuleResult(
+            (command.item,), Changes.DISCUSSIONS, course=course, audited=False, student=ctx.author
+        )
+    course, asker = require_row(
+        db,
+        Outcome.UNKNOWN_REPLY,
+        "SELECT w.course, q.author FROM school_class_answers w "
+        "LEFT JOIN school_threads q ON q.question = w.question WHERE w.answer = ?",
+        (command.item,),
+    )
+    require(asker == ctx.author or is_enrolled(db, course, ctx.author), Outcome.NOT_ENROLLED)
+    db.execute(
+        "INSERT OR IGNORE INTO school_class_answers_seen VALUES (?, ?, ?)",
+        (command.item, ctx.author, ctx.timestamp),
+    )
+    return RuleResult((command.item,), Changes.DISCUSSIONS, course=course, audited=False, student=ctx.author)
+
+
+class ThreadState(IntEnum):
+    """The status of a discussion thread."""
+
+    UNANSWERED = 0
+    ANSWERED = 1
+    RESOLVED = 2
+    """Staff marked it as needing no reply."""
+
+
+class ThreadRow(EncryptedRow):
+    """A discussion thread with its encrypted opening question.
+
+    Attributes:
+        question: The thread's ID.
+        name: The author's name.
+        waiting: The time since which it has been unanswered, or None.
+        posts: The number of posts after the question.
+        last_timestamp: The time of the last post, or of the question if there is none.
+        unread: The number of replies and class answers that the author has not read.
+    """
+
+    question: int
+    course_title: str
+    assignment_title: str
+    name: str
+    conversation: bytes | None
+    state: ThreadState
+    waiting: int | None
+    posts: int
+    last_timestamp: int
+    unread: int
+
+
+class PostRow(EncryptedRow):
+    """An encrypted post in a thread. For a ``staff`` reply, ``seen`` is when the student read it."""
+
+    post: int
+    question: int
+    name: str
+    staff: bool
+    seen: int | None
+
+
+class ClassAnswerRow(Row):
+    """A class answer as one person sees it.
+
+    Attributes:
+        seen: When this person read it, or None.
+        new: It is unread, and was posted while they were enrolled or in answer to their question.
+    """
+
+    answer: int
+    course: int
+    course_title: str
+    assignment: int
+    assignment_title: str
+    question: int | None
+    title: str
+    text: str
+    pages: Annotated[tuple[Citation, ...], length_range(0, limits.MAX_CITATIONS)]
+    author: int
+    name: str
+    timestamp: int
+    seen: int | None
+    new: bool
+
+
+class DiscussionCountsRow(Row):
+    """A person's badge counts: unanswered threads in courses they teach, and their unread replies."""
+
+    unanswered: int
+    unread: int
+
+
+class UnansweredRow(Row):
+    """The number of unanswered threads in a course."""
+
+    course: int
+    unanswered: int
+
+
+class ReplyRow(Row):
+    """A reply or class answer that a student has not read.
+
+    Attributes:
+        item: The ID to pass to `ReplySeen`.
+        to_class: It is a class answer, and so has a `title`.
+        question: The student's own thread, or None for a class answer to someone else's question.
+    """
+
+    item: int
+    to_class: bool
+    course: int
+    course_title: str
+    assignment_title: str
+    question: int | None
+    title: str
+    name: str
+    timestamp: int
+
+
+_THREADS = f"""
+SELECT q.*, {ITEM_COLUMNS}, c.title AS course_title, coalesce(r.title, '') AS assignment_title, p.name,
+    CASE WHEN q.resolved THEN 2 ELSE q.waiting IS NULL END AS state,
+    CASE WHEN NOT q.resolved THEN q.waiting END AS waiting,
+    (SELECT count(*) FROM school_posts o WHERE o.question = q.question) AS posts,
+    coalesce((SELECT o.timestamp FROM school_posts o WHERE o.question = q.question
+        ORDER BY o.position DESC LIMIT 1), q.timestamp) AS last_timestamp,
+    (SELECT count(*) FROM school_posts o WHERE o.question = q.question AND o.staff AND o.seen IS NULL)
+        + (SELECT count(*) FROM school_class_answers w WHERE w.question = q.question AND NOT EXISTS (
+            SELECT 1 FROM school_class_answers_seen d
+            WHERE d.answer = w.answer AND d.student = q.author)) AS unread
+FROM school_threads q {join_item("q.question")}
+JOIN school_people p ON p.person = q.author
+JOIN school_courses k ON k.course = q.course
+JOIN school_revisions c ON c.revision = k.revision
+LEFT JOIN school_assignments a ON a.assignment = q.assignment
+LEFT JOIN school_revisions r ON r.revision = a.revision
+"""
+
+
+@query
+def list_threads(db: Database, course: int, person: int) -> list[ThreadRow]:
+    """Return up to `MAX_THREADS` of a course's threads that the staff member `person` can see.
+
+    Unanswered threads come first, longest waiting first, followed by the most recently active.
+    """
+    order = """
+        ORDER BY q.resolved OR q.waiting IS NULL, CASE WHEN NOT q.resolved THEN q.waiting END,
+            coalesce((SELECT max(o.position) FROM school_posts o WHERE o.question = q.question), q.position)
+            DESC
+    """
+    return _select_threads(
+        db, f"q.course = ? AND {can_view_student_sql('q.course', 'q.author')}", order, course, person
+    )
+
+
+@query
+def list_student_threads(db: Database, student: int) -> list[ThreadRow]:
+    """Return up to `MAX_THREADS` of a student's threads in all courses, most recently active first."""
+    order = (
+        "ORDER BY coalesce((SELECT max(o.position) FROM school_posts o WHERE o.question = q.question), "
+        "q.position) DESC"
+    )
+    return _select_threads(db, "q.author = ?", order, student)
+
+
+def _select_threads(db: Database, where: str, order: str, *arguments: int) -> list[ThreadRow]:
+    """Select thread IDs first and only then load the rows, because ciphertexts can be large."""
+    selected_ids = f"SELECT q.question FROM school_threads q WHERE {where} {order} LIMIT {limits.MAX_THREADS}"
+    return fetch_rows(
+        ThreadRow, db.execute(f"{_THREADS} WHERE q.question IN ({selected_ids}) {order}", arguments)
+    )
+
+
+@query
+def get_thread(db: Database, number: int) -> list[ThreadRow]:
+    """Return a thread by ID, or no rows."""
+    return fetch_rows(ThreadRow, db.execute(f"{_THREADS} WHERE q.question = ?", (number,)))
+
+
+@query
+def list_posts(db: Database, question: int) -> list[PostRow]:
+    """Return the posts that follow a thread's opening question, oldest first."""
+    return fetch_rows(
+        PostRow,
+        db.execute(
+            f"SELECT o.*, {ITEM_COLUMNS}, ei.course, ei.assignment, p.name "
+            f"FROM school_posts o {join_item('o.post')} "
+            "JOIN school_people p ON p.person = o.author WHERE o.question = ? ORDER BY o.position",
+            (question,),
+        ),
+    )
+
+
+_FOR_PERSON = """(
+    EXISTS (SELECT 1 FROM school_enrolments e
+        WHERE e.course = w.course AND e.student = :person AND e.active AND e.timestamp <= w.timestamp)
+    OR EXISTS (SELECT 1 FROM school_threads q WHERE q.question = w.question AND q.author = :person))"""
+"""Matches class answers posted while the person was enrolled, or in answer to their own question."""
+_PERSON_PREFILTER = """(
+    w.course IN (SELECT e.course FROM school_enrolments e WHERE e.student = :person AND e.active)
+    OR w.question IN (SELECT q.question FROM school_threads q WHERE q.author = :person))"""
+"""Avoids scanning the answers of unrelated courses."""
+_SEEN = (
+    "(SELECT d.timestamp FROM school_class_answers_seen d WHERE d.answer = w.answer AND d.student = :person)"
+)
+
+
+@query
+def list_class_answers(db: Database, course: int, person: int) -> list[ClassAnswerRow]:
+    """Return a course's class answers with `person`'s read status, newest first."""
+    cursor = db.execute(
+        f"""
+        SELECT w.*, c.title AS course_title, coalesce(r.title, '') AS assignment_title, p.name,
+            {_SEEN} AS seen, {_FOR_PERSON} AND {_SEEN} IS NULL AS new
+        FROM school_class_answers w
+        JOIN school_courses k ON k.course = w.course
+        JOIN school_revisions c ON c.revision = k.revision
+        JOIN school_people p ON p.person = w.author
+        LEFT JOIN school_assignments a ON a.assignment = w.assignment
+        LEFT JOIN school_revisions r ON r.revision = a.revision
+        WHERE w.course = :course ORDER BY w.position DESC
+        """,
+        {"course": course, "person": person},
+    )
+    return fetch_rows(ClassAnswerRow, cursor)
+
+
+@query
+def list_unanswered_counts(db: Database, person: int) -> list[UnansweredRow]:
+    """Count the unanswered threads in each course that a person teaches, longest waiting first."""
+    return fetch_rows(
+        UnansweredRow,
+        db.execute(
+            f"""
+            SELECT k.course, count(*) AS unanswered
+            FROM school_staff f
+            JOIN school_courses k ON k.course = f.course AND NOT k.archived
+            JOIN school_threads q ON q.course = k.course AND q.waiting IS NOT NULL AND NOT q.resolved
+            WHERE f.person = ? AND {teaches_student_sql("q.author")}
+            GROUP BY k.course ORDER BY min(q.waiting), k.course
+            """,
+            (person,),
+        ),
+    )
+
+
+@query
+def list_unread_replies(db: Database, student: int) -> list[ReplyRow]:
+    """Return a student's unread replies and class answers, newest first."""
+    cursor = db.execute(
+        f"""
+        SELECT u.item, u.to_class, u.course, c.title AS course_title,
+            coalesce(r.title, '') AS assignment_title, u.question,
+            u.title, p.name, u.timestamp
+        FROM (
+            SELECT o.post AS item, 0 AS to_class, q.course, q.assignment, q.question, '' AS title,
+                o.author, o.timestamp, o.position
+            FROM school_threads q JOIN school_posts o ON o.question = q.question
+            WHERE q.author = :person AND o.staff AND o.seen IS NULL
+            UNION ALL
+            SELECT w.answer, 1, w.course, w.assignment,
+                (SELECT q.question FROM school_threads q
+                    WHERE q.question = w.question AND q.author = :person),
+                w.title, w.author, w.timestamp, w.position
+            FROM school_class_answers w
+            WHERE {_PERSON_PREFILTER} AND {_FOR_PERSON} AND {_SEEN} IS NULL
+        ) u
+        JOIN school_courses k ON k.course = u.course
+        JOIN school_revisions c ON c.revision = k.revision
+        JOIN school_people p ON p.person = u.author
+        LEFT JOIN school_assignments a ON a.assignment = u.assignment
+        LEFT JOIN school_revisions r ON r.revision = a.revision
+        WHERE NOT k.archived ORDER BY u.position DESC
+        """,
+        {"person": student},
+    )
+    return fetch_rows(ReplyRow, cursor)
+
+
+@query
+def get_discussion_counts(db: Database, person: int) -> list[DiscussionCountsRow]:
+    """Return one row with a person's numbers of unanswered threads and unread replies."""
+    waiting = sum(row.unanswered for row in list_unanswered_counts(db, person))
+    return [DiscussionCountsRow(waiting, len(list_unread_replies(db, person)))]

@@ -1,0 +1,1 @@
+"""Grading schemes, manual columns and final overrides."""

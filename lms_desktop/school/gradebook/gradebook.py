@@ -1,0 +1,161 @@
+"""The gradebook's records: grading schemes, manual columns and their grades, and final overrides."""
+
+from typing import Final
+
+from lms_desktop.assessment.grading_scheme import GradingScheme
+from lms_desktop.i18n import N_
+from lms_desktop.school.courses.courses import can_view_student_sql
+from lms_desktop.school.encrypted_items import ITEM_COLUMNS, join_item
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
+from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordRow, RecordSave, Writers
+from lms_desktop.school.rules import CommandContext, require
+from lms_desktop.school.schema import Database, Numbers, Points, Title
+from lms_desktop.school.submissions.submission_status import SUBMITTED_SQL
+
+MAX_MANUAL_COLUMNS: Final = 200
+FINAL_OVERRIDE: Final = 0
+"""The slot of a `FinalOverride`."""
+
+
+class CourseScheme(RecordContent):
+    """A course's grading scheme. It is public, so that students can compute their own totals."""
+
+    TYPE = "grading-scheme"
+    POLICY = RecordPolicy(
+        label=N_("Grading scheme"),
+        changes=Changes.GRADES,
+        writers=Writers.INSTRUCTORS,
+        readers=Readers.EVERYONE,
+        copied=True,
+    )
+
+    scheme: GradingScheme
+
+
+class ManualColumn(RecordContent):
+    """A grade item without submissions, such as participation. Its slot is its ID."""
+
+    TYPE = "manual-column"
+    POLICY = RecordPolicy(
+        label=N_("Gradebook column"),
+        changes=Changes.GRADES,
+        writers=Writers.INSTRUCTORS,
+        readers=Readers.EVERYONE,
+        copied=True,
+        max_slots=MAX_MANUAL_COLUMNS,
+    )
+
+    title: Title
+    points: Points
+
+
+class ManualGrade(RecordContent):
+    """A student's grade in the manual column with the same slot."""
+
+    TYPE = "manual-grade"
+    POLICY = RecordPolicy(
+        label=N_("Manual grade"),
+        changes=Changes.GRADES,
+        per_student=True,
+        writers=Writers.GRADERS,
+        readers=Readers.RELEASED,
+        versions=20,
+    )
+
+    points: Points | None = None
+    exempt: bool = False
+
+    @classmethod
+    def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
+        """Keep other types out of the final override's slot, which assistants may not write."""
+        require(manual_grade_type(command.slot) is cls, Outcome.INVALID)
+
+
+class FinalOverride(ManualGrade):
+    """Replaces a student's total. Its points are a percentage."""
+
+    TYPE = "final-override"
+    POLICY = RecordPolicy(
+        label=N_("Final override"),
+        changes=Changes.GRADES,
+        per_student=True,
+        readers=Readers.RELEASED,
+        versions=20,
+    )
+
+
+def manual_grade_type(slot: int) -> type[ManualGrade]:
+    """Return the type of the grades in a slot."""
+    return FinalOverride if slot == FINAL_OVERRIDE else ManualGrade
+
+
+class GradebookStudentRow(Row):
+    """An enrolled student."""
+
+    student: int
+    name: str
+    username: str
+
+
+class SubmissionTimeRow(Row):
+    """When a submission was first accepted."""
+
+    submission: int
+    submitted: int
+
+
+class ReadCountRow(Row):
+    """How many of a course's materials a student has read."""
+
+    student: int
+    read: int
+
+
+@query
+def list_gradebook_students(
+    db: Database, course: int, person: int, student: int = 0
+) -> list[GradebookStudentRow]:
+    """Return the enrolled students whom `person` can see, by name, or only `student` if that is not 0."""
+    sql = f"""
+        SELECT e.student, p.name, p.username
+        FROM school_enrolments e JOIN school_people p ON p.person = e.student
+        WHERE e.course = ? AND e.active AND ? IN (0, e.student)
+            AND {can_view_student_sql("e.course", "e.student")}
+        ORDER BY p.name, p.person
+        """
+    return [GradebookStudentRow(*row) for row in db.execute(sql, (course, student, person))]
+
+
+@query
+def list_submission_times(db: Database, submissions: Numbers) -> list[SubmissionTimeRow]:
+    """Return the times for late penalties. Work that staff collected has none."""
+    sql = f"""
+        SELECT s.submission, {SUBMITTED_SQL} AS submitted
+        FROM school_submissions s WHERE s.author = s.student AND s.submission IN {id_list_sql(submissions)}
+        """
+    return fetch_rows(SubmissionTimeRow, db.execute(sql))
+
+
+@query
+def list_read_counts(db: Database, course: int, students: Numbers) -> list[ReadCountRow]:
+    """Return a row for each of the students who has read any of the course's current materials."""
+    sql = f"""
+        SELECT d.student, count(*) AS read
+        FROM school_materials m JOIN school_reads d ON d.material = m.material
+        WHERE m.course = ? AND NOT m.archived AND d.student IN {id_list_sql(students)} GROUP BY d.student
+        """
+    return fetch_rows(ReadCountRow, db.execute(sql, (course,)))
+
+
+@query
+def list_manual_grades(db: Database, course: int, students: Numbers) -> list[RecordRow]:
+    """Return every kept version of these students' manual grades and final overrides, oldest first."""
+    sql = f"""
+        SELECT d.*, {ITEM_COLUMNS}, ei.author, ei.client_session, ei.seq, ei.timestamp, p.name AS author_name
+        FROM school_records d {join_item("d.item", "d.student")}
+        JOIN school_people p ON p.person = ei.author
+        WHERE d.course = ? AND d.type IN (?, ?) AND d.assignment = 0 AND d.student IN {id_list_sql(students)}
+        ORDER BY d.position
+        """
+    return fetch_rows(RecordRow, db.execute(sql, (course, ManualGrade.TYPE, FinalOverride.TYPE)))

@@ -1,0 +1,1 @@
+"""Grades, rubrics, annotations and regrade requests."""

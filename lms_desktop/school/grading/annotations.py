@@ -1,0 +1,59 @@
+"""The encrypted record that stores annotations."""
+
+from collections.abc import Mapping
+from typing import Annotated
+
+from msgspec import Meta
+from msgspec.structs import replace
+
+from lms_desktop.assessment.annotations import Annotation
+from lms_desktop.i18n import N_
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, Writers
+from lms_desktop.wire import Count
+
+AnnotationCopy = tuple[int, int]
+"""Identifies one saved state of an annotation: (its batch's slot, its ID there)."""
+
+
+class AnnotationBatch(RecordContent):
+    """What one autosave changed on one submission.
+
+    A student's batches form an observed-remove set (Shapiro et al., 2011). Each autosave takes a new slot.
+    An edit adds a copy and removes those that its author saw, so graders cannot overwrite each other. A batch
+    is rewritten only to drop the text of removed copies.
+    """
+
+    TYPE = "annotations"
+    POLICY = RecordPolicy(
+        label=N_("Annotations"),
+        changes=Changes.GRADES,
+        per_student=True,
+        writers=Writers.GRADERS,
+        readers=Readers.WITH_GRADE,
+        versions=1,
+        audited=False,
+    )
+
+    submission: Count
+    annotations: Annotated[tuple[Annotation, ...], Meta(max_length=5_000)]
+    removed: Annotated[tuple[AnnotationCopy, ...], Meta(max_length=5_000)] = ()
+
+
+def merge_batches(batches: Mapping[int, AnnotationBatch]) -> dict[Annotation, tuple[AnnotationCopy, ...]]:
+    """Return the current annotations in batches keyed by slot, each with its identical copies.
+
+    Concurrent edits of one annotation are all kept. The first keeps the ID, and the others get derived IDs.
+    """
+    removed = {copy for batch in batches.values() for copy in batch.removed}
+    copies: dict[Annotation, list[AnnotationCopy]] = {}
+    for slot, batch in batches.items():
+        for annotation in batch.annotations:
+            if (slot, annotation.id) not in removed:
+                copies.setdefault(annotation, []).append((slot, annotation.id))
+    merged, taken = {}, set()
+    for annotation, sources in copies.items():
+        slot, key = sources[0]
+        merged[replace(annotation, id=key ^ slot) if key in taken else annotation] = tuple(sources)
+        taken.add(key)
+    return merged

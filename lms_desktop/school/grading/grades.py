@@ -1,0 +1,461 @@
+"""Grades and feedback files."""
+
+from typing import Annotated
+
+from msgspec.structs import replace
+
+from lms_desktop.i18n import N_
+from lms_desktop.school import limits
+from lms_desktop.school.courses.assignments import (
+    AssignmentInfo,
+    require_active_assignment,
+    require_assignment_staff,
+)
+from lms_desktop.school.courses.courses import require_staff_for_student
+from lms_desktop.school.encrypted_items import (
+    ITEM_COLUMNS,
+    EncryptedItem,
+    EncryptedRow,
+    WrappedKey,
+    erase_items,
+    join_item,
+    require_new_item,
+    set_recipient,
+    store_item,
+    validate_encrypted_item,
+    validate_student_wrapped_key,
+)
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
+from lms_desktop.school.revisions import is_conflicting_edit
+from lms_desktop.school.rules import (
+    ORIGIN_COLUMNS,
+    CommandContext,
+    RuleResult,
+    column_eraser,
+    insert,
+    register_tables,
+    require,
+    require_row,
+    require_unused_id,
+    rule,
+    select_int,
+)
+from lms_desktop.school.schema import (
+    ERASED_HASH,
+    AttachedBlob,
+    Command,
+    ContentHash,
+    Database,
+    FileSize,
+    Number,
+    Numbers,
+    Trait,
+    length_range,
+)
+from lms_desktop.school.submissions.submission_status import get_current_records, set_current_record
+from lms_desktop.wire import Record
+
+
+class GradeDraft(Command):
+    """Save an unreleased grade (course staff). Points and feedback are encrypted for staff only.
+
+    Attributes:
+        replaces: The draft or released grade that this one is based on.
+        submission: The version being graded, or None if the student submitted nothing.
+    """
+
+    TRAITS = Trait.RESTORABLE
+
+    assignment: Number
+    student: Number
+    replaces: Number | None
+    submission: Number | None
+    content: EncryptedItem
+
+
+class GradeWrappedKey(Record):
+    """A grade's item key, wrapped for its student."""
+
+    grade: Number
+    wrapped_key: WrappedKey
+
+
+class GradeRelease(Command):
+    """Atomically release grades for one assignment by giving students the keys (course staff)."""
+
+    TRAITS = Trait.RESTORABLE
+
+    assignment: Number
+    grades: Annotated[tuple[GradeWrappedKey, ...], length_range(1, limits.MAX_GRADES_PER_COMMAND)]
+
+
+class GradeCorrect(Command):
+    """Replace a released grade and release the new one at once (course staff). Both stay in the history."""
+
+    TRAITS = Trait.RESTORABLE
+
+    assignment: Number
+    student: Number
+    replaces: Number
+    submission: Number | None
+    content: EncryptedItem
+
+
+class GradeFile(Command):
+    """Upload an encrypted feedback file for a grade to refer to (course staff).
+
+    ``size`` is in bytes before encryption. The file's key is stored inside the grade.
+    """
+
+    TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
+
+    assignment: Number
+    student: Number
+    manifest: ContentHash
+    size: FileSize
+
+    def attached_blob(self) -> AttachedBlob | None:
+        return AttachedBlob(self.manifest, self.size)
+
+
+class GradeSeen(Command):
+    """Mark a released grade as seen by its student."""
+
+    TRAITS = Trait.RESENT
+
+    grade: Number
+
+
+register_tables(f"""
+CREATE TABLE IF NOT EXISTS school_grades (
+    grade INTEGER PRIMARY KEY,
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    replaces INTEGER,
+    submission INTEGER,
+    correction INTEGER NOT NULL,
+    {ORIGIN_COLUMNS},
+    released INTEGER,
+    seen INTEGER,
+    conflicting INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_grades_student ON school_grades (assignment, student);
+CREATE TABLE IF NOT EXISTS school_grade_files (
+    file INTEGER PRIMARY KEY,
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    manifest BLOB NOT NULL,
+    size INTEGER NOT NULL,
+    {ORIGIN_COLUMNS}
+);
+CREATE INDEX IF NOT EXISTS school_grade_files_student ON school_grade_files (student, size);
+CREATE INDEX IF NOT EXISTS school_grade_files_position ON school_grade_files (position);
+""")
+
+
+def _validate_grade(db: Database, command: GradeDraft | GradeCorrect, ctx: CommandContext) -> AssignmentInfo:
+    """Require that the author may grade this student and that the submission is the student's."""
+    assignment = require_assignment_staff(db, command.assignment, ctx, command.student)
+    if command.submission is not None:
+        require_row(
+            db,
+            Outcome.UNKNOWN_SUBMISSION,
+            "SELECT 1 FROM school_submissions WHERE submission = ? AND assignment = ? AND student = ?",
+            (command.submission, assignment.number, command.student),
+        )
+    validate_encrypted_item(db, assignment.course, command.student, command.content)
+    return assignment
+
+
+def _insert_grade(
+    db: Database,
+    grade: int,
+    command: GradeDraft | GradeCorrect,
+    ctx: CommandContext,
+    *,
+    course: int,
+    released: bool,
+    conflicting: bool,
+) -> None:
+    content = command.content if released else replace(command.content, student=None)
+    store_item(
+        db,
+        command,
+        ctx,
+        "grade",
+        content,
+        course=course,
+        assignment=command.assignment,
+        student=command.student,
+    )
+    insert(
+        db,
+        "school_grades",
+        grade=grade,
+        assignment=command.assignment,
+        student=command.student,
+        replaces=command.replaces,
+        submission=command.submission,
+        correction=isinstance(command, GradeCorrect),
+        **ctx.origin,
+        released=ctx.timestamp if released else None,
+        conflicting=conflicting,
+    )
+
+
+@rule(
+    GradeDraft,
+    120,
+    N_("{who} tried to save a draft grade."),
+    N_("{who} saved a draft grade for {person} on “{subject}” in “{course}”."),
+    erase=erase_items,
+)
+def _apply_grade_draft(db: Database, command: GradeDraft, ctx: CommandContext) -> RuleResult:
+    assignment = _validate_grade(db, command, ctx)
+    require(command.content.student is None, Outcome.DRAFT_FOR_STUDENT)
+    conflicting = is_conflicting_edit(
+        db,
+        "school_grades",
+        command.replaces,
+        get_current_records(db, assignment.number, command.student).grade,
+        {"grade": command.replaces, "assignment": assignment.number, "student": command.student},
+        Outcome.UNKNOWN_GRADE,
+    )
+    grade = require_new_item(db, ctx)
+    _insert_grade(db, grade, command, ctx, course=assignment.course, released=False, conflicting=conflicting)
+    if not conflicting:
+        set_current_record(db, assignment.number, command.student, "grade", grade)
+    return assignment.rule_result(
+        (grade, command.student, conflicting), Changes.GRADES, person=command.student
+    )
+
+
+@rule(
+    GradeRelease,
+    121,
+    N_("{who} tried to release grades."),
+    N_("{who} released {grades} for “{subject}” in “{course}”."),
+)
+def _apply_grade_release(db: Database, command: GradeRelease, ctx: CommandContext) -> RuleResult:
+    assignment = require_active_assignment(db, command.assignment)
+    grades = tuple(item.grade for item in command.grades)
+    require(len(set(grades)) == len(grades), Outcome.DUPLICATE)
+    students = []
+    for item in command.grades:
+        student, released = require_row(
+            db,
+            Outcome.UNKNOWN_GRADE,
+            "SELECT student, released FROM school_grades WHERE grade = ? AND assignment = ?",
+            (item.grade, assignment.number),
+        )
+        require_staff_for_student(db, assignment.course, student, ctx)
+        require(released is None, Outcome.ALREADY_RELEASED)
+        current = get_current_records(db, assignment.number, student).grade
+        require(item.grade == current, Outcome.NOT_CURRENT)
+        validate_student_wrapped_key(db, student, item.wrapped_key)
+        students.append(student)
+    for item, student in zip(command.grades, students, strict=True):
+        set_recipient(db, item.grade, student, item.wrapped_key)
+        db.execute("UPDATE school_grades SET released = ? WHERE grade = ?", (ctx.timestamp, item.grade))
+        set_current_record(db, assignment.number, student, "released", item.grade)
+    return assignment.rule_result(
+        (assignment.number, grades), Changes.GRADES | Changes.PROGRESS, count=len(grades)
+    )
+
+
+@rule(
+    GradeCorrect,
+    122,
+    N_("{who} tried to update a grade."),
+    N_("{who} updated the grade for {person} on “{subject}” in “{course}”."),
+    erase=erase_items,
+)
+def _apply_grade_correct(db: Database, command: GradeCorrect, ctx: CommandContext) -> RuleResult:
+    assignment = _validate_grade(db, command, ctx)
+    require(command.content.student is not None, Outcome.WRONG_KEY)
+    replaced = require_row(
+        db,
+        Outcome.UNKNOWN_GRADE,
+        "SELECT released FROM school_grades WHERE grade = ? AND assignment = ? AND student = ?",
+        (command.replaces, assignment.number, command.student),
+    )
+    require(replaced[0] is not None, Outcome.NOT_RELEASED)
+    conflicting = command.replaces != get_current_records(db, assignment.number, command.student).grade
+    grade = require_new_item(db, ctx)
+    _insert_grade(
+        db, grade, command, ctx, course=assignment.course, released=not conflicting, conflicting=conflicting
+    )
+    if not conflicting:
+        set_current_record(db, assignment.number, command.student, "grade", grade)
+        set_current_record(db, assignment.number, command.student, "released", grade)
+    return assignment.rule_result(
+        (grade, command.student, conflicting), Changes.GRADES | Changes.PROGRESS, person=command.student
+    )
+
+
+@rule(
+    GradeSeen,
+    141,
+    N_("{who} tried to mark a grade as seen."),
+    N_("{who} viewed their grade for “{subject}” in “{course}”."),
+)
+def _apply_grade_seen(db: Database, command: GradeSeen, ctx: CommandContext) -> RuleResult:
+    """Record only the first time it was seen."""
+    row = require_row(
+        db,
+        Outcome.UNKNOWN_GRADE,
+        "SELECT g.student, g.released, a.course, a.assignment FROM school_grades g "
+        "JOIN school_assignments a ON a.assignment = g.assignment WHERE g.grade = ?",
+        (command.grade,),
+    )
+    require(row[0] == ctx.author, Outcome.NOT_OWNER)
+    require(row[1] is not None, Outcome.NOT_RELEASED)
+    db.execute(
+        "UPDATE school_grades SET seen = ? WHERE grade = ? AND seen IS NULL", (ctx.timestamp, command.grade)
+    )
+    return RuleResult(
+        (command.grade,),
+        Changes.GRADES | Changes.PROGRESS,
+        course=row[2],
+        assignment=row[3],
+        audited=False,
+        student=ctx.author,
+    )
+
+
+@rule(
+    GradeFile,
+    125,
+    N_("{who} tried to upload a feedback file."),
+    N_("{who} uploaded a feedback file for {person} on “{subject}” in “{course}”."),
+    erase=column_eraser("school_grade_files", manifest=ERASED_HASH),
+)
+def _apply_grade_file(db: Database, command: GradeFile, ctx: CommandContext) -> RuleResult:
+    assignment = require_assignment_staff(db, command.assignment, ctx, command.student)
+    require(
+        select_int(
+            db, "SELECT coalesce(sum(size), 0) FROM school_grade_files WHERE student = ?", (command.student,)
+        )
+        + command.size
+        <= limits.STUDENT_QUOTA_BYTES,
+        Outcome.QUOTA_EXCEEDED,
+    )
+    file = require_unused_id(db, "school_grade_files", "file", ctx)
+    insert(
+        db,
+        "school_grade_files",
+        file=file,
+        assignment=assignment.number,
+        student=command.student,
+        manifest=command.manifest,
+        size=command.size,
+        **ctx.origin,
+    )
+    return assignment.rule_result(
+        (file, command.student), Changes.GRADES | Changes.SUBMISSIONS, person=command.student
+    )
+
+
+class GradeRow(EncryptedRow):
+    """An encrypted grade. It has no wrapped key for the student until the time in ``released``."""
+
+    grade: int
+    student: int
+    replaces: int | None
+    submission: int | None
+    correction: bool
+    released: int | None
+    conflicting: bool
+    position: int
+    author_name: str
+
+
+class GradeFileRow(Row):
+    """An encrypted feedback file. Its key, name and SHA-256 are in the grade's content."""
+
+    course: int
+    assignment: int
+    student: int
+    manifest: bytes
+    size: int
+    author: int
+    client_session: bytes
+    seq: int
+
+
+_GRADES = f"""
+SELECT g.*, {ITEM_COLUMNS}, a.course, p.name AS author_name
+FROM school_grades g
+JOIN school_assignments a ON a.assignment = g.assignment
+JOIN school_people p ON p.person = g.author
+{join_item("g.grade")}
+"""
+
+
+@query
+def list_grade_history(db: Database, assignment: int, student: int) -> list[GradeRow]:
+    """Return all of a student's grades for an assignment, including drafts, newest first."""
+    where = "WHERE g.assignment = ? AND g.student = ? ORDER BY g.position DESC"
+    return fetch_rows(GradeRow, db.execute(_GRADES + where, (assignment, student)))
+
+
+@query
+def list_released_grade_history(db: Database, assignment: int, student: int) -> list[GradeRow]:
+    """Return a student's released grades for an assignment, newest first."""
+    where = (
+        "WHERE g.assignment = ? AND g.student = ? AND g.released IS NOT NULL "
+        "ORDER BY g.released DESC, g.position DESC"
+    )
+    return fetch_rows(GradeRow, db.execute(_GRADES + where, (assignment, student)))
+
+
+_CURRENT_GRADES_JOIN = (
+    "JOIN school_submission_status t ON t.student = g.student AND t.assignment = g.assignment "
+    "AND g.grade IN (t.grade, t.released) "
+)
+"""Restricts grades to each student's latest saved and latest released grade."""
+
+
+@query
+def list_assignment_grades(db: Database, assignment: int) -> list[GradeRow]:
+    """Return each student's latest saved and latest released grade for an assignment."""
+    where = "WHERE g.assignment = ? ORDER BY g.student, g.position"
+    return fetch_rows(GradeRow, db.execute(_GRADES + _CURRENT_GRADES_JOIN + where, (assignment,)))
+
+
+@query
+def list_conflicting_grades(db: Database, assignments: Numbers, students: Numbers) -> list[GradeRow]:
+    """Return the grades that never became current, because another was saved at the same time."""
+    where = f"""WHERE g.assignment IN {id_list_sql(assignments)} AND g.student IN {id_list_sql(students)}
+        AND g.conflicting ORDER BY g.position"""
+    return fetch_rows(GradeRow, db.execute(_GRADES + where))
+
+
+@query
+def list_grades_by_id(db: Database, grades: Numbers) -> list[GradeRow]:
+    """Return the grades with these IDs."""
+    return fetch_rows(GradeRow, db.execute(f"{_GRADES} WHERE g.grade IN {id_list_sql(grades)}"))
+
+
+@query
+def list_student_grades(db: Database, student: int) -> list[GradeRow]:
+    """Return a student's current released grades in all courses, newest first."""
+    where = (
+        "JOIN school_submission_status t ON t.released = g.grade AND t.student = g.student "
+        "AND t.assignment = g.assignment WHERE g.student = ? ORDER BY g.released DESC, g.position DESC"
+    )
+    return fetch_rows(GradeRow, db.execute(_GRADES + where, (student,)))
+
+
+@query
+def get_grade_file(db: Database, number: int) -> list[GradeFileRow]:
+    """Return a feedback file by ID, or no rows."""
+    return fetch_rows(
+        GradeFileRow,
+        db.execute(
+            "SELECT f.*, a.course FROM school_grade_files f "
+            "JOIN school_assignments a ON a.assignment = f.assignment WHERE f.file = ?",
+            (number,),
+        ),
+    )

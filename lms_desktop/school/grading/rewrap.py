@@ -1,0 +1,316 @@
+"""Rewrapping item keys after a student gets new keys or moves to another group."""
+
+from typing import Annotated
+
+import msgspec
+
+from lms_desktop.i18n import N_
+from lms_desktop.school import limits
+from lms_desktop.school.courses.courses import require_staff
+from lms_desktop.school.encrypted_items import EncryptedRow, WrappedKey, set_recipient
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.people import InvitationState, Role
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.records import RECORD_TYPES, Readers
+from lms_desktop.school.rules import (
+    CommandContext,
+    RuleResult,
+    RuleViolationError,
+    require,
+    require_row,
+    rule,
+)
+from lms_desktop.school.schema import Command, Database, Number, Numbers, Trait, length_range
+from lms_desktop.wire import Record
+
+
+class ItemWrappedKey(Record):
+    """A newly wrapped key for the encrypted item with the ID ``item``."""
+
+    item: Number
+    wrapped_key: WrappedKey
+
+
+class StudentRewrap(Command):
+    """Atomically rewrap a person's item keys for their current key after a passphrase reset (course staff).
+
+    Items that are already wrapped for that key are unchanged.
+    """
+
+    TRAITS = Trait.BOOKKEEPING
+
+    course: Number
+    student: Number
+    wrapped_keys: Annotated[tuple[ItemWrappedKey, ...], length_range(1, limits.MAX_REWRAPS_PER_COMMAND)]
+
+
+class GroupRewrap(Command):
+    """Atomically rewrap a student's item keys for their group's teaching assistants (course staff)."""
+
+    TRAITS = Trait.BOOKKEEPING
+
+    course: Number
+    student: Number
+    group: Number
+    wrapped_keys: Annotated[tuple[ItemWrappedKey, ...], length_range(1, limits.MAX_REWRAPS_PER_COMMAND)]
+
+
+_ITEM_CHANGES = {
+    "grade": Changes.GRADES,
+    "exchange": Changes.TUTOR,
+    "question": Changes.DISCUSSIONS,
+    "post": Changes.DISCUSSIONS,
+}
+
+
+def _require_item(db: Database, item: int, person: int, course: int) -> tuple[Changes, int, int | None]:
+    """Return (area, student, the person's key generation) of an item that is about or shared with them."""
+    sql = """
+        SELECT i.type, i.student, r.key FROM school_items i
+        LEFT JOIN school_item_recipients r ON r.item = i.item AND r.recipient = :person
+        WHERE i.item = :item AND i.course = :course AND (i.student = :person OR r.key)"""
+    params = {"item": item, "person": person, "course": course}
+    item_type, student, key = require_row(db, Outcome.UNKNOWN_ITEM, sql, params)
+    if item_type in RECORD_TYPES:
+        return RECORD_TYPES[item_type].POLICY.changes, student, key
+    return _ITEM_CHANGES.get(item_type, Changes.SUBMISSIONS), student, key
+
+
+@rule(
+    StudentRewrap,
+    8,
+    N_("{who} tried to restore a person's access to their earlier work."),
+    N_("{who} restored access to {items} in “{course}” for {person}."),
+)
+def _apply_student_rewrap(db: Database, command: StudentRewrap, ctx: CommandContext) -> RuleResult:
+    """Rewrap the keys, even in an archived course, where students can still read their work."""
+    require_staff(db, command.course, ctx)
+    row = require_row(
+        db, Outcome.UNKNOWN_PERSON, "SELECT key FROM school_people WHERE person = ?", (command.student,)
+    )
+    items = tuple(entry.item for entry in command.wrapped_keys)
+    require(len(set(items)) == len(items), Outcome.DUPLICATE)
+    rewrapped = []
+    for entry in command.wrapped_keys:
+        require(entry.wrapped_key.key == row[0], Outcome.WRONG_KEY)
+        area, _student, key = _require_item(db, entry.item, command.student, command.course)
+        if key is None:
+            raise RuleViolationError(Outcome.NOT_RELEASED)
+        if key < entry.wrapped_key.key:
+            rewrapped.append((area, entry))
+    changes = Changes.NOTHING
+    for area, entry in rewrapped:
+        set_recipient(db, entry.item, command.student, entry.wrapped_key)
+        changes |= area
+    return RuleResult(
+        (command.course, command.student, tuple(entry.item for _, entry in rewrapped)),
+        changes,
+        course=command.course,
+        person=command.student,
+        count=len(rewrapped),
+    )
+
+
+@rule(
+    GroupRewrap,
+    9,
+    N_("{who} tried to share earlier work with a group's teaching assistants."),
+    N_("{who} shared {items} from {person} in “{course}” with their teaching assistants."),
+)
+def _apply_group_rewrap(db: Database, command: GroupRewrap, ctx: CommandContext) -> RuleResult:
+    require_staff(db, command.course, ctx)
+    sql = 'SELECT generation FROM school_groups WHERE "group" = ? AND course = ?'
+    (generation,) = require_row(db, Outcome.UNKNOWN_GROUP, sql, (command.group, command.course))
+    require(
+        all(entry.wrapped_key.key <= generation for entry in command.wrapped_keys), Outcome.WRONG_GENERATION
+    )
+    changes = Changes.NOTHING
+    for entry in command.wrapped_keys:
+        area, student, _key = _require_item(db, entry.item, command.student, command.course)
+        require(student == command.student, Outcome.UNKNOWN_ITEM)
+        changes |= area
+    for entry in command.wrapped_keys:
+        db.execute(
+            "UPDATE school_items SET staff_group = ?, staff_key = ?, "
+            "staff_wrapped_key = iif(staff_wrapped_key = x'00', x'00', ?) WHERE item = ?",
+            (command.group, entry.wrapped_key.key, entry.wrapped_key.ciphertext, entry.item),
+        )
+    return RuleResult(
+        (command.course, command.student, command.group, tuple(entry.item for entry in command.wrapped_keys)),
+        changes,
+        course=command.course,
+        person=command.student,
+        count=len(command.wrapped_keys),
+    )
+
+
+class StaleItemRow(EncryptedRow):
+    """An item whose key is wrapped for an outdated recipient key.
+
+    ``kind`` is the type in its encryption context. ``ciphertext`` is empty, because only the key is
+    rewrapped.
+    """
+
+    item: int
+    kind: str
+
+
+class StaleStudentRow(Row):
+    """A person whose items in a course are wrapped for their previous keys.
+
+    Attributes:
+        items: The number of such items.
+        key: The generation of their current keys.
+        inviter: Who issued the invitation that produced those keys, at the time `invited`.
+        is_inviter_trusted: The inviter is an administrator or on the course's current staff.
+    """
+
+    student: int
+    name: str
+    items: int
+    key: int
+    inviter: int
+    inviter_name: str
+    invited: int
+    is_inviter_trusted: bool
+
+
+class GroupedStudentRow(Row):
+    """A student with their group's current key, and the number of ``items`` not yet wrapped for it."""
+
+    student: int
+    name: str
+    group: int
+    generation: int
+    public: bytes
+    items: int
+
+
+class PendingRewrapRow(Row):
+    """The number of a student's items in a course that await rewrapping, and the staff who can do it."""
+
+    course: int
+    title: str
+    items: int
+    staff: Annotated[tuple[str, ...], length_range(0, limits.MAX_STAFF)]
+
+
+def _stale_sql(course: str, student: str, key: str) -> str:
+    """Return a FROM clause: the unerased items ``i`` that are wrapped for a key generation before `key`."""
+    return f"""FROM school_item_recipients r CROSS JOIN school_items i ON i.item = r.item
+        WHERE r.recipient = {student} AND r.key < {key} AND r.wrapped_key <> x'00' AND i.course = {course}"""
+
+
+def _outside_group_sql(student: str, group: str) -> str:
+    """Return a FROM clause: a student's unerased items ``i`` in ``:course`` that `group` cannot read."""
+    return f"""FROM school_items i WHERE i.student = {student} AND i.course = :course
+        AND i.staff_group IS NOT {group} AND i.staff_wrapped_key <> x'00'"""
+
+
+_COLUMNS = (
+    "i.item, i.type AS kind, i.course, i.assignment, i.author, i.client_session, i.seq, i.timestamp, "
+    "x'' AS ciphertext, i.commitment, i.staff_key, i.staff_wrapped_key, i.staff_group, "
+    "NULL AS student_key, NULL AS student_wrapped_key"
+)
+
+
+@query
+def list_stale_items(db: Database, course: int, student: int) -> list[StaleItemRow]:
+    """Return a student's items in a course that are wrapped for one of their old keys, newest first."""
+    key = "(SELECT p.key FROM school_people p WHERE p.person = :student)"
+    sql = f"SELECT {_COLUMNS}, r.key AS student_key {_stale_sql(':course', ':student', key)}"
+    cursor = db.execute(f"{sql} ORDER BY i.position DESC", {"course": course, "student": student})
+    return fetch_rows(StaleItemRow, cursor)
+
+
+@query
+def list_items_outside_group(db: Database, course: int, student: int, group: int) -> list[StaleItemRow]:
+    """Return a student's items in a course that are not wrapped for `group`, newest first."""
+    sql = f"SELECT {_COLUMNS} {_outside_group_sql(':student', ':group')}"
+    cursor = db.execute(
+        f"{sql} ORDER BY i.position DESC", {"course": course, "student": student, "group": group}
+    )
+    return fetch_rows(StaleItemRow, cursor)
+
+
+@query
+def list_records_missing_group(db: Database, course: int, group: int) -> list[StaleItemRow]:
+    """Return the course's records that all teaching assistants may read, but those of `group` cannot yet."""
+    types = [name for name, kind in RECORD_TYPES.items() if kind.POLICY.readers is Readers.ASSISTANTS]
+    sql = f"""
+        SELECT {_COLUMNS} FROM school_records d CROSS JOIN school_items i ON i.item = d.item
+        WHERE d.course = ? AND d.type IN (SELECT value FROM json_each(?)) AND i.staff_wrapped_key <> x'00'
+            AND NOT EXISTS (SELECT 1 FROM school_item_recipients r WHERE r.item = i.item AND r.recipient = ?)
+        ORDER BY i.position DESC"""
+    return fetch_rows(StaleItemRow, db.execute(sql, (course, msgspec.json.encode(types).decode(), group)))
+
+
+_GROUPED = f"""
+SELECT p.person AS student, p.name, g."group", g.generation, k.public,
+    (SELECT count(*) {_outside_group_sql("e.student", 'g."group"')}) AS items
+FROM school_enrolments e
+CROSS JOIN school_groups g ON g."group" = e."group"
+JOIN school_key_generations k ON k.owner = g."group" AND k.generation = g.generation
+JOIN school_people p ON p.person = e.student
+WHERE e.course = :course AND e."group" <> 0 ORDER BY p.name, p.person
+"""
+
+
+@query
+def list_grouped_students(db: Database, course: int) -> list[GroupedStudentRow]:
+    """Return a course's students who are in a group, sorted by name."""
+    return fetch_rows(GroupedStudentRow, db.execute(_GROUPED, {"course": course}))
+
+
+_KEY_HOLDERS = f"""
+SELECT p.person AS student, p.name, (SELECT count(*) {_stale_sql(":course", "p.person", "p.key")}) AS items,
+    p.key, v.author AS inviter, a.name AS inviter_name, v.timestamp AS invited,
+    a.role = {Role.ADMINISTRATOR:d} OR EXISTS (SELECT 1 FROM school_staff s
+        WHERE s.course = :course AND s.person = v.author AND s."group" = 0) AS is_inviter_trusted
+FROM (
+    SELECT e.student AS person FROM school_enrolments e WHERE e.course = :course
+    UNION SELECT l.person FROM school_staff_wrapped_keys l WHERE l.owner = :course
+) m CROSS JOIN school_people p ON p.person = m.person
+JOIN school_invitations v ON v.invitation = (
+    SELECT max(i.invitation) FROM school_invitations i
+    WHERE i.person = p.person AND i.state = {InvitationState.USED:d})
+JOIN school_people a ON a.person = v.author
+WHERE p.key > 1 OR p.person IN (SELECT value FROM json_each(:others)) ORDER BY p.name, p.person
+"""
+
+
+@query
+def list_stale_students(db: Database, course: int, others: Numbers = ()) -> list[StaleStudentRow]:
+    """Return current and former course members with items wrapped for old keys, sorted by name.
+
+    Members listed in `others` are included even without such items, provided that they have keys.
+    """
+    params = {"course": course, "others": msgspec.json.encode(others).decode()}
+    students = fetch_rows(StaleStudentRow, db.execute(_KEY_HOLDERS, params))
+    return [row for row in students if row.items or row.student in others]
+
+
+_PENDING_REWRAPS = f"""
+SELECT e.course, c.title, (SELECT count(*) {_stale_sql("e.course", "p.person", "p.key")})
+FROM school_people p
+JOIN school_enrolments e ON e.student = p.person
+JOIN school_courses k ON k.course = e.course
+JOIN school_revisions c ON c.revision = k.revision
+WHERE p.person = :student AND p.key > 1 ORDER BY c.title, e.course
+"""
+_STAFF = """
+SELECT p.name FROM school_staff s
+JOIN school_people p ON p.person = s.person
+JOIN school_principals q ON q.number = p.person AND q.active
+WHERE s.course = ? AND s."group" = 0 ORDER BY p.name, p.person
+"""
+
+
+@query
+def list_pending_rewraps(db: Database, student: int) -> list[PendingRewrapRow]:
+    """Return the courses in which staff have yet to rewrap a student's items for their current key."""
+    return [
+        PendingRewrapRow(course, title, items, tuple(name for (name,) in db.execute(_STAFF, (course,))))
+        for course, title, items in db.execute(_PENDING_REWRAPS, {"student": student}).fetchall()
+        if items
+    ]

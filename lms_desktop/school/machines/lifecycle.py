@@ -1,0 +1,486 @@
+"""School-wide state: genesis, disaster recovery, settings, clock corrections and rules upgrades."""
+
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.i18n import N_
+from lms_desktop.school import limits, rules
+from lms_desktop.school.machines.machines import (
+    MachineRegistration,
+    RulesVersion,
+    add_machine,
+    common_rules_version,
+    identity_bytes,
+    machine_public_keys,
+    require_unused_curve_key,
+    retire_machine,
+)
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.people import Role, register_person_keys, require_administrator
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.rules import (
+    CommandContext,
+    PrincipalKind,
+    RuleResult,
+    active_rules_version,
+    add_principal,
+    create_tables,
+    get_principal,
+    insert,
+    register_tables,
+    require,
+    require_unused_signing_key,
+    rule,
+    select_int,
+)
+from lms_desktop.school.schema import (
+    ERASED_TEXT,
+    ERASED_USERNAME,
+    Command,
+    CommandError,
+    Database,
+    Host,
+    Name,
+    Number,
+    Signature,
+    Trait,
+    Zone,
+    length_range,
+    multiline,
+    validate_field,
+)
+from lms_desktop.trust.envelope import Envelope, decode_payload
+from lms_desktop.trust.genesis import FirstMachine, Genesis
+from lms_desktop.trust.primitives import is_valid_encryption_key, tagged_hash, verify_signature
+from lms_desktop.wire import InvalidDataError, WireError, decode
+
+
+class Void(Command):
+    """A no-op that consumes the sequence number of a command that its author discarded."""
+
+    TRAITS = Trait.BOOKKEEPING | Trait.RESENT
+
+
+class RulesUpgrade(Command):
+    """Advance the rules version by one. Nodes that lack the new version stop and ask to be updated.
+
+    A machine may sign this once all machines support the version. An administrator may do so at any time.
+    """
+
+    TRAITS = Trait.BOOKKEEPING
+
+    version: RulesVersion
+
+
+class SchoolRecovery(Command):
+    """Start a new epoch from a backup or from a surviving machine (administrators).
+
+    Attributes:
+        machine: The epoch's only initial voter: an existing machine, or the next principal ID for a new one.
+        proof: That machine's signature of `recovery_message`.
+        retained_machines: Other machines that remain members. All the rest are retired.
+    """
+
+    TRAITS = Trait.BOOKKEEPING
+
+    epoch: Annotated[int, Meta(ge=2, le=1_000_000)]
+    machine: Number
+    info: MachineRegistration
+    proof: Signature
+    retained_machines: Annotated[tuple[Number, ...], length_range(0, limits.MAX_RETAINED_MACHINES)] = ()
+
+
+class SchoolEdit(Command):
+    """Change the school's settings (administrators).
+
+    Attributes:
+        zone: Changing it moves no due dates, because each assignment has its own time zone.
+        student_pins: Students may unlock their session with a PIN.
+        safety_message: Shown to a student who tells the tutor about harm or danger. If empty,
+            `DEFAULT_SAFETY_MESSAGE` is used.
+    """
+
+    TRAITS = Trait.RESTORABLE
+
+    name: Name
+    zone: Zone
+    student_pins: bool = False
+    safety_message: Annotated[str, multiline(limits.MAX_SAFETY_MESSAGE_LENGTH)] = ""
+
+
+DEFAULT_SAFETY_MESSAGE: Final = N_(
+    "It is always okay to ask for help.\n\nIf you are in danger right now, call the emergency number: 112 "
+    "in Europe and many other countries, or 911 in North America.\n\nTalk to an adult you trust, such as a "
+    "teacher or the school nurse."
+)
+"""Shown to a student at risk if the school has not set its own message."""
+
+
+_RECOVERY_TAG = b"LMS/v1/restart\0"
+
+
+def recovery_message(cluster_id: bytes, author: int, epoch: int, info: FirstMachine) -> bytes:
+    """Return the message that the new epoch's first voter signs in `SchoolRecovery`."""
+    numbers = author.to_bytes(8, "big") + epoch.to_bytes(8, "big")
+    return tagged_hash(_RECOVERY_TAG, cluster_id, numbers, identity_bytes(info))
+
+
+class RecoveryEntryError(InvalidDataError):
+    """A log entry that should start an epoch does not contain a valid `SchoolRecovery`."""
+
+
+def parse_recovery_entry(payload: bytes) -> SchoolRecovery:
+    """Decode the command in the log entry that starts an epoch. The ledger verifies its signature.
+
+    Like the genesis entry, it gives Raft an initial configuration with one voter. It follows the last entry
+    of the previous epoch, in a later term. Leaders never propose it and voters never append it, so only nodes
+    fetching the log encounter it.
+
+    Raises:
+        RecoveryEntryError: The payload is malformed or holds another command.
+    """
+    try:
+        envelope = Envelope.parse(decode_payload(payload)[0])
+        if envelope.kind != SchoolRecovery.KIND:
+            raise RecoveryEntryError("The command is of another kind.")
+        return decode(SchoolRecovery, envelope.body)
+    except InvalidDataError as error:
+        raise RecoveryEntryError(f"Invalid recovery entry: {error}") from error
+
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_settings (
+    id INTEGER PRIMARY KEY CHECK (id = 1),
+    cluster_id BLOB NOT NULL,
+    name TEXT NOT NULL,
+    zone TEXT NOT NULL,
+    recovery BLOB NOT NULL,
+    rules_version INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    student_pins INTEGER NOT NULL,
+    safety_message TEXT NOT NULL
+);
+CREATE TABLE IF NOT EXISTS school_epochs (
+    epoch INTEGER PRIMARY KEY,
+    position INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    author INTEGER NOT NULL,
+    machine INTEGER NOT NULL
+);
+CREATE TABLE IF NOT EXISTS school_clock_corrections (
+    position INTEGER PRIMARY KEY,
+    timestamp INTEGER NOT NULL,
+    since INTEGER NOT NULL,
+    ahead INTEGER NOT NULL
+);
+""")
+
+
+@rule(
+    Void,
+    160,
+    N_("{who} tried to cancel a pending change."),
+    N_("{who} cancelled a pending change."),
+    signers=tuple(PrincipalKind),
+)
+def _apply_void(db: Database, command: Void, ctx: CommandContext) -> RuleResult:
+    return RuleResult((), Changes.NOTHING)
+
+
+@rule(
+    RulesUpgrade,
+    161,
+    N_("{who} tried to upgrade the school's data format."),
+    N_("{who} upgraded the school's data format to version {number}."),
+    signers=(PrincipalKind.PERSON, PrincipalKind.MACHINE),
+)
+def _apply_rules_upgrade(db: Database, command: RulesUpgrade, ctx: CommandContext) -> RuleResult:
+    signer = get_principal(db, ctx.author)
+    if signer is not None and signer.kind is PrincipalKind.MACHINE:
+        require(command.version <= common_rules_version(db, ctx.timestamp), Outcome.INVALID_RULES_VERSION)
+    else:
+        require_administrator(db, ctx)
+    require(command.version == active_rules_version(db) + 1, Outcome.INVALID_RULES_VERSION)
+    db.execute("UPDATE school_settings SET rules_version = ?", (command.version,))
+    return RuleResult((command.version,), Changes.NOTHING, count=command.version)
+
+
+def next_rules_version(db: Database, timestamp: int) -> int | None:
+    """Return the next rules version if every machine supports it, or None."""
+    version = active_rules_version(db) + 1
+    return version if version <= common_rules_version(db, timestamp) else None
+
+
+def is_unsupported_upgrade(db: Database, kind: int, body: bytes, ctx: CommandContext) -> bool:
+    """Return whether a verified command would activate a rules version that this build lacks.
+
+    If so, the node must stop before applying it and ask to be updated.
+    """
+    if kind != RulesUpgrade.KIND:
+        return False
+    try:
+        version = decode(RulesUpgrade, body).version
+    except WireError:
+        return False
+    return (
+        version > rules.supported_rules_version() and rules.dry_run(db, kind, body, ctx) == Outcome.ACCEPTED
+    )
+
+
+def is_rules_version_unsupported(db: Database) -> bool:
+    """Return whether the school's rules version is newer than this build, as after a downgrade."""
+    row = db.execute("SELECT rules_version FROM school_settings").fetchone()
+    return row is not None and row[0] > rules.supported_rules_version()
+
+
+@rule(
+    SchoolEdit,
+    163,
+    N_("{who} tried to change the school's settings."),
+    N_("{who} set the school's name and time zone to {subject}."),
+    N_("{who} set the school's name and time zone to {subject} and allowed student PINs."),
+    N_("{who} set the school's name and time zone to {subject} and changed the safety message."),
+    N_(
+        "{who} set the school's name and time zone to {subject}, allowed student PINs and changed the "
+        "safety message."
+    ),
+)
+def _apply_school_edit(db: Database, command: SchoolEdit, ctx: CommandContext) -> RuleResult:
+    require_administrator(db, ctx)
+    audit_variant = command.student_pins + 2 * (command.safety_message != get_safety_message(db))
+    effects = (command.name, command.zone, command.student_pins, command.safety_message)
+    db.execute("UPDATE school_settings SET name = ?, zone = ?, student_pins = ?, safety_message = ?", effects)
+    subject = f"“{command.name}” ({command.zone})"
+    return RuleResult(effects, Changes.SCHOOL, subject=subject, count=audit_variant)
+
+
+def get_safety_message(db: Database) -> str:
+    """Return the school's own message for students at risk, or "" if it uses the default."""
+    return str(db.execute("SELECT safety_message FROM school_settings").fetchone()[0])
+
+
+@rule(
+    SchoolRecovery,
+    162,
+    N_("{who} tried to recover the school."),
+    N_("{who} recovered the school from computer {subject} (epoch {number})."),
+)
+def _apply_school_recovery(db: Database, command: SchoolRecovery, ctx: CommandContext) -> RuleResult:
+    """Start the epoch. All join tokens are revoked, because they point to machines that may be gone."""
+    require_administrator(db, ctx)
+    epoch = select_int(db, "SELECT max(epoch) FROM school_epochs") + 1
+    require(command.epoch == epoch, Outcome.EPOCH_OUT_OF_ORDER)
+    info = command.info
+    is_new = command.machine == select_int(db, "SELECT max(number) FROM school_principals") + 1
+    if is_new:
+        require_unused_signing_key(db, info.signing_public)
+        require_unused_curve_key(db, info.curve_public)
+    else:
+        keys = machine_public_keys(db, command.machine)
+        require(keys == (info.signing_public, info.curve_public), Outcome.EPOCH_OUT_OF_ORDER)
+    for machine in command.retained_machines:
+        require(machine_public_keys(db, machine) is not None, Outcome.UNKNOWN_MACHINE)
+    message = recovery_message(ctx.cluster_id, ctx.author, command.epoch, info)
+    require(verify_signature(info.signing_public, message, command.proof), Outcome.BAD_KEY_PROOF)
+    retained = {command.machine, *command.retained_machines}
+    for (machine,) in db.execute("SELECT machine FROM school_machines ORDER BY machine").fetchall():
+        if machine not in retained:
+            retire_machine(db, machine)
+    db.execute("UPDATE school_principals SET active = 0 WHERE kind = ?", (PrincipalKind.TOKEN,))
+    if is_new:
+        add_machine(db, info, storage_node=True, token=None, timestamp=ctx.timestamp)
+    else:
+        db.execute(
+            "UPDATE school_machines SET storage_node = 1, host = ?, port = ?, files_port = ?, incarnation = ?"
+            " WHERE machine = ?",
+            (info.host, info.port, info.files_port, info.incarnation, command.machine),
+        )
+    insert(
+        db,
+        "school_epochs",
+        epoch=command.epoch,
+        position=ctx.index,
+        timestamp=ctx.timestamp,
+        author=ctx.author,
+        machine=command.machine,
+    )
+    return RuleResult(
+        (command.epoch, command.machine),
+        Changes.MACHINES | Changes.SCHOOL,
+        count=command.epoch,
+        subject=info.name,
+    )
+
+
+def validate_genesis(genesis: Genesis) -> None:
+    """Check a genesis record's names and keys against the limits that apply to commands.
+
+    The app calls this before signing the record, and a node before accepting it.
+
+    Raises:
+        CommandError: A field is invalid.
+    """
+    if genesis.rules_version > rules.supported_rules_version():
+        raise CommandError(
+            "rules_version", "is newer than this version of LMS Desktop supports. Update it on this computer"
+        )
+    validate_field("host", genesis.machine.host, Host)
+    validate_field("name", genesis.machine.name, Name)
+    validate_field("school_name", genesis.school, Name)
+    validate_field("zone", genesis.zone, Zone)
+    for field, key in (
+        ("recovery_key", genesis.recovery_public),
+        ("encryption_key", genesis.administrator.encryption_public),
+    ):
+        if not is_valid_encryption_key(key):
+            raise CommandError(field, "must be a valid encryption key")
+
+
+def apply_genesis(db: Database, genesis: Genesis, timestamp: int) -> None:
+    """Create the school in an empty database from log entry 1, inside the caller's transaction.
+
+    The administrator's name and wrapped keys follow in their first commands.
+
+    Raises:
+        CommandError: The genesis record is invalid.
+    """
+    validate_genesis(genesis)
+    create_tables(db)
+    insert(
+        db,
+        "school_settings",
+        id=1,
+        cluster_id=genesis.cluster_id,
+        name=genesis.school,
+        zone=genesis.zone,
+        recovery=genesis.recovery_public,
+        rules_version=genesis.rules_version,
+        timestamp=timestamp,
+        student_pins=0,
+        safety_message="",
+    )
+    administrator = genesis.administrator
+    person = add_principal(db, PrincipalKind.PERSON, None)
+    insert(
+        db,
+        "school_people",
+        person=person,
+        name=ERASED_TEXT,
+        username=ERASED_USERNAME,
+        role=Role.ADMINISTRATOR,
+        key=0,
+        timestamp=timestamp,
+        position=1,
+    )
+    register_person_keys(db, person, administrator.signing_public, administrator.encryption_public, timestamp)
+    machine = add_machine(db, genesis.machine, storage_node=True, token=None, timestamp=timestamp)
+    insert(db, "school_epochs", epoch=1, position=1, timestamp=timestamp, author=person, machine=machine)
+
+
+_CLOCK_COLUMNS = frozenset(
+    (
+        "timestamp",
+        "reported_at",
+        "closed_at",
+        "seen",
+        "released",
+        "withdrawn",
+        "waiting",
+        "queued_at",
+        "earliest_attestation",
+        "asked_at",
+    )
+)
+"""Columns that hold clock readings, as opposed to user-chosen times such as due dates.
+
+`school_submission_status` is exempt, because its columns with these names hold IDs.
+"""
+_LEEWAY_MS = 60_000  # allows for local clock skew; the preceding entry's times are further away
+
+
+def shift_timestamps_back(db: Database, first: int, last: int, offset_ms: int) -> None:
+    """Correct stored times after cluster time ran ahead.
+
+    Subtracts `offset_ms` from every time recorded between `first` and `last` (Unix ms), and from the expiry
+    times of the tokens and guests created in that period.
+    """
+    span = (offset_ms, first - _LEEWAY_MS, last + _LEEWAY_MS)
+    for table in ("school_tokens", "school_machines"):
+        db.execute(f"UPDATE {table} SET expires = expires - ? WHERE timestamp BETWEEN ? AND ?", span)
+    columns = db.execute(
+        "SELECT t.name, c.name FROM sqlite_master t JOIN pragma_table_info(t.name) c WHERE t.type = 'table'"
+        " AND t.name GLOB 'school_*'"
+        " AND t.name NOT IN ('school_submission_status', 'school_clock_corrections')"
+    ).fetchall()
+    for table, column in columns:
+        if column in _CLOCK_COLUMNS:
+            db.execute(f"UPDATE {table} SET {column} = {column} - ? WHERE {column} BETWEEN ? AND ?", span)
+
+
+class SchoolRow(Row):
+    """The school's identity and settings (see `SchoolEdit`).
+
+    Attributes:
+        recovery: The public recovery key.
+        rules_version: The version in force.
+        epoch: Starts at 1 and increases with each disaster recovery.
+    """
+
+    cluster_id: bytes
+    name: str
+    zone: str
+    recovery: bytes
+    student_pins: bool
+    safety_message: str
+    rules_version: int
+    epoch: int
+
+
+class ClockCorrectionRow(Row):
+    """A correction of cluster time, made at ``timestamp``.
+
+    Entries before log index ``position`` with a timestamp of at least ``since`` really happened ``ahead`` ms
+    earlier.
+    """
+
+    position: int
+    timestamp: int
+    since: int
+    ahead: int
+
+
+class EpochRow(Row):
+    """The start of an epoch: its first log index, time, author and initial voter."""
+
+    epoch: int
+    position: int
+    timestamp: int
+    author: int
+    machine: int
+
+
+@query
+def get_school(db: Database) -> list[SchoolRow]:
+    """Return one row with the school's identity and settings."""
+    return fetch_rows(
+        SchoolRow,
+        db.execute("SELECT *, (SELECT max(epoch) FROM school_epochs) AS epoch FROM school_settings"),
+    )
+
+
+@query
+def list_clock_corrections(db: Database) -> list[ClockCorrectionRow]:
+    """Return all corrections of cluster time, newest first."""
+    return fetch_rows(
+        ClockCorrectionRow, db.execute("SELECT * FROM school_clock_corrections ORDER BY position DESC")
+    )
+
+
+@query
+def list_epochs(db: Database) -> list[EpochRow]:
+    """Return the school's epochs, oldest first."""
+    return fetch_rows(
+        EpochRow,
+        db.execute("SELECT * FROM school_epochs ORDER BY epoch"),
+    )

@@ -1,0 +1,605 @@
+"""User accounts with their roles, keys and invitations."""
+
+from enum import IntEnum
+from typing import Annotated
+
+from lms_desktop.i18n import N_
+from lms_desktop.school import limits
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.rules import (
+    CommandContext,
+    PrincipalKind,
+    RuleResult,
+    add_principal,
+    column_eraser,
+    insert,
+    register_tables,
+    require,
+    require_no_row,
+    require_row,
+    require_unused_signing_key,
+    rule,
+    select_int,
+)
+from lms_desktop.school.schema import (
+    ERASED_TEXT,
+    ERASED_USERNAME,
+    Command,
+    Database,
+    Erasable,
+    Name,
+    Number,
+    Numbers,
+    PublicKey,
+    Signature,
+    Username,
+    length_range,
+)
+from lms_desktop.trust.primitives import is_valid_encryption_key, tagged_hash, verify_signature
+from lms_desktop.wire import MAX_ARRAY_ITEMS
+
+
+class Role(IntEnum):
+    """A person's school-wide role. The values are part of the wire format."""
+
+    ADMINISTRATOR = 1
+    INSTRUCTOR = 2
+    STUDENT = 3
+
+
+PersonName = Annotated[Name, Erasable(ERASED_TEXT)]
+ROSTER_HASH_BYTES = 16
+RosterHash = Annotated[bytes, length_range(0, ROSTER_HASH_BYTES), Erasable(b"")]
+"""A hash of an external ID or email address, by which later rosters are matched. Empty if unknown."""
+WrappedKeysBytes = Annotated[bytes, length_range(1, limits.MAX_WRAPPED_PERSON_KEYS_BYTES)]
+
+
+class WrappedKeysSet(Command):
+    """Store the author's passphrase-wrapped keys, on creating a school or changing a passphrase."""
+
+    wrapped: WrappedKeysBytes
+
+
+class PersonAdd(Command):
+    """Add a person and their invitation, as two principals in that order (administrators)."""
+
+    name: PersonName
+    username: Username
+    role: Role
+    invitation: PublicKey
+    id_hash: RosterHash = b""
+    email_hash: RosterHash = b""
+
+
+class PersonInvite(Command):
+    """Issue a new invitation, revoking earlier ones, after an invitation or passphrase is lost.
+
+    Administrators may invite anyone. Instructors may invite their own students.
+    """
+
+    person: Number
+    invitation: PublicKey
+
+
+class InvitationAccept(Command):
+    """Publish a person's newly generated keys. Signed by the invitation, which this uses up.
+
+    ``proof`` is the new signing key's signature of `acceptance_message`.
+    """
+
+    person: Number
+    signing: PublicKey
+    encryption: PublicKey
+    wrapped: WrappedKeysBytes
+    proof: Signature
+
+
+class PersonSetActive(Command):
+    """Deactivate or reactivate an account (administrators)."""
+
+    person: Number
+    active: bool
+
+
+class PersonSetRole(Command):
+    """Change a person's role (administrators). Rejected while it conflicts with a course membership."""
+
+    person: Number
+    role: Role
+
+
+class PersonRename(Command):
+    """Change a person's name and username (administrators). Also names the first administrator."""
+
+    person: Number
+    name: PersonName
+    username: Username
+    id_hash: RosterHash = b""
+    email_hash: RosterHash = b""
+
+
+_ACCEPTANCE_TAG = b"LMS/v1/accept\0"
+
+
+def acceptance_message(
+    cluster_id: bytes, person: int, signing: bytes, encryption: bytes, wrapped: bytes
+) -> bytes:
+    """Return the message that a new signing key signs in `InvitationAccept` as proof of possession."""
+    return tagged_hash(_ACCEPTANCE_TAG, cluster_id, person.to_bytes(8, "big"), signing, encryption, wrapped)
+
+
+class InvitationState(IntEnum):
+    """The lifecycle state of an invitation."""
+
+    OPEN = 0
+    USED = 1
+    REPLACED = 2
+
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_people (
+    person INTEGER PRIMARY KEY,
+    name TEXT NOT NULL,
+    username TEXT NOT NULL,
+    id_hash BLOB NOT NULL DEFAULT x'',
+    email_hash BLOB NOT NULL DEFAULT x'',
+    role INTEGER NOT NULL,
+    key INTEGER NOT NULL,
+    encryption BLOB,
+    wrapped BLOB,
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_people_username ON school_people (username);
+CREATE TABLE IF NOT EXISTS school_person_keys (
+    person INTEGER NOT NULL,
+    key INTEGER NOT NULL,
+    signing BLOB NOT NULL,
+    encryption BLOB NOT NULL,
+    timestamp INTEGER NOT NULL,
+    PRIMARY KEY (person, key)
+) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_invitations (
+    invitation INTEGER PRIMARY KEY,
+    person INTEGER NOT NULL,
+    state INTEGER NOT NULL,
+    author INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    closed_at INTEGER
+);
+CREATE INDEX IF NOT EXISTS school_invitations_person ON school_invitations (person, state);
+""")
+"""Usernames are not unique here, because a uniqueness rule would replay differently after a purge."""
+_ERASED_VALUES: dict[str, str | bytes] = {
+    "name": ERASED_TEXT,
+    "username": ERASED_USERNAME,
+    "id_hash": b"",
+    "email_hash": b"",
+}
+
+
+def role_of(db: Database, person: int) -> Role:
+    """Return a person's role. Reject the command if the person does not exist."""
+    row = require_row(
+        db, Outcome.UNKNOWN_PERSON, "SELECT role FROM school_people WHERE person = ?", (person,)
+    )
+    return Role(row[0])
+
+
+def require_administrator(db: Database, ctx: CommandContext) -> None:
+    """Reject the command unless its author is an administrator."""
+    require(role_of(db, ctx.author) is Role.ADMINISTRATOR, Outcome.NOT_ADMINISTRATOR)
+
+
+def _require_active(db: Database, person: int) -> None:
+    require(
+        select_int(db, "SELECT active FROM school_principals WHERE number = ?", (person,)),
+        Outcome.PERSON_INACTIVE,
+    )
+
+
+def _invite(db: Database, person: int, public: bytes, ctx: CommandContext) -> int:
+    invitation = add_principal(db, PrincipalKind.INVITATION, public)
+    insert(
+        db,
+        "school_invitations",
+        invitation=invitation,
+        person=person,
+        state=InvitationState.OPEN,
+        author=ctx.author,
+        timestamp=ctx.timestamp,
+    )
+    return invitation
+
+
+def _close_invitations(
+    db: Database, person: int, state: InvitationState, ctx: CommandContext
+) -> tuple[int, ...]:
+    closed = db.execute(
+        "SELECT invitation FROM school_invitations WHERE person = ? AND state = ? ORDER BY invitation",
+        (person, InvitationState.OPEN),
+    ).fetchall()
+    for (invitation,) in closed:
+        db.execute(
+            "UPDATE school_invitations SET state = ?, closed_at = ? WHERE invitation = ?",
+            (state, ctx.timestamp, invitation),
+        )
+        db.execute("UPDATE school_principals SET active = 0 WHERE number = ?", (invitation,))
+    return tuple(invitation for (invitation,) in closed)
+
+
+@rule(WrappedKeysSet, 1, N_("{who} tried to set a passphrase."), N_("{who} set a new passphrase."))
+def _apply_wrapped_keys_set(db: Database, command: WrappedKeysSet, ctx: CommandContext) -> RuleResult:
+    db.execute("UPDATE school_people SET wrapped = ? WHERE person = ?", (command.wrapped, ctx.author))
+    return RuleResult((ctx.author,), Changes.NOTHING)  # only read at sign-in, so no view needs to reload
+
+
+@rule(
+    PersonAdd,
+    2,
+    N_("{who} tried to add a person."),
+    N_("{who} added {person} with the username {subject}."),
+    erase=column_eraser("school_people", **_ERASED_VALUES),
+)
+def _apply_person_add(db: Database, command: PersonAdd, ctx: CommandContext) -> RuleResult:
+    require_administrator(db, ctx)
+    require_unused_signing_key(db, command.invitation)
+    person = add_principal(db, PrincipalKind.PERSON, None)
+    insert(
+        db,
+        "school_people",
+        person=person,
+        name=command.name,
+        username=command.username,
+        id_hash=command.id_hash,
+        email_hash=command.email_hash,
+        role=command.role,
+        key=0,
+        timestamp=ctx.timestamp,
+        position=ctx.index,
+    )
+    invitation = _invite(db, person, command.invitation, ctx)
+    return RuleResult(
+        (person, invitation), Changes.PEOPLE, person=person, subject=command.username, subject_index=ctx.index
+    )
+
+
+@rule(
+    PersonInvite,
+    3,
+    N_("{who} tried to create an invitation."),
+    N_("{who} created a new invitation for {person}."),
+)
+def _apply_person_invite(db: Database, command: PersonInvite, ctx: CommandContext) -> RuleResult:
+    role = role_of(db, command.person)
+    if role_of(db, ctx.author) is not Role.ADMINISTRATOR:
+        teaches = db.execute(
+            'SELECT 1 FROM school_enrolments e JOIN school_staff s ON s.course = e.course AND s."group" = 0 '
+            "WHERE e.student = ? AND e.active AND s.person = ?",
+            (command.person, ctx.author),
+        ).fetchone()
+        require(role is Role.STUDENT and teaches is not None, Outcome.NOT_ADMINISTRATOR)
+    _require_active(db, command.person)
+    require_unused_signing_key(db, command.invitation)
+    replaced = _close_invitations(db, command.person, InvitationState.REPLACED, ctx)
+    invitation = _invite(db, command.person, command.invitation, ctx)
+    return RuleResult((invitation, replaced), Changes.PEOPLE, person=command.person)
+
+
+@rule(
+    InvitationAccept,
+    4,
+    N_("{who} tried to use an invitation."),
+    N_("{who} was accepted by {person}."),
+    signers=(PrincipalKind.INVITATION,),
+)
+def _apply_invitation_accept(db: Database, command: InvitationAccept, ctx: CommandContext) -> RuleResult:
+    (person,) = db.execute(
+        "SELECT person FROM school_invitations WHERE invitation = ?", (ctx.author,)
+    ).fetchone()
+    require(person == command.person, Outcome.INVITATION_NOT_FOR_PERSON)
+    _require_active(db, person)
+    require_unused_signing_key(db, command.signing)
+    require(is_valid_encryption_key(command.encryption), Outcome.INVALID)
+    message = acceptance_message(ctx.cluster_id, person, command.signing, command.encryption, command.wrapped)
+    require(verify_signature(command.signing, message, command.proof), Outcome.BAD_KEY_PROOF)
+    _close_invitations(db, person, InvitationState.USED, ctx)
+    key = register_person_keys(db, person, command.signing, command.encryption, ctx.timestamp)
+    db.execute("UPDATE school_people SET wrapped = ? WHERE person = ?", (command.wrapped, person))
+    return RuleResult((person, key), Changes.PEOPLE, person=person)
+
+
+def register_person_keys(db: Database, person: int, signing: bytes, encryption: bytes, timestamp: int) -> int:
+    """Make these public keys a person's current keys and return their generation, starting at 1."""
+    key = select_int(db, "SELECT key FROM school_people WHERE person = ?", (person,)) + 1
+    db.execute("UPDATE school_principals SET public = ? WHERE number = ?", (signing, person))
+    db.execute("UPDATE school_people SET key = ?, encryption = ? WHERE person = ?", (key, encryption, person))
+    insert(
+        db,
+        "school_person_keys",
+        person=person,
+        key=key,
+        signing=signing,
+        encryption=encryption,
+        timestamp=timestamp,
+    )
+    return key
+
+
+def _require_other_administrator(db: Database, person: int) -> None:
+    require(
+        select_int(
+            db,
+            "SELECT count(*) FROM school_people p JOIN school_principals q ON q.number = p.person "
+            "WHERE p.role = ? AND p.key > 0 AND q.active AND p.person <> ?",
+            (Role.ADMINISTRATOR, person),
+        ),
+        Outcome.LAST_ADMINISTRATOR,
+    )
+
+
+@rule(
+    PersonSetActive,
+    5,
+    N_("{who} tried to activate or deactivate an account."),
+    N_("{who} deactivated the account of {person}."),
+    N_("{who} reactivated the account of {person}."),
+)
+def _apply_person_set_active(db: Database, command: PersonSetActive, ctx: CommandContext) -> RuleResult:
+    require_administrator(db, ctx)
+    if role_of(db, command.person) is Role.ADMINISTRATOR and not command.active:
+        _require_other_administrator(db, command.person)
+    db.execute("UPDATE school_principals SET active = ? WHERE number = ?", (command.active, command.person))
+    return RuleResult(
+        (command.person, command.active),
+        Changes.PEOPLE,
+        person=command.person,
+        count=int(command.active),
+    )
+
+
+@rule(
+    PersonSetRole,
+    6,
+    N_("{who} tried to change a person's role."),
+    "",
+    N_("{who} made {person} an administrator."),
+    N_("{who} made {person} an instructor."),
+    N_("{who} made {person} a student."),
+)
+def _apply_person_set_role(db: Database, command: PersonSetRole, ctx: CommandContext) -> RuleResult:
+    """Change a role. A person moving between student and staff must leave their courses first.
+
+    Open invitations from instructors are revoked, because whoever holds one would gain the new role.
+    """
+    require_administrator(db, ctx)
+    role, old_role = Role(command.role), role_of(db, command.person)
+    if old_role is Role.ADMINISTRATOR and role is not old_role:
+        _require_other_administrator(db, command.person)
+    if role is Role.STUDENT:
+        require_no_row(
+            db,
+            Outcome.ON_STAFF,
+            "SELECT 1 FROM school_staff WHERE person = ?",
+            (command.person,),
+        )
+    else:
+        require_no_row(
+            db,
+            Outcome.STILL_ENROLLED,
+            "SELECT 1 FROM school_enrolments e JOIN school_courses c ON c.course = e.course "
+            "WHERE e.student = ? AND e.active AND NOT c.archived",
+            (command.person,),
+        )
+    db.execute("UPDATE school_people SET role = ? WHERE person = ?", (role, command.person))
+    inviters = db.execute(
+        "SELECT DISTINCT author FROM school_invitations WHERE person = ? AND state = ?",
+        (command.person, InvitationState.OPEN),
+    ).fetchall()
+    from_staff = any(role_of(db, author) is not Role.ADMINISTRATOR for (author,) in inviters)
+    closed = _close_invitations(db, command.person, InvitationState.REPLACED, ctx) if from_staff else ()
+    return RuleResult(
+        (command.person, int(role), closed), Changes.PEOPLE, person=command.person, count=int(role)
+    )
+
+
+@rule(
+    PersonRename,
+    7,
+    N_("{who} tried to change a person's name or username."),
+    N_("{who} changed the name or username of “{subject}” (now “{person}”)."),
+    N_("{who} created the school."),
+    erase=column_eraser("school_people", **_ERASED_VALUES),
+)
+def _apply_person_rename(db: Database, command: PersonRename, ctx: CommandContext) -> RuleResult:
+    require_administrator(db, ctx)
+    row = require_row(
+        db,
+        Outcome.UNKNOWN_PERSON,
+        "SELECT name, position FROM school_people WHERE person = ?",
+        (command.person,),
+    )
+    db.execute(
+        "UPDATE school_people SET name = ?, username = ?, id_hash = ?, email_hash = ?, position = ? "
+        "WHERE person = ?",
+        (command.name, command.username, command.id_hash, command.email_hash, ctx.index, command.person),
+    )
+    name, subject_index = row
+    return RuleResult(
+        (command.person,),
+        Changes.PEOPLE,
+        person=command.person,
+        count=int(subject_index == 1),  # entry 1 is the genesis record, which has no names
+        subject=name,
+        subject_index=subject_index,
+    )
+
+
+class PersonRow(Row):
+    """A user account.
+
+    Attributes:
+        key: The generation of the person's keys, or 0 before their first sign-in.
+        invitation: The ID of their open invitation, if any.
+    """
+
+    person: int
+    name: str
+    username: str
+    role: Role
+    active: bool
+    key: int
+    invitation: int | None
+
+    @property
+    def has_signed_in(self) -> bool:
+        """Whether the person has ever signed in, and so has keys."""
+        return self.key > 0
+
+
+class AccountRow(PersonRow):
+    """A person with the titles of the ``courses`` that they teach or take.
+
+    ``shares_username`` flags a duplicate username, which two administrators can create concurrently.
+    """
+
+    courses: Annotated[tuple[str, ...], length_range(0, MAX_ARRAY_ITEMS)]
+    shares_username: bool
+    id_hash: bytes
+    email_hash: bytes
+
+
+class PersonKeysRow(PersonRow):
+    """A person with their public keys and passphrase-wrapped private keys."""
+
+    signing: bytes | None
+    encryption: bytes | None
+    wrapped: bytes | None
+
+
+class InvitationRow(Row):
+    """An invitation. ``state`` is an `InvitationState`."""
+
+    invitation: int
+    person: int
+    state: int
+
+
+class SigningKeyRow(Row):
+    """An Ed25519 public key."""
+
+    public: bytes
+
+
+_PEOPLE = """
+SELECT p.person, p.name, p.username, p.role, q.active, p.key,
+    (SELECT max(i.invitation) FROM school_invitations i
+        WHERE i.person = p.person AND i.state = 0) AS invitation{more}
+FROM school_people p JOIN school_principals q ON q.number = p.person
+"""
+
+
+@query
+def list_people(db: Database) -> list[PersonRow]:
+    """Return everyone in the school, sorted by name."""
+    return fetch_rows(PersonRow, db.execute(_PEOPLE.format(more="") + "ORDER BY p.name, p.person"))
+
+
+@query
+def list_accounts(db: Database) -> list[AccountRow]:
+    """Return everyone in the school with their course titles, sorted by name."""
+    titles: dict[int, list[str]] = {}
+    for person, title in db.execute(
+        """
+        SELECT m.person, r.title
+        FROM (
+            SELECT DISTINCT course, person FROM school_staff
+            UNION ALL
+            SELECT course, student FROM school_enrolments WHERE active
+        ) m
+        JOIN school_courses c ON c.course = m.course
+        JOIN school_revisions r ON r.revision = c.revision
+        ORDER BY r.title, m.course
+        """
+    ):
+        titles.setdefault(person, []).append(title)
+    shares = ", EXISTS (SELECT 1 FROM school_people o WHERE o.username = p.username AND o.person <> p.person)"
+    cursor = db.execute(
+        _PEOPLE.format(more=f"{shares} AS shares_username, p.id_hash, p.email_hash")
+        + "ORDER BY p.name, p.person"
+    )
+    return fetch_rows(AccountRow, cursor, lambda row: {"courses": tuple(titles.get(row["person"], ()))})
+
+
+@query
+def get_person(db: Database, number: int) -> list[PersonRow]:
+    """Return a person by ID, or no rows."""
+    return fetch_rows(PersonRow, db.execute(_PEOPLE.format(more="") + "WHERE p.person = ?", (number,)))
+
+
+_KEYS = _PEOPLE.format(more=", q.public AS signing, p.encryption, p.wrapped")
+
+
+@query
+def list_keys_by_username(db: Database, username: str) -> list[PersonKeysRow]:
+    """Return the keys of every account with this username, for sign-in. There may be several."""
+    return fetch_rows(
+        PersonKeysRow, db.execute(_KEYS + "WHERE p.username = ? ORDER BY p.person", (username,))
+    )
+
+
+@query
+def get_person_keys(db: Database, number: int) -> list[PersonKeysRow]:
+    """Return a person's public and wrapped keys by ID, or no rows."""
+    return fetch_rows(PersonKeysRow, db.execute(_KEYS + "WHERE p.person = ?", (number,)))
+
+
+@query
+def get_invitation(db: Database, public: bytes) -> list[InvitationRow]:
+    """Return the invitation whose code derives this public key, or no rows."""
+    cursor = db.execute(
+        """
+        SELECT i.* FROM school_invitations i JOIN school_principals q ON q.number = i.invitation
+        WHERE q.public = ? AND q.kind = 3
+        """,
+        (public,),
+    )
+    return fetch_rows(InvitationRow, cursor)
+
+
+def active_signing_key(db: Database, number: int, role: Role | None = None) -> bytes | None:
+    """Return a person's public signing key, or None if they are unknown, inactive or lack `role`."""
+    row = db.execute(
+        "SELECT public FROM school_principals JOIN school_people ON person = number"
+        " WHERE number = ?1 AND active AND coalesce(?2, role) = role",
+        (number, role),
+    ).fetchone()
+    return row[0] if row else None
+
+
+@query
+def list_signing_keys(db: Database, principal: int) -> list[SigningKeyRow]:
+    """Return every public signing key that a principal has had, for verifying old receipts."""
+    return fetch_rows(
+        SigningKeyRow,
+        db.execute(
+            "SELECT public FROM school_principals WHERE number = :principal AND public IS NOT NULL "
+            "UNION SELECT signing FROM school_person_keys WHERE person = :principal",
+            {"principal": principal},
+        ),
+    )
+
+
+class PersonSigningKeyRow(Row):
+    """A public signing key that a person has or had."""
+
+    person: int
+    signing: bytes
+
+
+@query
+def list_signing_keys_of(db: Database, people: Numbers) -> list[PersonSigningKeyRow]:
+    """Return the current and former public signing keys of several people."""
+    sql = "SELECT person, signing FROM school_person_keys WHERE person = ?"
+    return [row for person in people for row in fetch_rows(PersonSigningKeyRow, db.execute(sql, (person,)))]

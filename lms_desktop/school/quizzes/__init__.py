@@ -1,0 +1,1 @@
+"""Question banks, published quizzes and attempts."""

@@ -1,0 +1,75 @@
+"""A course's question bank and unpublished quizzes. Only its instructors can decrypt them."""
+
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.quiz import MAX_BANK_ITEMS, QuizPlan
+from lms_desktop.i18n import N_
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
+from lms_desktop.school.schema import Text, Timestamp, Title
+from lms_desktop.wire import Count, Record
+
+MAX_BANK_BATCHES: Final = 2 * MAX_BANK_ITEMS
+MAX_QUIZ_DRAFTS: Final = 500
+MAX_INLINE_BYTES: Final = 30_000
+
+
+class BankRevision(Record):
+    """One version of a question. The highest version of each ID counts, and `item` None deletes it."""
+
+    question: Count
+    version: Count
+    item: QuizItem | None
+
+
+BankRevisions = Annotated[tuple[BankRevision, ...], Meta(max_length=MAX_BANK_ITEMS)]
+
+
+class BankBatch(RecordContent):
+    """The encoded `BankRevisions` of one edit or one whole import, inline or, if large, in `blob`.
+
+    Batches are immutable and have random slots. Their order does not matter, so instructors who edit
+    different questions never conflict.
+    """
+
+    TYPE = "question-batch"
+    POLICY = RecordPolicy(
+        label=N_("Question bank"),
+        changes=Changes.ASSIGNMENTS,
+        writers=Writers.INSTRUCTORS,
+        readers=Readers.STAFF,
+        versions=1,
+        copied=True,
+        max_slots=MAX_BANK_BATCHES,
+    )
+
+    inline: Annotated[bytes, Meta(max_length=MAX_INLINE_BYTES)] = b""
+    blob: RecordBlob | None = None
+
+
+class QuizDraft(RecordContent):
+    """A quiz as its author edits it. It is kept after publishing, for retakes and course copies.
+
+    Attributes:
+        published_as: The assignment that it last became, or 0. In a copy, that is in another course.
+    """
+
+    TYPE = "quiz-draft"
+    POLICY = RecordPolicy(
+        label=N_("Quiz draft"),
+        changes=Changes.ASSIGNMENTS,
+        writers=Writers.INSTRUCTORS,
+        readers=Readers.STAFF,
+        versions=1,
+        copied=True,
+        max_slots=MAX_QUIZ_DRAFTS,
+    )
+
+    title: Title
+    text: Text = ""
+    due: Timestamp = 0
+    plan: QuizPlan = QuizPlan()
+    published_as: Count = 0

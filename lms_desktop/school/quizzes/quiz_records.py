@@ -1,0 +1,124 @@
+"""The encrypted records that belong to a published quiz."""
+
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.assessment.attempt_scores import ResponseMark
+from lms_desktop.i18n import N_
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
+from lms_desktop.school.schema import Hash
+from lms_desktop.wire import Count
+
+MAX_EXTRA_PERCENT: Final = 300
+MAX_CHECKPOINT_BYTES: Final = 52_000
+
+
+class QuizAnswerKey(RecordContent):
+    """A quiz's encoded `QuizKey`, and the key of its questions, from which attempts' seeds are derived."""
+
+    TYPE = "quiz-answer-key"
+    POLICY = RecordPolicy(
+        label=N_("Answer key"),
+        changes=Changes.QUIZZES,
+        writers=Writers.INSTRUCTORS,
+        readers=Readers.ASSISTANTS,
+    )
+
+    blob: RecordBlob
+    content_key: Hash
+
+
+class ExamKey(RecordContent):
+    """The key of an exam's questions. It is released to the students of each sitting."""
+
+    TYPE = "exam-key"
+    POLICY = RecordPolicy(
+        label=N_("Exam questions"),
+        changes=Changes.QUIZZES,
+        writers=Writers.INSTRUCTORS,
+        readers=Readers.RELEASED,
+    )
+
+    key: Hash
+
+
+class ExtraTime(RecordContent):
+    """A student's extra time in all quizzes of a course. The whole class gets one, to hide who has any."""
+
+    TYPE = "extra-time"
+    POLICY = RecordPolicy(
+        label=N_("Extra time"),
+        changes=Changes.QUIZZES,
+        per_student=True,
+        writers=Writers.INSTRUCTORS,
+        readers=Readers.STUDENT,
+        audited=False,
+    )
+
+    percent: Annotated[int, Meta(ge=0, le=MAX_EXTRA_PERCENT)]
+
+
+class AttemptCheckpoint(RecordContent):
+    """A signed autosave of the student's open attempt, copied into the log so that backups contain it.
+
+    The command links the uploaded files, which are kept until the attempt is submitted.
+    """
+
+    TYPE = "attempt-checkpoint"
+    POLICY = RecordPolicy(
+        label=N_("Saved quiz answers"),
+        changes=Changes.NOTHING,
+        per_student=True,
+        writers=Writers.STUDENT,
+        readers=Readers.STUDENT,
+        versions=2,
+        max_slots=1,
+        audited=False,
+    )
+
+    autosave: Annotated[bytes, Meta(max_length=MAX_CHECKPOINT_BYTES)]
+
+
+class QuizMark(RecordContent):
+    """A grader's mark for one response. Its slot is a keyed hash of the response.
+
+    A student can make two such hashes collide, so `item` names the question too.
+    """
+
+    TYPE = "quiz-mark"
+    POLICY = RecordPolicy(
+        label=N_("Points for a quiz answer"),
+        changes=Changes.GRADES,
+        per_student=True,
+        writers=Writers.GRADERS,
+        audited=False,
+    )
+
+    item: Count
+    mark: ResponseMark
+
+    @property
+    def padding_size(self) -> int:
+        """An upper bound on the encoded size that does not depend on the points."""
+        return len(self.mark.comment.encode()) + 32
+
+
+class QuizReview(RecordContent):
+    """The results of a student's counted attempt, question by question. `digest` is their hash."""
+
+    TYPE = "quiz-review"
+    POLICY = RecordPolicy(
+        label=N_("Quiz results"),
+        changes=Changes.GRADES,
+        per_student=True,
+        writers=Writers.GRADERS,
+        readers=Readers.WITH_GRADE,
+        versions=2,
+        max_slots=1,
+        audited=False,
+    )
+
+    blob: RecordBlob
+    digest: Hash

@@ -1,0 +1,451 @@
+"""Sittings and attempts of published quizzes.
+
+A quiz is an assignment with a `QuizDefinition`, and an attempt ends with an ordinary `Submission`. Extra time
+is encrypted, so no rule enforces a time limit: the staff's apps compare the recorded times with it.
+"""
+
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.assessment.quiz import MAX_ATTEMPTS, MAX_BANK_ITEMS, MAX_MINUTES, QuizSettings
+from lms_desktop.i18n import N_
+from lms_desktop.school import deadlines, limits
+from lms_desktop.school.courses.assignments import (
+    AssignmentInfo,
+    require_active_assignment,
+    require_assignment_staff,
+)
+from lms_desktop.school.courses.courses import is_enrolled
+from lms_desktop.school.courses.overrides import ExtensionPermit, verify_extension_permit
+from lms_desktop.school.encrypted_items import (
+    ITEM_COLUMNS,
+    EncryptedItem,
+    EncryptedRow,
+    ItemPlaintext,
+    erase_items,
+    join_item,
+    require_new_item,
+    store_item,
+    validate_encrypted_item,
+)
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint
+from lms_desktop.school.records import RecordAddress, unlink_blobs
+from lms_desktop.school.rules import (
+    CommandContext,
+    RuleResult,
+    insert,
+    register_tables,
+    require,
+    require_row,
+    require_unused_id,
+    rule,
+    select_int,
+)
+from lms_desktop.school.schema import Command, Database, Hash, Number, Trait, length_range
+from lms_desktop.wire import decode
+
+LOST_START_WINDOW_MS: Final = 14 * deadlines.DAY
+
+_Students = Annotated[tuple[Number, ...], length_range(1, limits.MAX_STUDENTS_PER_COMMAND)]
+
+
+class SittingStart(Command):
+    """Let students start an exam (their staff). Its key is released to them separately."""
+
+    assignment: Number
+    students: _Students
+
+
+class SittingEnd(Command):
+    """End these students' open attempts now, and remove them from the sitting (their staff)."""
+
+    assignment: Number
+    students: _Students
+
+
+class AttemptExtend(Command):
+    """Add time to these students' open attempts (their staff).
+
+    With ``is_refund``, ``minutes`` is the total given back for interruptions, so repeating it adds nothing.
+    """
+
+    assignment: Number
+    students: _Students
+    minutes: Annotated[int, Meta(ge=1, le=MAX_MINUTES)]
+    is_refund: bool = False
+
+
+class QuizItemWithdraw(Command):
+    """Withdraw a question from all attempts, or reinstate it (course staff)."""
+
+    TRAITS = Trait.RESTORABLE
+
+    assignment: Number
+    item: Annotated[int, Meta(ge=0, lt=MAX_BANK_ITEMS)]
+    withdrawn: bool
+
+
+class AttemptSecret(ItemPlaintext):
+    """The key of one attempt's autosaves and presence."""
+
+    TYPE = "attempt"
+
+    key: Hash
+
+
+class AttemptStart(Command):
+    """Start attempt ``number`` (students). ``permit`` is required if the quiz is closed."""
+
+    TRAITS = Trait.RESENT
+
+    assignment: Number
+    number: Annotated[int, Meta(ge=1, le=MAX_ATTEMPTS)]
+    secret: EncryptedItem
+    permit: ExtensionPermit | None = None
+
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_sittings (
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    PRIMARY KEY (assignment, student)
+) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_withdrawn_items (
+    assignment INTEGER NOT NULL,
+    item INTEGER NOT NULL,
+    PRIMARY KEY (assignment, item)
+) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_attempts (
+    attempt INTEGER PRIMARY KEY,
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    number INTEGER NOT NULL,
+    started INTEGER NOT NULL,
+    added_minutes INTEGER NOT NULL DEFAULT 0,
+    refunded_minutes INTEGER NOT NULL DEFAULT 0,
+    ended INTEGER,
+    submission INTEGER
+);
+CREATE INDEX IF NOT EXISTS school_attempts_assignment ON school_attempts (assignment, student);
+CREATE INDEX IF NOT EXISTS school_attempts_student ON school_attempts (student, submission);
+""")
+_RUNNING: Final = "assignment = ? AND student = ? AND submission IS NULL AND ended IS NULL"
+
+
+def is_quiz(db: Database, assignment: int) -> bool:
+    """Return whether an assignment is a quiz."""
+    sql = "SELECT count(quiz) FROM school_assignments WHERE assignment = ?"
+    return bool(select_int(db, sql, (assignment,)))
+
+
+def _require_quiz(db: Database, assignment: int) -> QuizSettings:
+    sql = "SELECT quiz FROM school_assignments WHERE assignment = ? AND quiz IS NOT NULL"
+    return decode(QuizSettings, require_row(db, Outcome.NOT_A_QUIZ, sql, (assignment,))[0])
+
+
+def _require_proctor(
+    db: Database, command: SittingStart | SittingEnd | AttemptExtend, ctx: CommandContext
+) -> tuple[AssignmentInfo, list[tuple[int, int]]]:
+    """Check that the author teaches every student. Return the quiz and its (quiz, student) pairs."""
+    for student in command.students:
+        quiz = require_assignment_staff(db, command.assignment, ctx, student)
+    _require_quiz(db, quiz.number)
+    require(len(set(command.students)) == len(command.students), Outcome.DUPLICATE)
+    return quiz, [(quiz.number, student) for student in command.students]
+
+
+@rule(
+    SittingStart,
+    450,
+    N_("{who} tried to start an exam."),
+    N_("{who} started the exam “{subject}” in “{course}” for {students}."),
+)
+def _apply_sitting_start(db: Database, command: SittingStart, ctx: CommandContext) -> RuleResult:
+    quiz, pairs = _require_proctor(db, command, ctx)
+    db.executemany("INSERT OR IGNORE INTO school_sittings VALUES (?, ?)", pairs)
+    return quiz.rule_result((quiz.number, command.students), Changes.QUIZZES, count=len(pairs))
+
+
+@rule(
+    SittingEnd,
+    451,
+    N_("{who} tried to end a quiz."),
+    N_("{who} ended the quiz “{subject}” in “{course}” for {students}."),
+)
+def _apply_sitting_end(db: Database, command: SittingEnd, ctx: CommandContext) -> RuleResult:
+    quiz, pairs = _require_proctor(db, command, ctx)
+    db.executemany("DELETE FROM school_sittings WHERE assignment = ? AND student = ?", pairs)
+    db.executemany(
+        f"UPDATE school_attempts SET ended = ? WHERE {_RUNNING}", [(ctx.timestamp, *pair) for pair in pairs]
+    )
+    return quiz.rule_result((quiz.number, command.students), Changes.QUIZZES, count=len(pairs))
+
+
+@rule(
+    AttemptExtend,
+    452,
+    N_("{who} tried to add time to a quiz."),
+    N_("{who} added time to the quiz “{subject}” in “{course}” for {students}."),
+)
+def _apply_attempt_extend(db: Database, command: AttemptExtend, ctx: CommandContext) -> RuleResult:
+    quiz, pairs = _require_proctor(db, command, ctx)
+    change = (
+        "refunded_minutes = max(refunded_minutes, ?)"
+        if command.is_refund
+        else "added_minutes = added_minutes + ?"
+    )
+    extended = db.executemany(
+        f"UPDATE school_attempts SET {change} WHERE {_RUNNING}", [(command.minutes, *pair) for pair in pairs]
+    ).rowcount
+    require(extended, Outcome.NO_OPEN_ATTEMPT)
+    return quiz.rule_result((quiz.number, command.students, command.minutes), Changes.QUIZZES, count=extended)
+
+
+@rule(
+    QuizItemWithdraw,
+    453,
+    N_("{who} tried to withdraw a quiz question."),
+    N_("{who} reinstated a question of “{subject}” in “{course}”."),
+    N_("{who} withdrew a question from “{subject}” in “{course}”."),
+)
+def _apply_item_withdraw(db: Database, command: QuizItemWithdraw, ctx: CommandContext) -> RuleResult:
+    quiz = require_assignment_staff(db, command.assignment, ctx)
+    _require_quiz(db, quiz.number)
+    db.execute(
+        "INSERT OR IGNORE INTO school_withdrawn_items VALUES (?, ?)"
+        if command.withdrawn
+        else "DELETE FROM school_withdrawn_items WHERE assignment = ? AND item = ?",
+        (quiz.number, command.item),
+    )
+    effects = (quiz.number, command.item, command.withdrawn)
+    return quiz.rule_result(effects, Changes.QUIZZES, count=int(command.withdrawn))
+
+
+@rule(
+    AttemptStart,
+    454,
+    N_("{who} tried to start a quiz."),
+    N_("{who} started attempt {number} of “{subject}” in “{course}”."),
+    erase=erase_items,
+)
+def _apply_attempt_start(db: Database, command: AttemptStart, ctx: CommandContext) -> RuleResult:
+    quiz, student = require_active_assignment(db, command.assignment), ctx.author
+    require(is_enrolled(db, quiz.course, student), Outcome.NOT_ENROLLED)
+    require(not quiz.archived, Outcome.ASSIGNMENT_ARCHIVED)
+    settings = _require_quiz(db, quiz.number)
+    extension = verify_extension_permit(db, quiz.number, student, command.permit)
+    deadline = deadlines.effective_deadline(quiz.due, extension)
+    require(
+        deadlines.accepts_submissions(deadline, closed=quiz.closed, now=ctx.timestamp),
+        Outcome.ASSIGNMENT_CLOSED,
+    )
+    if settings.exam_mode:
+        sql = "SELECT 1 FROM school_sittings WHERE assignment = ? AND student = ?"
+        require_row(db, Outcome.NOT_IN_SITTING, sql, (quiz.number, student))
+    earlier = list_attempts(db, quiz.number, student)
+    require(
+        command.number == len(earlier) + 1 and all(row.submission for row in earlier),
+        Outcome.ATTEMPT_IN_PROGRESS,
+    )
+    require(command.number <= settings.attempts, Outcome.NO_ATTEMPTS_LEFT)
+    require(command.secret.student is not None, Outcome.WRONG_KEY)
+    validate_encrypted_item(db, quiz.course, student, command.secret)
+    attempt = require_unused_id(db, "school_attempts", "attempt", ctx)
+    require_new_item(db, ctx)
+    store_item(
+        db,
+        command,
+        ctx,
+        AttemptSecret.TYPE,
+        command.secret,
+        course=quiz.course,
+        assignment=quiz.number,
+        student=student,
+    )
+    _insert_attempt(db, attempt, quiz.number, student, ctx)
+    return quiz.rule_result((attempt, command.number), Changes.QUIZZES, count=command.number, student=student)
+
+
+def _insert_attempt(db: Database, attempt: int, assignment: int, student: int, ctx: CommandContext) -> None:
+    number = len(list_attempts(db, assignment, student)) + 1
+    insert(
+        db,
+        "school_attempts",
+        attempt=attempt,
+        assignment=assignment,
+        student=student,
+        number=number,
+        started=ctx.timestamp,
+    )
+
+
+def require_attempt(
+    db: Database, attempt: int, assignment: int, student: int, ctx: CommandContext
+) -> int | None:
+    """Check that a student's attempt can receive a submission, and return the one that it already has.
+
+    An unknown attempt is accepted only if a disaster recovery may have lost its start. That bypasses the
+    sitting and the time limit, so students can submit one only to an open quiz, soon after the recovery.
+    """
+    settings, attempts = _require_quiz(db, assignment), list_attempts(db, assignment, student)
+    for row in attempts:
+        if row.attempt == attempt:
+            return row.submission
+    is_collected = ctx.author != student
+    sql = """
+        SELECT EXISTS (SELECT 1 FROM school_epochs WHERE epoch > 1 AND timestamp >= ?)
+            AND NOT EXISTS (SELECT 1 FROM school_attempts WHERE attempt = ?)"""
+    since = 0 if is_collected else ctx.timestamp - LOST_START_WINDOW_MS
+    require(select_int(db, sql, (since, attempt)), Outcome.NO_OPEN_ATTEMPT)
+    require(is_collected or not require_active_assignment(db, assignment).closed, Outcome.ASSIGNMENT_CLOSED)
+    require(len(attempts) < settings.attempts, Outcome.NO_ATTEMPTS_LEFT)
+    return None
+
+
+def close_attempt(db: Database, attempt: int, assignment: int, student: int, ctx: CommandContext) -> None:
+    """Make the submission being applied the attempt's result, after `require_attempt` has accepted it."""
+    if not select_int(db, "SELECT count(*) FROM school_attempts WHERE attempt = ?", (attempt,)):
+        _insert_attempt(db, attempt, assignment, student, ctx)
+    db.execute("UPDATE school_attempts SET submission = ? WHERE attempt = ?", (ctx.record_id, attempt))
+    rows = list_attempts(db, assignment, student)
+    if rows and all(row.submission for row in rows):  # Submissions have their own copies of the uploads.
+        unlink_blobs(db, AttemptCheckpoint.TYPE, RecordAddress(rows[0].course, assignment, student, 0))
+
+
+def is_attempt_submitted(db: Database, attempt: int) -> bool:
+    """Return whether the log has an attempt's answers. Until then, its autosaves must be kept."""
+    return bool(select_int(db, "SELECT count(submission) FROM school_attempts WHERE attempt = ?", (attempt,)))
+
+
+def current_quiz_manifests(db: Database, now_ms: int) -> list[bytes]:
+    """Return the encrypted questions that every computer keeps, so that an attempt can move to it."""
+    sql = """
+        SELECT a.quiz_manifest FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
+        WHERE a.quiz_manifest <> zeroblob(32) AND NOT a.archived AND r.due > ? ORDER BY r.due"""
+    return [manifest for (manifest,) in db.execute(sql, (now_ms - 14 * deadlines.DAY,))]
+
+
+class AttemptRow(Row):
+    """One attempt at a quiz. Times are cluster time in Unix ms.
+
+    Attributes:
+        refunded_minutes: Given back for interruptions.
+        ended: When staff ended it, or None.
+        submission: The submission that counts for it, or None while it is open.
+    """
+
+    course: int
+    assignment: int
+    quiz: QuizSettings
+    attempt: int
+    student: int
+    number: int
+    started: int
+    added_minutes: int
+    refunded_minutes: int
+    ended: int | None
+    submission: int | None
+
+    def deadline(self, extra_percent: int) -> int | None:
+        """Return when the attempt is over, given the student's extra time, or None if it has no limit."""
+        if not self.quiz.minutes:
+            return self.ended
+        minutes = allowed_minutes(self.quiz, extra_percent) + self.added_minutes + self.refunded_minutes
+        return min(self.started + minutes * deadlines.MINUTE, self.ended or limits.MAX_TIMESTAMP)
+
+
+def allowed_minutes(settings: QuizSettings, extra_percent: int) -> int:
+    """Return a student's time limit, rounded up, or 0 for none."""
+    return -(-settings.minutes * (100 + extra_percent) // 100)
+
+
+_ATTEMPTS: Final = """
+SELECT t.*, a.course, a.quiz FROM school_attempts t JOIN school_assignments a ON a.assignment = t.assignment
+"""
+
+
+def _of_student(student: int) -> str:
+    return f"AND t.student = {student:d}" if student else ""
+
+
+@query
+def list_attempts(db: Database, assignment: int, student: int = 0) -> list[AttemptRow]:
+    """Return the attempts at a quiz by one student, or by all if `student` is 0, in order per student."""
+    sql = f"{_ATTEMPTS} WHERE t.assignment = ? {_of_student(student)} ORDER BY t.student, t.number"
+    return fetch_rows(AttemptRow, db.execute(sql, (assignment,)))
+
+
+@query
+def list_running_exams(db: Database, student: int) -> list[AttemptRow]:
+    """Return a student's attempts in exam mode that are neither submitted nor ended."""
+    sql = f"""{_ATTEMPTS}
+        JOIN school_courses c ON c.course = a.course
+        JOIN school_enrolments e ON e.course = a.course AND e.student = t.student
+        WHERE t.student = ? AND t.submission IS NULL AND t.ended IS NULL
+            AND e.active AND NOT a.archived AND NOT c.archived ORDER BY t.started"""
+    return [row for row in fetch_rows(AttemptRow, db.execute(sql, (student,))) if row.quiz.exam_mode]
+
+
+class AttemptSecretRow(EncryptedRow):
+    """An encrypted `AttemptSecret`."""
+
+    attempt: int
+
+
+@query
+def list_attempt_secrets(db: Database, assignment: int, student: int = 0) -> list[AttemptSecretRow]:
+    """Return the keys of the attempts that `list_attempts` returns, unless a recovery lost their start."""
+    sql = f"""
+        SELECT t.attempt, ei.*, {ITEM_COLUMNS} FROM school_attempts t {join_item("t.attempt")}
+        WHERE t.assignment = ? {_of_student(student)}"""
+    return fetch_rows(AttemptSecretRow, db.execute(sql, (assignment,)))
+
+
+class QuizRow(Row):
+    """A published quiz. `QuizDefinition` describes ``manifest`` and ``key``.
+
+    Attributes:
+        sitting: The students who may start it now, if it is an exam.
+        withdrawn: The indexes of withdrawn questions.
+    """
+
+    course: int
+    assignment: int
+    title: str
+    max_bytes: int
+    settings: QuizSettings
+    manifest: bytes
+    key: bytes | None
+    sitting: tuple[int, ...]
+    withdrawn: tuple[int, ...]
+
+
+@query
+def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
+    """Return a quiz, or no rows if the assignment is unknown or of another kind."""
+    sql = """
+        SELECT a.course, r.title, r.max_bytes, a.quiz, a.quiz_manifest, a.quiz_key
+        FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
+        WHERE a.assignment = ? AND a.quiz IS NOT NULL"""
+
+    def numbers(selection: str) -> tuple[int, ...]:
+        return tuple(row[0] for row in db.execute(f"SELECT {selection} WHERE assignment = ?", (assignment,)))
+
+    sitting, withdrawn = numbers("student FROM school_sittings"), numbers("item FROM school_withdrawn_items")
+    return [
+        QuizRow(
+            course,
+            assignment,
+            title,
+            max_bytes,
+            decode(QuizSettings, settings),
+            manifest,
+            key,
+            sitting,
+            withdrawn,
+        )
+        for course, title, max_bytes, settings, manifest, key in db.execute(sql, (assignment,))
+    ]

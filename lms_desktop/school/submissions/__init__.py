@@ -1,0 +1,1 @@
+"""Submissions, their status and their receipts."""

@@ -1,0 +1,466 @@
+"""Each student's submission and grading status per assignment, and progress per course.
+
+``school_submission_status`` holds the IDs of a student's current submission and grades for an assignment.
+Extensions and exemptions are encrypted, so queries take the `Accommodations` that the caller has decrypted.
+"""
+
+from dataclasses import dataclass
+from typing import Any
+
+from lms_desktop.school import deadlines
+from lms_desktop.school.courses.assignments import AssignmentRow, GradingType
+from lms_desktop.school.courses.courses import CourseRow, can_view_student_sql, teaches_student_sql
+from lms_desktop.school.courses.overrides import ACCOMMODATIONS_CTE, Accommodations, encode_accommodations
+from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, id_list_sql, query
+from lms_desktop.school.rules import register_tables
+from lms_desktop.school.schema import Database, Numbers
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_submission_status (
+    student INTEGER NOT NULL,
+    assignment INTEGER NOT NULL,
+    submission INTEGER,
+    grade INTEGER,
+    released INTEGER,
+    PRIMARY KEY (student, assignment)
+) WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS school_submission_status_assignment ON school_submission_status (assignment);
+""")
+
+MAX_MISSING_ROWS = 500
+
+
+@dataclass(frozen=True, slots=True)
+class CurrentRecords:
+    """The IDs of a student's current submission, latest grade and released grade for an assignment."""
+
+    submission: int | None = None
+    grade: int | None = None
+    released: int | None = None
+
+
+def get_current_records(db: Database, assignment: int, student: int) -> CurrentRecords:
+    """Return a student's current submission and grades for an assignment. Absent ones are None."""
+    row = db.execute(
+        "SELECT submission, grade, released FROM school_submission_status "
+        "WHERE student = ? AND assignment = ?",
+        (student, assignment),
+    ).fetchone()
+    return CurrentRecords() if row is None else CurrentRecords(*row)
+
+
+def set_current_record(
+    db: Database, assignment: int, student: int, column: str, record_id: int | None
+) -> None:
+    """Set or clear a student's current "submission", "grade" or "released" grade, as `column` says."""
+    db.execute(
+        f"INSERT INTO school_submission_status (student, assignment, {column}) VALUES (?, ?, ?) "
+        f"ON CONFLICT DO UPDATE SET {column} = excluded.{column}",
+        (student, assignment, record_id),
+    )
+
+
+class SubmissionStatusRow(Row):
+    """One student's status in one assignment.
+
+    Attributes:
+        is_inactive: The assignment or course is archived, or the student has left the course.
+        due: The effective due date. `reason` says where it comes from.
+        extended: The end of the student's extension, if any.
+        submission: The ID of the current submission.
+        submitted: When it was first accepted, in cluster time.
+        queued_at: When it was submitted, by the clock of the student's computer.
+        timing: None if there is no submission or the student is exempt.
+        grade: The ID of the latest saved grade, which is for `graded_submission`.
+        released: The ID of the grade that the student can see.
+        exempt: The student is never missing or late, and is left out of totals.
+        needs_resubmission: The current submission was returned for the student to revise.
+    """
+
+    course: int
+    course_title: str
+    assignment: int
+    title: str
+    points: int
+    is_inactive: bool
+    student: int
+    name: str
+    username: str
+    due: int
+    reason: deadlines.DeadlineSource
+    extended: int | None
+    submission: int | None
+    submitted: int | None
+    queued_at: int | None
+    timing: deadlines.Timing | None
+    grade: int | None
+    graded_submission: int | None
+    released: int | None
+    released_at: int | None
+    seen_at: int | None
+    closed: bool
+    exempt: bool
+    grading: GradingType
+    needs_resubmission: bool
+
+    @property
+    def deadline(self) -> deadlines.Deadline:
+        """The effective deadline."""
+        return deadlines.Deadline(self.due, self.reason)
+
+    def accepts_submissions(self, now: int) -> bool:
+        """Return whether this student can submit at `now` (Unix ms)."""
+        return not self.is_inactive and deadlines.accepts_submissions(
+            self.deadline, closed=self.closed, now=now
+        )
+
+    @property
+    def is_late(self) -> bool:
+        """Whether the current submission was accepted after the due date."""
+        return self.timing not in (None, deadlines.Timing.ON_TIME)
+
+    @property
+    def is_outstanding(self) -> bool:
+        """Whether the student has not submitted and is not exempt, regardless of the due date."""
+        return self.submission is None and not self.exempt
+
+    @property
+    def needs_grading(self) -> bool:
+        """Whether the current submission is ungraded and the student is not exempt."""
+        return self.submission is not None and self.graded_submission != self.submission and not self.exempt
+
+    @property
+    def has_draft_grade(self) -> bool:
+        """Whether the latest grade is unreleased."""
+        return self.grade is not None and self.grade != self.released
+
+    @property
+    def has_unread_grade(self) -> bool:
+        """Whether there is a released grade that the student has not seen."""
+        return self.released is not None and self.seen_at is None
+
+
+def initial_status(row: AssignmentRow, course: CourseRow) -> SubmissionStatusRow:
+    """Return the status of an imaginary student who has just enrolled."""
+    return SubmissionStatusRow(
+        course=row.course,
+        course_title=course.content.title,
+        assignment=row.assignment,
+        title=row.content.title,
+        points=row.content.points,
+        is_inactive=row.archived or course.archived,
+        student=0,
+        name="",
+        username="",
+        due=row.content.due,
+        reason=deadlines.DeadlineSource.ASSIGNMENT,
+        extended=None,
+        submission=None,
+        submitted=None,
+        queued_at=None,
+        timing=None,
+        grade=None,
+        graded_submission=None,
+        released=None,
+        released_at=None,
+        seen_at=None,
+        closed=row.closed,
+        exempt=False,
+        grading=row.content.grading,
+        needs_resubmission=False,
+    )
+
+
+FIRST_ACCEPTED_SQL = (
+    "coalesce((SELECT min(q.accepted) FROM school_claims q WHERE q.assignment = s.assignment "
+    "AND q.student = s.student AND q.file_commitment = s.file_commitment), s.timestamp)"
+)
+"""When submission ``s`` was accepted. For lost and resubmitted work, this is the original time."""
+SUBMITTED_SQL = (
+    "CASE WHEN s.attempt IS NOT NULL AND s.author <> s.student THEN min(s.queued_at, s.timestamp) "
+    f"ELSE {FIRST_ACCEPTED_SQL} END"
+)
+"""The time that decides lateness. For a collected attempt, it is when the autosave was received."""
+_STATUSES = f"""{ACCOMMODATIONS_CTE}
+SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.grading,
+    a.archived OR k.archived OR NOT e.active AS is_inactive, p.person AS student, p.name, p.username,
+    r.due, u.until AS extended, t.submission,
+    {SUBMITTED_SQL} AS submitted, s.queued_at, {{grade}} AS graded_submission, t.released,
+    h.released AS released_at, h.seen AS seen_at, a.closed, coalesce(u.exempt, 0) AS exempt,
+    coalesce(u.resubmit = t.submission AND NOT u.exempt, 0) AS needs_resubmission
+FROM school_assignments a
+JOIN school_revisions r ON r.revision = a.revision
+JOIN school_courses k ON k.course = a.course
+JOIN school_revisions c ON c.revision = k.revision
+JOIN school_enrolments e ON e.course = a.course
+JOIN school_people p ON p.person = e.student
+LEFT JOIN school_submission_status t ON t.student = e.student AND t.assignment = a.assignment
+LEFT JOIN accommodations u ON u.student = e.student AND u.assignment = a.assignment
+LEFT JOIN school_submissions s ON s.submission = t.submission
+LEFT JOIN school_grades g ON g.grade = t.grade
+LEFT JOIN school_grades h ON h.grade = t.released
+WHERE {{where}}
+ORDER BY {{order}}, p.name, p.person LIMIT {{limit}}
+"""
+_FOR_STAFF = "t.grade, g.submission"
+_FOR_STUDENTS = "t.released AS grade, h.submission"
+
+
+def _select_statuses(
+    db: Database,
+    accommodations: Accommodations,
+    grade: str,
+    where: str,
+    *arguments: int,
+    order: str = "r.due, a.position",
+    limit: int = -1,
+) -> list[SubmissionStatusRow]:
+    sql = _STATUSES.format(grade=grade, where=where, order=order, limit=limit)
+    return fetch_rows(
+        SubmissionStatusRow,
+        db.execute(sql, (encode_accommodations(accommodations), *arguments)),
+        _deadline_fields,
+    )
+
+
+def _deadline_fields(row: dict[str, Any]) -> dict[str, Any]:
+    deadline = deadlines.effective_deadline(row["due"], row["extended"])
+    timing = None
+    if row["submitted"] is not None and not row["exempt"]:
+        timing = deadlines.classify_timing(deadline, row["submitted"], row["queued_at"])
+    return {"due": deadline.due, "reason": deadline.reason, "timing": timing}
+
+
+@query
+def list_student_statuses(
+    db: Database, student: int, accommodations: Accommodations = ()
+) -> list[SubmissionStatusRow]:
+    """Return a student's status in every assignment, without draft grades.
+
+    For courses that they have left, only assignments with a submission or a released grade are included.
+    """
+    where = "e.student = ? AND (e.active OR t.submission IS NOT NULL OR t.released IS NOT NULL)"
+    return _select_statuses(db, accommodations, _FOR_STUDENTS, where, student)
+
+
+@query
+def get_student_status(
+    db: Database, assignment: int, student: int, accommodations: Accommodations = ()
+) -> list[SubmissionStatusRow]:
+    """Return a student's status in one assignment without draft grades, or no rows."""
+    return _select_statuses(
+        db, accommodations, _FOR_STUDENTS, "a.assignment = ? AND e.student = ?", assignment, student
+    )
+
+
+@query
+def list_assignment_statuses(
+    db: Database, assignment: int, person: int, accommodations: Accommodations = (), students: IdFilter = None
+) -> list[SubmissionStatusRow]:
+    """Return the status in an assignment of each enrolled student whom the staff member `person` can see."""
+    where = f"a.assignment = ? AND e.active AND {can_view_student_sql('e.course', 'e.student')}"
+    where += f" AND {id_filter_sql('e.student', students)}"
+    return _select_statuses(db, accommodations, _FOR_STAFF, where, assignment, person)
+
+
+@query
+def list_gradebook_statuses(
+    db: Database, students: Numbers, assignments: Numbers, accommodations: Accommodations, released_only: bool
+) -> list[SubmissionStatusRow]:
+    """Return the status of each of these students in each of these assignments."""
+    where = f"a.assignment IN {id_list_sql(assignments)} AND e.student IN {id_list_sql(students)}"
+    return _select_statuses(db, accommodations, _FOR_STUDENTS if released_only else _FOR_STAFF, where)
+
+
+_TAUGHT = f"""
+        AND a.course IN (SELECT l.course FROM school_staff l WHERE l.person = ?)
+        AND {can_view_student_sql("e.course", "e.student")}
+"""
+
+
+@query
+def list_outstanding_assignments(
+    db: Database, student: int, now: int, accommodations: Accommodations = ()
+) -> list[SubmissionStatusRow]:
+    """Return the assignments that a student has yet to submit or resubmit and still can, by due date."""
+    statuses = [
+        status
+        for status in list_student_statuses(db, student, accommodations)
+        if (status.is_outstanding or status.needs_resubmission) and status.accepts_submissions(now)
+    ]
+    return sorted(statuses, key=lambda status: status.due)
+
+
+@query
+def list_graded_assignments(
+    db: Database, student: int, accommodations: Accommodations = ()
+) -> list[SubmissionStatusRow]:
+    """Return a student's assignments that have a released grade, most recently released first."""
+    statuses = [
+        status for status in list_student_statuses(db, student, accommodations) if status.released is not None
+    ]
+    return sorted(statuses, key=lambda status: status.released_at or 0, reverse=True)
+
+
+@query
+def list_missing_submissions(
+    db: Database, person: int, now: int, accommodations: Accommodations = ()
+) -> list[SubmissionStatusRow]:
+    """Return unsubmitted, ungraded work that is overdue or due within a week in a person's courses.
+
+    Rows are sorted by due date. Beyond `MAX_MISSING_ROWS`, whole assignments are dropped, oldest first.
+    """
+    where = (
+        """
+        e.active AND NOT a.archived AND NOT k.archived AND NOT coalesce(u.exempt, 0)
+        AND t.submission IS NULL AND t.grade IS NULL AND r.due < ?
+        """
+        + _TAUGHT
+    )
+    order, horizon = "r.due DESC, a.position DESC", now + 8 * deadlines.DAY
+    limit = MAX_MISSING_ROWS + 1
+    statuses = _select_statuses(
+        db, accommodations, _FOR_STAFF, where, horizon, person, person, order=order, limit=limit
+    )
+    if len(statuses) > MAX_MISSING_ROWS:
+        truncated_assignment = statuses[-1].assignment
+        statuses = [status for status in statuses if status.assignment != truncated_assignment] or statuses[
+            :MAX_MISSING_ROWS
+        ]
+    (zone,) = db.execute("SELECT zone FROM school_settings").fetchone()
+    this_week = [
+        status
+        for status in statuses
+        if deadlines.due_bucket(status.due, now, zone) < deadlines.DueBucket.UPCOMING
+    ]
+    return sorted(this_week, key=lambda status: status.due)
+
+
+_LATE = f"""
+        e.active AND NOT a.archived AND NOT k.archived
+        AND s.timestamp > r.due AND g.submission IS NOT t.submission
+        AND (a.quiz IS NULL OR r.points > 0) {_TAUGHT}
+"""
+
+
+@query
+def list_late_submissions(
+    db: Database, person: int, accommodations: Accommodations = ()
+) -> list[SubmissionStatusRow]:
+    """Return the late, ungraded submissions in the courses that a person teaches, sorted by due date."""
+    statuses = _select_statuses(db, accommodations, _FOR_STAFF, _LATE, person, person)
+    return [status for status in statuses if status.timing == deadlines.Timing.LATE]
+
+
+@query
+def list_late_assignment_submissions(
+    db: Database, assignment: int, person: int, accommodations: Accommodations = ()
+) -> list[SubmissionStatusRow]:
+    """Like `list_late_submissions`, for one assignment."""
+    where = f"a.assignment = ? AND {_LATE}"
+    statuses = _select_statuses(db, accommodations, _FOR_STAFF, where, assignment, person, person)
+    return [status for status in statuses if status.timing == deadlines.Timing.LATE]
+
+
+# --- Totals per course and per assignment ---
+
+
+class ProgressRow(Row):
+    """One student's progress counts in a course, excluding archived items and exemptions."""
+
+    title: str
+    student: int
+    name: str
+    username: str
+    materials: int
+    read: int
+    assignments: int
+    submitted: int
+    graded: int
+
+
+class GradingSummaryRow(Row):
+    """An assignment's student counts by grading stage. ``to_grade`` omits exemptions and practice."""
+
+    course_title: str
+    assignment: int
+    title: str
+    due: int
+    enrolled: int
+    submitted: int
+    to_grade: int
+    drafts: int
+    released: int
+
+
+_PROGRESS = f"""{ACCOMMODATIONS_CTE}
+SELECT c.title, p.person AS student, p.name, p.username,
+    (SELECT count(*) FROM school_materials m WHERE m.course = e.course AND NOT m.archived) AS materials,
+    (SELECT count(*) FROM school_materials m
+        JOIN school_reads d ON d.material = m.material AND d.student = e.student
+        WHERE m.course = e.course AND NOT m.archived) AS read,
+    count(a.assignment) AS assignments, count(t.submission) AS submitted, count(t.released) AS graded
+FROM school_enrolments e
+JOIN school_courses k ON k.course = e.course
+JOIN school_revisions c ON c.revision = k.revision
+JOIN school_people p ON p.person = e.student
+LEFT JOIN school_assignments a ON a.course = e.course AND NOT a.archived AND NOT EXISTS (
+    SELECT 1 FROM accommodations u WHERE u.student = e.student AND u.assignment = a.assignment AND u.exempt)
+LEFT JOIN school_submission_status t ON t.student = e.student AND t.assignment = a.assignment
+WHERE e.active AND {{where}}
+GROUP BY e.course, e.student ORDER BY {{order}}
+"""
+
+
+@query
+def list_student_progress(
+    db: Database, student: int, accommodations: Accommodations = ()
+) -> list[ProgressRow]:
+    """Return a student's progress in each of their active courses."""
+    sql = _PROGRESS.format(where="e.student = ? AND NOT k.archived", order="c.title, e.course")
+    return fetch_rows(ProgressRow, db.execute(sql, (encode_accommodations(accommodations), student)))
+
+
+@query
+def list_course_progress(
+    db: Database, course: int, person: int, accommodations: Accommodations = (), student: int = 0
+) -> list[ProgressRow]:
+    """Return the progress of each enrolled student whom the staff member `person` can see, by name.
+
+    Args:
+        student: If not 0, return only this student.
+    """
+    where = f"e.course = ? AND {can_view_student_sql('e.course', 'e.student')}"
+    if student:
+        where += f" AND e.student = {student:d}"
+    sql = _PROGRESS.format(where=where, order="p.name, p.person")
+    return fetch_rows(ProgressRow, db.execute(sql, (encode_accommodations(accommodations), course, person)))
+
+
+_TO_GRADE = f"""{ACCOMMODATIONS_CTE}
+SELECT k.title AS course_title, a.assignment, r.title, r.due, count(*) AS enrolled,
+    count(t.submission) AS submitted,
+    sum(t.submission IS NOT NULL AND g.submission IS NOT t.submission AND NOT coalesce(u.exempt, 0)
+        AND (a.quiz IS NULL OR r.points > 0)) AS to_grade,
+    sum(t.grade IS NOT NULL AND t.grade IS NOT t.released) AS drafts, count(t.released) AS released
+FROM school_courses c
+JOIN school_revisions k ON k.revision = c.revision
+JOIN school_staff f ON f.course = c.course AND f.person = ?
+JOIN school_assignments a ON a.course = c.course AND NOT a.archived
+JOIN school_revisions r ON r.revision = a.revision
+JOIN school_enrolments e ON e.course = a.course AND e.active AND {teaches_student_sql("e.student")}
+LEFT JOIN school_submission_status t ON t.student = e.student AND t.assignment = a.assignment
+LEFT JOIN accommodations u ON u.student = e.student AND u.assignment = a.assignment
+LEFT JOIN school_grades g ON g.grade = t.grade
+WHERE NOT c.archived GROUP BY a.assignment ORDER BY r.due, a.position
+"""
+
+
+@query
+def list_grading_summaries(
+    db: Database, person: int, accommodations: Accommodations = ()
+) -> list[GradingSummaryRow]:
+    """Return grading counts for each active assignment with students that `person` teaches, by due date."""
+    return fetch_rows(
+        GradingSummaryRow, db.execute(_TO_GRADE, (encode_accommodations(accommodations), person))
+    )

@@ -1,0 +1,470 @@
+"""Submitting and unsubmitting work, and the history of submitted versions."""
+
+from typing import Any
+
+from lms_desktop.i18n import N_, _
+from lms_desktop.school import deadlines, limits
+from lms_desktop.school.courses.assignments import (
+    AssignmentInfo,
+    require_active_assignment,
+    require_assignment_staff,
+)
+from lms_desktop.school.courses.courses import is_enrolled
+from lms_desktop.school.courses.overrides import (
+    ACCOMMODATIONS_CTE,
+    Accommodations,
+    ExtensionPermit,
+    encode_accommodations,
+    verify_extension_permit,
+)
+from lms_desktop.school.encrypted_items import (
+    ITEM_COLUMNS,
+    EncryptedItem,
+    EncryptedRow,
+    item_eraser,
+    join_item,
+    require_new_item,
+    store_item,
+    validate_encrypted_item,
+)
+from lms_desktop.school.machines.machines import require_known_machine
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.queries import IdFilter, fetch_rows, id_filter_sql, id_list_sql, query
+from lms_desktop.school.quizzes.quizzes import close_attempt, is_quiz, require_attempt
+from lms_desktop.school.rules import (
+    ORIGIN_COLUMNS,
+    CommandContext,
+    RuleResult,
+    RuleViolationError,
+    insert,
+    register_tables,
+    require,
+    require_no_row,
+    require_row,
+    rule,
+    select_int,
+)
+from lms_desktop.school.schema import (
+    ERASED_HASH,
+    AttachedBlob,
+    Command,
+    ContentHash,
+    Database,
+    FileSize,
+    Number,
+    Numbers,
+    Timestamp,
+    Trait,
+)
+from lms_desktop.school.submissions.submission_status import (
+    FIRST_ACCEPTED_SQL,
+    SUBMITTED_SQL,
+    get_current_records,
+    set_current_record,
+)
+from lms_desktop.trust.receipts import required_attestations
+
+
+class Submission(Command):
+    """Submit files as one encrypted blob (students). Uses its own client session, with sequence number 0.
+
+    Attributes:
+        replaces: The submission that was current when this one was made.
+        queued_at: When the student submitted, by the clock of `machine`.
+        size: The blob's size in bytes before encryption.
+        file_commitment: The commitment to a nonce and the file list.
+        details: The file list, comment and nonce, encrypted for the student and the staff.
+        permit: Required if the assignment is closed.
+        collected_from: The student whose saved work this is, if one of their staff submits it.
+        attempt: Required for a quiz. An attempt's first submission counts, unless staff replace it.
+    """
+
+    TRAITS = Trait.RESENT | Trait.RECEIPT
+
+    assignment: Number
+    replaces: Number | None
+    machine: Number
+    queued_at: Timestamp
+    manifest: ContentHash
+    size: FileSize
+    file_commitment: ContentHash
+    details: EncryptedItem
+    permit: ExtensionPermit | None = None
+    collected_from: Number | None = None
+    attempt: Number | None = None
+
+    def attached_blob(self) -> AttachedBlob | None:
+        return AttachedBlob(self.manifest, self.size)
+
+
+class SubmissionWithdraw(Command):
+    """Unsubmit the current submission before the due date (students). It stays in the history.
+
+    ``permit`` is required after the assignment's regular due date.
+    """
+
+    TRAITS = Trait.RESENT
+
+    submission: Number
+    permit: ExtensionPermit | None = None
+
+
+register_tables(f"""
+CREATE TABLE IF NOT EXISTS school_submissions (
+    submission INTEGER PRIMARY KEY,
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    number INTEGER NOT NULL,
+    replaces INTEGER,
+    attempt INTEGER,
+    machine INTEGER NOT NULL,
+    queued_at INTEGER NOT NULL,
+    size INTEGER NOT NULL,
+    file_commitment BLOB NOT NULL,
+    {ORIGIN_COLUMNS},
+    earliest_attestation INTEGER,
+    conflicting INTEGER NOT NULL,
+    withdrawn INTEGER
+);
+CREATE INDEX IF NOT EXISTS school_submissions_assignment ON school_submissions (
+    assignment, student);
+CREATE INDEX IF NOT EXISTS school_submissions_student ON school_submissions (student, size);
+CREATE INDEX IF NOT EXISTS school_submissions_position ON school_submissions (position);
+CREATE TABLE IF NOT EXISTS school_submission_storage_nodes (
+    submission INTEGER NOT NULL,
+    storage_node INTEGER NOT NULL,
+    PRIMARY KEY (submission, storage_node)
+) WITHOUT ROWID;
+""")
+
+
+def _require_open_assignment(
+    db: Database, number: int, permit: ExtensionPermit | None, ctx: CommandContext
+) -> tuple[AssignmentInfo, deadlines.Deadline]:
+    """Return the assignment and the author's deadline. Reject the command if they cannot submit now."""
+    assignment = require_active_assignment(db, number)
+    require(is_enrolled(db, assignment.course, ctx.author), Outcome.NOT_ENROLLED)
+    require(not assignment.archived, Outcome.ASSIGNMENT_ARCHIVED)
+    deadline = deadlines.effective_deadline(
+        assignment.due, verify_extension_permit(db, number, ctx.author, permit)
+    )
+    if not deadlines.accepts_submissions(deadline, closed=assignment.closed, now=ctx.timestamp):
+        _require_claim(db, number, ctx.author)
+    return assignment, deadline
+
+
+def _require_claim(db: Database, assignment: int, student: int) -> None:
+    """Require a lost-submission claim, which allows resubmitting to a closed assignment."""
+    require_row(
+        db,
+        Outcome.ASSIGNMENT_CLOSED,
+        "SELECT 1 FROM school_claims WHERE assignment = ? AND student = ?",
+        (assignment, student),
+    )
+
+
+def _check_submission(db: Database, command: Submission, ctx: CommandContext) -> AssignmentInfo:
+    student = command.collected_from or ctx.author
+    if command.collected_from is not None:
+        assignment = require_assignment_staff(db, command.assignment, ctx, student)
+    elif command.attempt is not None:  # An attempt that has started can be finished after the quiz closes.
+        assignment = require_active_assignment(db, command.assignment)
+        require(is_enrolled(db, assignment.course, student), Outcome.NOT_ENROLLED)
+    else:
+        assignment, _deadline = _require_open_assignment(db, command.assignment, command.permit, ctx)
+    require(command.attempt or not is_quiz(db, assignment.number), Outcome.NOT_FOR_QUIZZES)
+    max_bytes = limits.MAX_SUBMISSION_BYTES if command.attempt else assignment.max_bytes
+    require(command.size <= max_bytes, Outcome.SUBMISSION_TOO_LARGE)
+    require_known_machine(db, command.machine)
+    require(command.details.student is not None, Outcome.WRONG_KEY)
+    validate_encrypted_item(db, assignment.course, student, command.details)
+    require(
+        select_int(db, "SELECT coalesce(sum(size), 0) FROM school_submissions WHERE student = ?", (student,))
+        + command.size
+        <= limits.STUDENT_QUOTA_BYTES,
+        Outcome.QUOTA_EXCEEDED,
+    )
+    return assignment
+
+
+def _is_conflicting(
+    db: Database, command: Submission, student: int, current: int | None, ctx: CommandContext
+) -> bool:
+    """Return whether the submission is based on a version that another has since superseded.
+
+    An unknown `replaces` may be a slower upload by the same student. This submission then wins, and that one
+    conflicts when it arrives.
+    """
+    if command.attempt is not None:
+        counted = require_attempt(db, command.attempt, command.assignment, student, ctx)
+        return counted is not None and (command.collected_from is None or command.replaces != counted)
+    if command.replaces == current:
+        return False
+    if command.replaces is None:
+        return True
+    row = db.execute(
+        "SELECT assignment, student FROM school_submissions WHERE submission = ?", (command.replaces,)
+    ).fetchone()
+    require(row in (None, (command.assignment, student)), Outcome.UNKNOWN_SUBMISSION)
+    return row is not None and current is not None
+
+
+def _require_attestations(db: Database, command: Submission, ctx: CommandContext) -> dict[int, int]:
+    """Return {storage node: attestation time}. Reject the command if there are too few.
+
+    The submitting machine's own attestation is not trusted and does not count.
+    """
+    holders = {}
+    for machine, time in ctx.attestations:
+        row = db.execute(
+            "SELECT m.storage_node AND q.active FROM school_machines m "
+            "JOIN school_principals q ON q.number = m.machine WHERE m.machine = ?",
+            (machine,),
+        ).fetchone()
+        if row is not None and row[0] and machine != command.machine:
+            holders[machine] = time
+    if len(holders) < required_attestations(ctx.voters):
+        raise RuleViolationError(Outcome.TOO_FEW_ATTESTATIONS)
+    return holders
+
+
+@rule(
+    Submission,
+    100,
+    N_("{who} tried to submit an assignment."),
+    N_("{who} submitted version {number} of “{subject}” in “{course}”."),
+    erase=item_eraser("school_submissions", file_commitment=ERASED_HASH),
+)
+def _apply_submission(db: Database, command: Submission, ctx: CommandContext) -> RuleResult:
+    student = command.collected_from or ctx.author
+    assignment = _check_submission(db, command, ctx)
+    current = get_current_records(db, assignment.number, student).submission
+    conflicting = _is_conflicting(db, command, student, current, ctx)
+    submission = require_new_item(db, ctx)
+    holders = _require_attestations(db, command, ctx)
+    (versions,) = db.execute(
+        "SELECT count(*) FROM school_submissions WHERE assignment = ? AND student = ?",
+        (assignment.number, student),
+    ).fetchone()
+    store_item(
+        db,
+        command,
+        ctx,
+        "submission",
+        command.details,
+        course=assignment.course,
+        assignment=assignment.number,
+        student=student,
+    )
+    insert(
+        db,
+        "school_submissions",
+        submission=submission,
+        assignment=assignment.number,
+        student=student,
+        number=versions + 1,
+        replaces=command.replaces,
+        attempt=command.attempt,
+        machine=command.machine,
+        queued_at=command.queued_at,
+        size=command.size,
+        file_commitment=command.file_commitment,
+        **ctx.origin,
+        earliest_attestation=min(holders.values(), default=None),
+        conflicting=conflicting,
+    )
+    db.executemany(
+        "INSERT INTO school_submission_storage_nodes VALUES (?, ?)",
+        [(submission, storage_node) for storage_node in holders],
+    )
+    if not conflicting:
+        set_current_record(db, assignment.number, student, "submission", submission)
+        if command.attempt is not None:
+            close_attempt(db, command.attempt, assignment.number, student, ctx)
+    return assignment.rule_result(
+        (submission, versions + 1, conflicting),
+        Changes.SUBMISSIONS | Changes.PROGRESS,
+        count=versions + 1,
+        person=command.collected_from,
+        student=student,
+    )
+
+
+@rule(
+    SubmissionWithdraw,
+    101,
+    N_("{who} tried to unsubmit an assignment."),
+    N_("{who} unsubmitted version {number} of “{subject}” in “{course}”."),
+)
+def _apply_submission_withdraw(db: Database, command: SubmissionWithdraw, ctx: CommandContext) -> RuleResult:
+    number, student, version = require_row(
+        db,
+        Outcome.UNKNOWN_SUBMISSION,
+        "SELECT assignment, student, number FROM school_submissions WHERE submission = ?",
+        (command.submission,),
+    )
+    require(student == ctx.author, Outcome.NOT_OWNER)
+    require(not is_quiz(db, number), Outcome.NOT_FOR_QUIZZES)
+    assignment, deadline = _require_open_assignment(db, number, command.permit, ctx)
+    current = get_current_records(db, number, student).submission
+    require(current == command.submission, Outcome.SUBMISSION_REPLACED)
+    require(not deadlines.has_passed(deadline.due, ctx.timestamp), Outcome.PAST_DUE)
+    require_no_row(
+        db,
+        Outcome.ALREADY_GRADED,
+        "SELECT 1 FROM school_grades WHERE assignment = ? AND student = ? AND submission = ? "
+        "AND released IS NOT NULL",
+        (number, student, command.submission),
+    )
+    db.execute(
+        "UPDATE school_submissions SET withdrawn = ? WHERE submission = ?",
+        (ctx.timestamp, command.submission),
+    )
+    set_current_record(db, number, student, "submission", None)
+    return assignment.rule_result(
+        (command.submission,), Changes.SUBMISSIONS | Changes.PROGRESS, count=version, student=ctx.author
+    )
+
+
+class SubmissionRow(EncryptedRow):
+    """One version of a student's submission.
+
+    Attributes:
+        number: The version number, starting at 1.
+        timestamp: When the cluster first accepted it.
+        queued_at: When the student submitted it, by their computer's clock.
+        earliest_attestation: When the first storage node had the whole blob.
+        conflicting: It was based on a superseded version, so it never became current.
+        withdrawn: When the student unsubmitted it, or None.
+        due: The student's effective due date.
+        released_at: When a grade for this version was last released, or None.
+    """
+
+    course_title: str
+    title: str
+    submission: int
+    student: int
+    number: int
+    replaces: int | None
+    queued_at: int
+    manifest: bytes
+    size: int
+    file_commitment: bytes
+    position: int
+    earliest_attestation: int | None
+    conflicting: bool
+    withdrawn: int | None
+    is_current: bool
+    due: int
+    timing: deadlines.Timing
+    released_at: int | None
+    attempt: int | None = None
+
+    @property
+    def is_collected(self) -> bool:
+        """Whether staff submitted it from the student's saved work."""
+        return self.author != self.student
+
+    @property
+    def is_late(self) -> bool:
+        """Whether it was accepted after the due date."""
+        return self.timing is not deadlines.Timing.ON_TIME
+
+    @property
+    def late_text(self) -> str:
+        """A localised description of how late it was, or "" if it was on time."""
+        if self.timing is deadlines.Timing.QUEUED_ON_TIME:
+            return _("submitted on time, received late")
+        submitted = (
+            min(self.queued_at, self.timestamp) if self.attempt and self.is_collected else self.timestamp
+        )
+        return deadlines.format_lateness(self.due, submitted)
+
+
+_SUBMISSIONS = f"""{ACCOMMODATIONS_CTE}
+SELECT s.*, {ITEM_COLUMNS}, ei.manifest,
+    {FIRST_ACCEPTED_SQL} AS timestamp, {SUBMITTED_SQL} AS submitted,
+    a.course, c.title AS course_title, r.title, r.due,
+    u.until AS extended, t.submission IS s.submission AS is_current,
+    (SELECT max(g.released) FROM school_grades g WHERE g.assignment = s.assignment
+        AND g.student = s.student AND g.submission = s.submission) AS released_at
+FROM school_submissions s {join_item("s.submission")}
+JOIN school_assignments a ON a.assignment = s.assignment
+JOIN school_revisions r ON r.revision = a.revision
+JOIN school_courses k ON k.course = a.course
+JOIN school_revisions c ON c.revision = k.revision
+LEFT JOIN school_submission_status t ON t.student = s.student AND t.assignment = s.assignment
+LEFT JOIN accommodations u ON u.student = s.student AND u.assignment = s.assignment
+WHERE """
+
+
+def _select_submissions(
+    db: Database, accommodations: Accommodations, where: str, *arguments: int
+) -> list[SubmissionRow]:
+    return fetch_rows(
+        SubmissionRow,
+        db.execute(_SUBMISSIONS + where, (encode_accommodations(accommodations), *arguments)),
+        _timing_fields,
+    )
+
+
+def _timing_fields(row: dict[str, Any]) -> dict[str, Any]:
+    deadline = deadlines.effective_deadline(row["due"], row["extended"])
+    return {
+        "due": deadline.due,
+        "timing": deadlines.classify_timing(deadline, row["submitted"], row["queued_at"]),
+    }
+
+
+@query
+def list_submission_versions(
+    db: Database, assignment: int, student: int, accommodations: Accommodations = ()
+) -> list[SubmissionRow]:
+    """Return all versions of a student's submission to an assignment, newest first."""
+    where = "s.assignment = ? AND s.student = ? ORDER BY s.number DESC"
+    return _select_submissions(db, accommodations, where, assignment, student)
+
+
+@query
+def list_assignment_submissions(
+    db: Database, assignment: int, accommodations: Accommodations = (), students: IdFilter = None
+) -> list[SubmissionRow]:
+    """Return all versions submitted to an assignment, grouped by student, newest first."""
+    where = f"s.assignment = ? AND {id_filter_sql('s.student', students)} ORDER BY s.student, s.number DESC"
+    return _select_submissions(db, accommodations, where, assignment)
+
+
+@query
+def list_submissions_by_id(db: Database, submissions: Numbers) -> list[SubmissionRow]:
+    """Return the versions with these IDs, without regard to extensions."""
+    return _select_submissions(db, (), f"s.submission IN {id_list_sql(submissions)}")
+
+
+@query
+def list_student_submissions(
+    db: Database, student: int, accommodations: Accommodations = ()
+) -> list[SubmissionRow]:
+    """Return every version that a student has submitted in any course, newest first."""
+    return _select_submissions(db, accommodations, "s.student = ? ORDER BY s.position DESC", student)
+
+
+def encrypted_blob_manifests(db: Database, after: int = 0) -> list[tuple[bytes, int]]:
+    """Return (manifest hash, log index) of the encrypted blobs added after index `after`, in log order.
+
+    These are the blobs of encrypted items and the feedback files, which every storage node must store.
+    """
+    return db.execute(
+        "SELECT manifest, position FROM school_items "
+        "WHERE position > :after AND manifest <> zeroblob(32) UNION ALL "
+        "SELECT manifest, position FROM school_grade_files "
+        "WHERE position > :after AND manifest <> zeroblob(32) ORDER BY position",
+        {"after": after},
+    ).fetchall()
+
+
+def submission_storage_nodes(db: Database, submission: int) -> set[int]:
+    """Return the storage nodes whose attestations counted when a submission was accepted."""
+    cursor = db.execute(
+        "SELECT storage_node FROM school_submission_storage_nodes WHERE submission = ?", (submission,)
+    )
+    return {storage_node for (storage_node,) in cursor}

@@ -1,0 +1,1 @@
+"""Tutor settings and stored conversations."""

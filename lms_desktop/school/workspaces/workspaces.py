@@ -1,0 +1,50 @@
+"""The records of students' workspaces and of the help queue."""
+
+from lms_desktop.i18n import N_
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
+from lms_desktop.school.schema import Timestamp
+from lms_desktop.wire import Count
+
+Dot = tuple[Count, Count]
+"""Identifies one save of a workspace: (replica, counter)."""
+
+
+class WorkspaceCheckpoint(RecordContent):
+    """A version of a workspace. `blob` is its file list, and the command links the blobs of the files."""
+
+    TYPE = "workspace-checkpoint"
+    POLICY = RecordPolicy(
+        label=N_("Workspace"),
+        changes=Changes.NOTHING,
+        per_student=True,
+        writers=Writers.STUDENT,
+        readers=Readers.STUDENT,
+        versions=20,
+        max_slots=1,
+        audited=False,
+    )
+
+    dot: Dot
+    time: Timestamp
+    file_count: Count
+    size: Count
+    blob: RecordBlob
+
+
+class LoweredHand(RecordContent):
+    """Staff have dealt with the student's request for help that has this ID."""
+
+    TYPE = "lowered-hand"
+    POLICY = RecordPolicy(
+        label=N_("Lowered hand"),
+        changes=Changes.NOTHING,
+        per_student=True,
+        writers=Writers.GRADERS,
+        readers=Readers.STUDENT,
+        versions=1,
+        max_slots=1,
+        audited=False,
+    )
+
+    request: Count

@@ -1,0 +1,231 @@
+"""Dialogs for managing the school's classes and for enrolling them in a course."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from PySide6.QtWidgets import QLineEdit, QWidget
+
+from lms_desktop.client.cohorts import cohorts as api
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.i18n import _
+from lms_desktop.school import limits
+from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
+from lms_desktop.school.courses.courses import list_courses
+from lms_desktop.school.people.people import list_people
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import button, hbox, label, named, relabel
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
+from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
+from lms_desktop.views.widgets.tables import Column, Table
+
+
+class _CohortListDialog(Dialog):
+    """A searchable table of classes. Subclasses supply its last column and add the actions."""
+
+    def __init__(
+        self, parent: QWidget, context: PageContext, name: str, hint: str, column: Column[CohortRow]
+    ) -> None:
+        super().__init__(parent, name, _("Classes"), _("&Done"), context.messages, width=680)
+        self.context = context
+        self._cohorts: Sequence[CohortRow] = ()
+        self.cancel_button.hide()
+        self._search = named(QLineEdit(), f"{name}.search", _("Search classes"))
+        self._search.setPlaceholderText(_("Search classes"))
+        self._search.textChanged.connect(lambda _text: self._filter())
+        self.table: Table[CohortRow] = Table(
+            f"{name}.table",
+            _("Classes"),
+            [
+                Column(_("Class"), lambda row: row.title, strong=True),
+                Column(
+                    _("Members"), lambda row: str(len(row.members)), 100, key=lambda row: len(row.members)
+                ),
+                column,
+            ],
+            identity=lambda row: row.cohort,
+        )
+        self.table.setMinimumHeight(260)
+        self._empty = label(
+            _("No classes yet. An administrator can create them or import a roster."), "muted", wrap=True
+        )
+        self.add(label(hint, "muted", wrap=True), self._search, self.table, self._empty)
+        self._empty.hide()
+        self.refresh()
+
+    def refresh(self) -> None:
+        self.tasks.start(self.load(), key="load", on_error=self.show_error)
+
+    async def load(self) -> None:
+        self._cohorts = await self.context.session.query(list_cohorts)
+        self._empty.setVisible(not self._cohorts)
+        self._filter()
+
+    def _filter(self) -> None:
+        text = self._search.text().casefold()
+        self.table.set_rows([row for row in self._cohorts if text in row.title.casefold()])
+        self.table.row_selected.emit(self.table.selected_row())
+
+
+class CohortsDialog(_CohortListDialog):
+    """Lets an administrator create, edit and delete classes."""
+
+    def __init__(self, parent: QWidget, context: PageContext) -> None:
+        hint = _("To enrol a class in a course, open the course and choose People, then Classes.")
+        super().__init__(
+            parent, context, "classes", hint, Column(_("Courses"), self._format_courses, muted=True)
+        )
+        self._course_titles: dict[int, str] = {}
+        new = button(_("&New class ..."), "classes.new", icon_name="plus", on_click=lambda: self._open(None))
+        self._edit = button(
+            _("&Edit ..."),
+            "classes.edit",
+            icon_name="edit",
+            on_click=lambda: self._open(self.table.selected_row()),
+        )
+        self._delete = button(
+            _("De&lete ..."), "classes.delete", icon_name="close", on_click=self._confirm_delete
+        )
+        self.add(hbox(new, self._edit, self._delete, None))
+        self.table.row_activated.connect(self._open)
+        self.table.row_selected.connect(self._on_selected)
+        self._on_selected(None)
+
+    async def load(self) -> None:
+        session = self.context.session
+        self._course_titles = {
+            row.course: row.content.title for row in await session.query(list_courses, session.person.number)
+        }
+        await super().load()
+
+    def _format_courses(self, row: CohortRow) -> str:
+        return ", ".join(sorted(self._course_titles.get(course, "") for course in row.courses))
+
+    def _on_selected(self, row: CohortRow | None) -> None:
+        self._edit.setEnabled(row is not None)
+        self._delete.setEnabled(row is not None)
+
+    def _open(self, row: CohortRow | None) -> None:
+        EditCohortDialog(self, self.context, row, self.refresh).open()
+
+    def _confirm_delete(self) -> None:
+        row = self.table.selected_row()
+        if row is None:
+            return
+
+        async def delete() -> None:
+            await api.delete_cohort(self.context.session, cohort=row.cohort)
+            self.refresh()
+
+        prompt = ConfirmPrompt(
+            _("Delete the class {title}?").format(title=row.title),
+            _("Its members keep their accounts and stay enrolled in their courses."),
+            _("&Delete"),
+            danger=True,
+        )
+        confirm(self, "classes.delete_ask", prompt, self.messages, delete)
+
+
+class EditCohortDialog(Dialog):
+    """Edits a class's name and members, or creates a class if `row` is None."""
+
+    def __init__(
+        self, parent: QWidget, context: PageContext, row: CohortRow | None, on_done: Callable[[], None]
+    ) -> None:
+        super().__init__(
+            parent,
+            "edit_class",
+            _("Edit class") if row else _("New class"),
+            _("&Save"),
+            context.messages,
+            risk="visible",
+        )
+        self._session = context.session
+        self._cohort = row.cohort if row else None
+        self._members = set(row.members if row else ())
+        self._title = line_edit(
+            "edit_class.title", _("Name"), row.title if row else "", limits.MAX_TITLE_LENGTH
+        )
+        self.choices = PeoplePicker("edit_class", _("Members"), _("No people to select."))
+        self.add(form_field(_("&Name"), self._title), self.choices)
+        self.on_submit = self._save
+        self.accepted.connect(on_done)
+        self.submit_button.setEnabled(False)
+        self.tasks.start(self._load(), on_error=self.show_error)
+        FormAutosave(self, context, str(self._cohort))
+
+    async def _load(self) -> None:
+        choices = [
+            PersonChoice(row.person, row.name, row.username, checked=row.person in self._members)
+            for row in await self._session.query(list_people)
+            if row.active or row.person in self._members
+        ]
+        self.choices.set_choices(sorted(choices, key=lambda choice: not choice.checked))
+        self.submit_button.setEnabled(True)
+
+    async def _save(self) -> None:
+        title, selected = " ".join(self._title.text().split()), set(self.choices.selected_people())
+        if not title:
+            raise InvalidInputError(_("Enter a name for the class."))
+        await api.check_title_available(self._session, title, self._cohort)
+        await api.save_cohort(
+            self._session,
+            title=title,
+            cohort=self._cohort,
+            added=selected - self._members,
+            removed=self._members - selected,
+        )
+
+
+class CourseCohortsDialog(_CohortListDialog):
+    """Enrols classes in a course, and unenrols them."""
+
+    def __init__(self, parent: QWidget, context: PageContext, course: int) -> None:
+        hint = _("Students who join or leave an enrolled class are enrolled or unenrolled automatically.")
+        status: Column[CohortRow] = Column(
+            _("Status"),
+            lambda row: _("Enrolled") if course in row.courses else "",
+            120,
+            tone=lambda _row: "success",
+        )
+        super().__init__(parent, context, "course_classes", hint, status)
+        self._course = course
+        self._toggle = button(_("&Enrol class"), "course_classes.toggle", on_click=self._toggle_selected)
+        self.add(hbox(self._toggle, None))
+        self.table.row_selected.connect(self._on_selected)
+        self._on_selected(None)
+
+    def _on_selected(self, row: CohortRow | None) -> None:
+        self._toggle.setEnabled(row is not None)
+        relabel(
+            self._toggle,
+            _("Un&enrol class ...") if row and self._course in row.courses else _("&Enrol class"),
+        )
+
+    def _toggle_selected(self) -> None:
+        row = self.table.selected_row()
+        if row is None:
+            return
+        linked = self._course not in row.courses
+
+        async def save() -> None:
+            sent = await api.link_cohort(
+                self.context.session, course=self._course, cohort=row.cohort, linked=linked
+            )
+            if sent.is_pending:
+                self.messages.info(
+                    _("Saved on this computer. It will sync when the school network is available.")
+                )
+            self.refresh()
+
+        if linked:
+            self.tasks.start(save(), busy=self._toggle, on_error=self.show_error)
+            return
+        prompt = ConfirmPrompt(
+            _("Unenrol {name}?").format(name=row.title),
+            _("Students enrolled only through this class will leave the course. Their work is kept."),
+            _("&Unenrol"),
+            danger=True,
+        )
+        confirm(self, "course_classes.unenrol_ask", prompt, self.messages, save)

@@ -1,0 +1,1 @@
+"""Pages for discussions between students and course staff."""

@@ -1,0 +1,426 @@
+"""The form for replying to a thread, privately or to the whole class, and its page picker."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from functools import partial
+
+import msgspec
+from PySide6.QtCore import QSize, Qt, Signal
+from PySide6.QtGui import QResizeEvent
+from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QRadioButton, QSpinBox, QWidget
+from shiboken6 import isValid
+
+from lms_desktop.client.courses import sources as sources_api
+from lms_desktop.client.courses.sources import Source
+from lms_desktop.client.discussions import discussions as api
+from lms_desktop.client.discussions.discussions import DiscussionThread, ThreadSummary
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.session import WriteResult
+from lms_desktop.documents.preview.document import PreviewDocument
+from lms_desktop.documents.text.markup import message_to_plain_text
+from lms_desktop.formats.file_types import is_paginated
+from lms_desktop.i18n import _, format_integer, ngettext
+from lms_desktop.school import limits
+from lms_desktop.school.discussions.discussions import ThreadState
+from lms_desktop.school.tutor.tutor import DocumentRow
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import (
+    Card,
+    ElidedLabel,
+    button,
+    clear_layout,
+    escape_mnemonics,
+    hbox,
+    icon_button,
+    label,
+    named,
+    relabel,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import Dialog, FormErrorBanner, form_field
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.notifications import describe_error
+from lms_desktop.views.widgets.tasks import TaskScope
+
+NAME_WIDTH = 130
+
+
+class ReplyForm(Card):
+    """The form below a thread, for a student's follow-up or a staff reply.
+
+    `on_change` is called after a reply is sent or the thread is resolved or reopened.
+    """
+
+    draft_changed = Signal()
+
+    def __init__(
+        self,
+        name_prefix: str,
+        context: PageContext,
+        tasks: TaskScope,
+        on_change: Callable[[], None],
+        *,
+        staff: bool,
+    ) -> None:
+        super().__init__(gap=8, padding=12)
+        self._name_prefix = name_prefix
+        self._context = context
+        self._session = context.session
+        self._tasks = tasks
+        self._on_change = on_change
+        self._is_staff = staff
+        self._summary: ThreadSummary | None = None
+        self._pages: list[Source] = []
+        self.error_banner = FormErrorBanner(self)
+        heading = _("Your reply") if staff else _("Write a follow-up")
+        self.text = named(QPlainTextEdit(), f"{name_prefix}.reply", heading)
+        self.text.setPlaceholderText(heading)
+        self.text.setTabChangesFocus(True)
+        self.text.setFixedHeight(80)
+        self.text.textChanged.connect(self._on_edit)
+        self._draft: FormAutosave | None = None
+        self.to_student = named(QRadioButton(), f"{name_prefix}.to_one", _("Reply privately"))
+        self.to_class = named(
+            QRadioButton(_("Share with class")), f"{name_prefix}.to_class", _("Share with class")
+        )
+        self.to_class.toggled.connect(lambda _: self._on_audience())
+        self.public_question = named(
+            QLineEdit(), f"{name_prefix}.public_question", _("Question shown to the class")
+        )
+        self.public_question.setMaxLength(limits.MAX_TITLE_LENGTH)
+        self.public_question.setPlaceholderText(_("Restate the question without personal details"))
+        self._public_question_label = label(_("Question shown to the class (anonymous)"), "small")
+        self._audience = label("", "small", wrap=True)
+        self._references = vbox(gap=4)
+        self._citations_box = wrap_layout(self._references)
+        self._citations_box.hide()
+        self._add = button(
+            _("Cite a &page ..."), f"{name_prefix}.add_page", icon_name="plus", on_click=self._pick
+        )
+        self._resolve_button = button(
+            _("Mark as resolved"), f"{name_prefix}.resolve", on_click=self._toggle_resolved
+        )
+        self._count = label("", "small")
+        self.send = button(
+            "",
+            f"{name_prefix}.send",
+            kind="primary",
+            icon_name="send",
+            accessible_name=_("Send reply"),
+            on_click=self._on_send,
+        )
+        self._audience_selector = wrap_layout(hbox(self.to_student, self.to_class, None, gap=16))
+        for item in (
+            self.error_banner,
+            self._audience_selector,
+            self._public_question_label,
+            self.public_question,
+            self.text,
+        ):
+            self.body.addWidget(item)
+        self.body.addWidget(self._citations_box)
+        self.body.addWidget(self._audience)
+        self.body.addLayout(
+            hbox(FlowLayout(self._add, self._resolve_button), self._count, self.send, stretch=0)
+        )
+        self._resolve_button.setVisible(staff)
+        self.hide()
+
+    def minimumSizeHint(self) -> QSize:
+        # Include the height of wrapped lines, so that a short window scrolls instead of clipping.
+        return super().minimumSizeHint().expandedTo(QSize(0, self.heightForWidth(self.width())))
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        super().resizeEvent(event)
+        if event.size().width() != event.oldSize().width():
+            self.updateGeometry()
+
+    def set_thread(self, thread: DiscussionThread) -> None:
+        """Show the form for a thread. Each thread keeps its own draft."""
+        is_new_thread = self._summary is None or self._summary.question != thread.summary.question
+        self._summary = thread.summary
+        relabel(
+            self._resolve_button,
+            _("Reopen") if thread.summary.state is ThreadState.RESOLVED else _("Mark as resolved"),
+        )
+        self._resolve_button.setVisible(self._is_staff and thread.summary.state is not ThreadState.ANSWERED)
+        self._audience_selector.setVisible(self._is_staff and thread.is_staff)
+        self.show()
+        if is_new_thread:
+            if self._draft is not None:
+                self._draft.stop()
+            self.text.clear()
+            name = self.fontMetrics().elidedText(thread.summary.name, Qt.TextElideMode.ElideRight, NAME_WIDTH)
+            self.to_student.setText(_("To {name} only").format(name=escape_mnemonics(name)))
+            self.to_student.setAccessibleName(_("To {name} only").format(name=thread.summary.name))
+            self.to_student.setChecked(True)
+            self.public_question.clear()  # never prefilled: any private question may be a call for help
+            self.error_banner.set_message("")
+            self._pages.clear()
+            self._show_pages()
+            self._on_audience()
+            self._draft = FormAutosave(self, self._context, f"reply/{thread.summary.question}")
+        self._on_edit()
+
+    def clear_thread(self) -> None:
+        """Hide the form because no thread is selected."""
+        self._summary = None
+        self.hide()
+
+    def draft_text(self) -> str:
+        """Return the cited pages as JSON."""
+        return msgspec.json.encode(self._pages).decode()
+
+    def restore_draft(self, text: str) -> None:
+        """Cite the pages from `draft_text`."""
+        self._pages = msgspec.json.decode(text, type=list[Source])
+        self._show_pages()
+
+    def _on_edit(self) -> None:
+        length = len(self.text.toPlainText().strip())
+        self._count.setText(
+            _("{length} of {limit}").format(
+                length=format_integer(length), limit=format_integer(limits.MAX_POST_LENGTH)
+            )
+            if length > limits.MAX_POST_LENGTH // 2
+            else ""
+        )
+        self.send.setEnabled(0 < length <= limits.MAX_POST_LENGTH)
+
+    def _on_audience(self) -> None:
+        public = self.to_class.isChecked()
+        self.public_question.setVisible(public)
+        self._public_question_label.setVisible(public)
+        summary = self._summary
+        text = _("&Send to the class") if public else _("&Send")
+        relabel(self.send, text, "" if public else _("Send reply"))
+        if summary is None or not self._is_staff:
+            self._audience.hide()
+            return
+        self._audience.setText(
+            _(
+                "Everyone in “{course_title}” will see the question above and your answer. The student's "
+                "name is hidden, so make sure the wording does not identify them."
+            ).format(course_title=summary.course_title)
+            if public
+            else _("Only {name} and the staff of “{course_title}” can read this.").format(
+                name=summary.name, course_title=summary.course_title
+            )
+        )
+        self._audience.show()
+
+    # Citations
+
+    def _pick(self) -> None:
+        if self._summary is not None:
+            PagePickerDialog(self, self._context, self._summary.course, self.add_page).open()
+
+    def add_page(self, page: Source) -> None:
+        """Cite a page, unless it is already cited or the limit is reached."""
+        if page not in self._pages and len(self._pages) < limits.MAX_CITATIONS:
+            self._pages.append(page)
+            self._show_pages()
+
+    def _show_pages(self) -> None:
+        clear_layout(self._references)
+        self._citations_box.setVisible(bool(self._pages))
+        for number, page in enumerate(self._pages, 1):
+            quote = f": “{' '.join(message_to_plain_text(page.quote).split())}”" if page.quote else ""
+            remove = icon_button(
+                "close",
+                f"{self._name_prefix}.remove_page.{number}",
+                _("Remove {place}").format(place=page.location),
+                lambda page=page: self._remove(page),
+            )
+            self._references.addLayout(hbox(ElidedLabel(f"{page.location}{quote}"), remove, stretch=0))
+        self._add.setEnabled(len(self._pages) < limits.MAX_CITATIONS)
+        self.draft_changed.emit()
+
+    def _remove(self, page: Source) -> None:
+        self._pages.remove(page)
+        self._show_pages()
+
+    # Sending
+
+    def _on_send(self) -> None:
+        self.error_banner.set_message("")
+        summary = self._summary
+        if summary is None:
+            return
+        text, pages = self.text.toPlainText().strip(), tuple(self._pages)
+        if self._is_staff and self.to_class.isChecked():
+            title = " ".join(self.public_question.text().split())
+            if not title:
+                self.public_question.setFocus()
+                self._on_error(InvalidInputError(_("Enter the question to show to the class.")))
+                return
+            send = partial(
+                api.publish_class_answer,
+                self._session,
+                course=summary.course,
+                assignment=summary.assignment or None,
+                question=summary.question,
+                title=title,
+                text=text,
+                pages=pages,
+            )
+            success_text = _("Answer sent to the class")
+        else:
+            send = partial(api.post_reply, self._session, question=summary.question, text=text, pages=pages)
+            success_text = (
+                _("Sent to {name}").format(name=summary.name)
+                if self._is_staff
+                else _("Sent to your instructor")
+            )
+        # Owned by the shell, so it is sent even if the user leaves the page.
+        self._context.run_in_background(
+            self._send(summary, self._draft, send, success_text), busy=self.send, on_error=self._on_error
+        )
+
+    async def _send(
+        self,
+        summary: ThreadSummary,
+        draft: FormAutosave,
+        send: Callable[[], Awaitable[WriteResult]],
+        success_text: str,
+    ) -> None:
+        sent = await send()
+        self._context.messages.success(
+            _("Saved on this computer. It will be sent automatically.") if sent.is_pending else success_text
+        )
+        if isValid(self) and self._summary is not None and self._summary.question == summary.question:
+            self.to_student.setChecked(True)
+            self._pages.clear()
+            self._show_pages()
+            self.text.clear()
+            self._on_change()
+        draft.clear()
+
+    def _toggle_resolved(self) -> None:
+        summary = self._summary
+        if summary is None:
+            return
+
+        async def work() -> None:
+            resolved = summary.state is not ThreadState.RESOLVED
+            await api.set_resolved(self._session, question=summary.question, resolved=resolved)
+            self._on_change()
+
+        self._tasks.start(work(), key="settle", busy=self._resolve_button)
+
+    def _on_error(self, error: Exception) -> bool:
+        if not isValid(self):
+            return False
+        message = describe_error(error)
+        self.error_banner.set_message(f"{message.text} {message.hint}".strip(), "danger")
+        return not message.details
+
+
+@dataclass(frozen=True, slots=True)
+class _Choice:
+    """A citable item: one of a document's files, or its description if `file` is None."""
+
+    document: DocumentRow
+    file: int | None
+
+    @property
+    def name(self) -> str:
+        files = self.document.files
+        return "" if self.file is None or files is None else files.files[self.file].name
+
+    @property
+    def text(self) -> str:
+        if self.file is None:
+            return _("{title} (text)").format(title=self.document.title)
+        return f"{self.document.title}: {self.name}"
+
+
+class PagePickerDialog(Dialog):
+    """Picks a page of the course materials and an optional passage, and passes them to `on_pick`."""
+
+    def __init__(
+        self, parent: QWidget, context: PageContext, course: int, on_pick: Callable[[Source], None]
+    ) -> None:
+        super().__init__(
+            parent, "page_picker", _("Cite a page"), _("&Add citation"), context.messages, width=600
+        )
+        self._session = context.session
+        self._context = context
+        self._course = course
+        self._on_pick = on_pick
+        self._choices: list[_Choice] = []
+        self.document = DropDown("page_picker.document", _("Document"))
+        self.document.currentIndexChanged.connect(lambda _: self._on_document())
+        self.page = named(QSpinBox(), "page_picker.page", _("Page"))
+        self.page.setMinimumWidth(90)
+        self.quote = named(QPlainTextEdit(), "page_picker.quote", _("Passage to highlight (optional)"))
+        self.quote.setTabChangesFocus(True)
+        self.quote.setFixedHeight(84)
+        self._page_field = form_field(_("&Page"), self.page)
+        self.add(
+            hbox(form_field(_("&Document"), self.document), self._page_field, gap=16, stretch=0),
+            form_field(
+                _("Pa&ssage (optional)"),
+                self.quote,
+                _("Copy the exact text from the page to have it highlighted."),
+            ),
+        )
+        self.submit_button.setEnabled(False)
+        self.on_submit = self._choose
+        self.tasks.start(self._load(), on_error=self.show_error)
+
+    async def _load(self) -> None:
+        for document in await sources_api.list_documents(self._session, course=self._course):
+            for number, file in enumerate(document.files.files if document.files else ()):
+                if is_paginated(file.name):
+                    self._choices.append(_Choice(document, number))
+            if document.text.strip():
+                self._choices.append(_Choice(document, None))
+        for choice in self._choices:
+            self.document.addItem(choice.text)
+        self.submit_button.setEnabled(bool(self._choices))
+        FormAutosave(self, self._context, str(self._course))
+
+    def _on_document(self) -> None:
+        has_pages = self._choices[self.document.currentIndex()].file is not None
+        self.page.setRange(int(has_pages), limits.MAX_PAGES if has_pages else 0)
+        self.page.setEnabled(has_pages)
+
+    async def _choose(self) -> None:
+        quote = " ".join(self.quote.toPlainText().split())
+        if len(quote) > limits.MAX_QUOTE_LENGTH:
+            raise InvalidInputError(
+                _("The passage can be up to {limit} characters long.").format(limit=limits.MAX_QUOTE_LENGTH),
+                location="passage",
+            )
+        choice = self._choices[self.document.currentIndex()]
+        source = sources_api.build_source(
+            {choice.document.document: choice.document},
+            choice.document.document,
+            self.page.value(),
+            quote,
+            file=choice.file or 0,
+        )
+        if choice.file is not None:
+            await self._check_page(source)
+        self._on_pick(source)
+
+    async def _check_page(self, source: Source) -> None:
+        """Raise InvalidInputError for a page that the file does not have."""
+        name, data = await sources_api.open_document(self._session, source=source)
+        document = PreviewDocument(data, name)
+        try:
+            pages = len((await asyncio.to_thread(document.open)).sizes)
+        finally:
+            document.close()
+        if source.page > pages:
+            self.page.setFocus()
+            raise InvalidInputError(
+                ngettext("This file has {n} page.", "This file has {n} pages.", pages).format(n=pages)
+            )

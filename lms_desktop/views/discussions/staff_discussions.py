@@ -1,0 +1,166 @@
+"""The staff Discussions page: students' questions, longest-waiting first, and a reply form."""
+
+from __future__ import annotations
+
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.client.discussions import discussions as api
+from lms_desktop.client.discussions.discussions import DiscussionThread, ThreadSummary
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.discussions.discussions import ThreadState
+from lms_desktop.views.discussions.thread_view import ThreadPage, format_topic, state_badge
+from lms_desktop.views.screen.page import PageContext, Route
+from lms_desktop.views.widgets.common import EmptyState, hbox, label, shortcut, vbox, wrap_layout
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
+from lms_desktop.views.widgets.tables import Column, Table
+
+INITIAL_WIDTHS = (420, 590)  # list, thread
+MIN_WIDTHS = (290, 420)
+FILTERS: tuple[tuple[str, ThreadState | None], ...] = (
+    (N_("Unanswered"), ThreadState.UNANSWERED),
+    (N_("Answered"), ThreadState.ANSWERED),
+    (N_("Resolved"), ThreadState.RESOLVED),
+    (N_("All"), None),
+)
+
+
+def status_badge(summary: ThreadSummary) -> tuple[str, str]:
+    """Return a thread's badge text and colour: its waiting time if unanswered, otherwise its state."""
+    if summary.state is ThreadState.UNANSWERED:
+        return summary.age or _("New"), "warning"
+    return state_badge(summary.state)
+
+
+class StaffDiscussionsPage(ThreadPage):
+    """The threads of all courses that the user teaches. The route's `item` preselects one."""
+
+    shortcut_help = (
+        (N_("J / K"), N_("Next or previous question")),
+        ("R", N_("Reply")),
+        ("Esc", N_("Close the cited page")),
+    )
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        placeholder = EmptyState("question", _("Select a question"), _("The discussion will appear here."))
+        super().__init__(context, "staff_questions", placeholder, staff=True)
+        self._requested: int | None = route.item
+        self._summaries: tuple[ThreadSummary, ...] = ()
+        zone = context.zone
+        self.state = DropDown("staff_questions.state", _("Filter by status"))
+        for text, state in FILTERS:
+            self.state.addItem(_(text), state)
+        self.course = DropDown("staff_questions.course", _("Filter by course"))
+        self.course.addItem(_("All courses"), None)
+        self.course.setMinimumContentsLength(12)
+        for box in (self.state, self.course):
+            box.currentIndexChanged.connect(lambda _: self._filter())
+        self._count_label = label("", "muted")
+        self.list: Table[ThreadSummary] = Table(
+            "staff_questions.list",
+            _("Discussions"),
+            [
+                Column(_("Student"), lambda summary: summary.name, 104, strong=True),
+                Column(
+                    _("Question"),
+                    lambda summary: " ".join((summary.text or summary.error).split()),
+                    tip=lambda summary: format_topic(summary),
+                ),
+                Column(
+                    "",
+                    lambda summary: status_badge(summary)[0],
+                    104,
+                    tone=lambda summary: status_badge(summary)[1],
+                    key=lambda summary: summary.timestamp,
+                    tip=lambda summary: _("Asked {ago}").format(
+                        ago=format_time_ago(summary.timestamp, zone, now_ms())
+                    ),
+                ),
+            ],
+            identity=lambda summary: summary.question,
+        )
+        self.list.row_selected.connect(self._on_selected)
+        self._empty_state = EmptyState(
+            "check-circle", _("No questions to show"), _("Your students' questions will appear here.")
+        )
+        self.list.row_activated.connect(lambda _: self.reply.text.setFocus())
+        left = wrap_layout(
+            vbox(hbox(self.state, self.course, stretch=1), self.list, self._empty_state, gap=10, stretch=1)
+        )
+        split = self.create_splitter(left, INITIAL_WIDTHS, MIN_WIDTHS)
+        content = QWidget()
+        head = hbox(vbox(label(_("Discussions"), "display"), self._count_label, gap=2), None, self.save)
+        content.setLayout(vbox(head, split, gap=12, margins=(24, 20, 24, 20), stretch=1))
+        self.set_content(content)
+        self.show_placeholder()
+        for key, action in {
+            "J": lambda: self.move_selection(1),
+            "K": lambda: self.move_selection(-1),
+            "R": self.reply.text.setFocus,
+        }.items():
+            shortcut(self, key, action)
+
+    async def load(self) -> None:
+        self.show_questions(await api.list_course_threads(self.session))
+
+    def show_questions(self, summaries: tuple[ThreadSummary, ...]) -> None:
+        """List the threads that match the filters."""
+        self._summaries = summaries
+        unanswered = sum(summary.state is ThreadState.UNANSWERED for summary in summaries)
+        self._count_label.setText(
+            _("{unanswered} of {count} unanswered").format(unanswered=unanswered, count=len(summaries))
+        )
+        self.course.replace_items(
+            dict.fromkeys((summary.course_title, summary.course) for summary in summaries)
+        )
+        requested = next((summary for summary in summaries if summary.question == self._requested), None)
+        if requested is not None and requested.state is not self.state.currentData():
+            self.state.setCurrentIndex(self.state.findData(requested.state))
+        self._filter()
+        if requested is not None:
+            self._requested = None
+            self.list.select(requested.question)
+
+    def _filter(self) -> None:
+        state, course = self.state.currentData(), self.course.currentData()
+        thread = self.thread_view.current  # a thread that was just answered stays listed while selected
+        shown = (
+            thread.summary.question
+            if isinstance(thread, DiscussionThread) and self.thread_view.isVisible()
+            else None
+        )
+        rows = [
+            summary
+            for summary in self._summaries
+            if (state is None or summary.state is state or summary.question == shown)
+            and (course is None or summary.course == course)
+        ]
+        self.list.set_rows(rows)
+        self.list.setVisible(bool(rows))
+        self._empty_state.setVisible(not rows)
+        current = self.list.selected_row()
+        if current is not None:
+            self._on_selected(current)
+        elif rows:
+            self.list.select(rows[0].question)
+        else:
+            self.show_placeholder()
+
+    def move_selection(self, offset: int) -> None:
+        """Move the selection down by `offset` rows, or up if it is negative."""
+        rows = self.list.rows.rows
+        current = self.list.selected_row()
+        if rows:
+            index = next(
+                (n for n, summary in enumerate(rows) if summary == current), -offset if offset < 0 else -1
+            )
+            self.list.select(rows[min(max(index + offset, 0), len(rows) - 1)].question)
+
+    def _on_selected(self, summary: ThreadSummary | None) -> None:
+        if summary is None:
+            self.show_placeholder()
+        else:
+            self.open_question(summary)
+
+    def export_file_name(self, summary: ThreadSummary) -> str:
+        return _("Question from {name}.pdf").format(name=summary.name)

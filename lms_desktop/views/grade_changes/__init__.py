@@ -1,0 +1,1 @@
+"""Previews of actions that change what students see as their grades."""

@@ -1,0 +1,227 @@
+"""Dialogs for releasing grades, regrading and viewing a grade's history."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Set
+
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.grading import grades as api
+from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict, load_grade_history
+from lms_desktop.client.grading.grades import GradingRow, ReleaseLine
+from lms_desktop.client.grading.points import format_grade, format_points
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.courses.assignments import GradingType
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.submissions.grades import history_card
+from lms_desktop.views.viewer.rich_text_label import RichTextLabel
+from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, hbox, label, vbox
+from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.tables import Column, Table
+
+
+def _content(line: ReleaseLine) -> GradeContent:
+    return line.row.saved_grade or GradeContent()
+
+
+class ReleaseDialog(Dialog):
+    """Previews and confirms a release. `already_released` holds the students whose grade is unchanged."""
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        preview: api.ReleasePreview,
+        already_released: Set[int],
+        on_released: Callable[[], None],
+    ) -> None:
+        main = ngettext("&Release {n} grade", "&Release {n} grades", preview.release_count)
+        main = main.format(n=preview.release_count)
+        super().__init__(
+            parent, "release", _("Release grades"), main, context.messages, risk="visible", width=860
+        )
+        self._context = context
+        self._preview = preview
+        table: Table[ReleaseLine] = Table(
+            "release.lines",
+            _("Grades to release"),
+            [
+                Column(_("Student"), lambda line: line.row.name, 180, strong=True),
+                Column(_("Grade"), lambda line: _format_content(_content(line), line.row), 110, right=True),
+                Column(
+                    "",
+                    lambda line: (
+                        _("Ready")
+                        if line.will_release
+                        else _("Released")
+                        if line.row.student in already_released
+                        else _("Skipped")
+                    ),
+                    100,
+                    tone=lambda line: "success" if line.will_release else "",
+                ),
+                Column("", lambda line: line.reason, 150, muted=True),
+                Column(_("Feedback"), lambda line: " ".join(_content(line).feedback.split()), muted=True),
+            ],
+            identity=lambda line: line.row.student,
+        )
+        table.set_rows(preview.lines)
+        table.fit_to_rows(10)
+        released_count = sum(
+            line.row.student in already_released and not line.will_release for line in preview.lines
+        )
+        if released_count:
+            text = ngettext(
+                "{ready} will be released now, {skipped} skipped, {n} was already released.",
+                "{ready} will be released now, {skipped} skipped, {n} were already released.",
+                released_count,
+            )
+        else:
+            text = _("{ready} will be released now, {skipped} skipped.")
+        text = text.format(
+            ready=preview.release_count, skipped=preview.withheld_count - released_count, n=released_count
+        )
+        outdated_banner = Banner("", "warning")
+        if preview.outdated_count:
+            warning = ngettext(
+                "{n} student has submitted a newer version that is not graded.",
+                "{n} students have submitted newer versions that are not graded.",
+                preview.outdated_count,
+            )
+            outdated_banner.set_message(warning.format(n=preview.outdated_count), "warning")
+        notice = label(
+            _("You can update a released grade, but you cannot hide it again."), "muted", wrap=True
+        )
+        self.add(Banner(text, "accent"), outdated_banner, _unscored_banner(preview), table, notice)
+        self.submit_button.setEnabled(preview.release_count > 0)
+        self.on_submit = self._release
+        self.accepted.connect(on_released)
+
+    async def _release(self) -> None:
+        sent = await api.release_grades(self._context.session, preview=self._preview)
+        if any(batch.is_pending for batch in sent):
+            self.messages.info(
+                _("Saved on this computer. It will sync when the school network is available.")
+            )
+            return
+        count = self._preview.release_count
+        template = ngettext("Released to {n} student", "Released to {n} students", count)
+        self.messages.success(template.format(n=count))
+
+
+class RegradeDialog(Dialog):
+    """Confirms a change to a released grade, showing the old and new values side by side."""
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        assignment: int,
+        student: GradingRow,
+        content: GradeContent,
+    ) -> None:
+        super().__init__(
+            parent,
+            "correction",
+            _("Update {name}'s grade").format(name=student.name),
+            _("&Release updated grade"),
+            context.messages,
+            risk="visible",
+        )
+        self._context = context
+        self._new = (assignment, student, content)
+        released = student.released_grade
+        before = Card(
+            label(_("CURRENT GRADE"), "eyebrow"),
+            label(_format_content(released or GradeContent(), student), "title"),
+            RichTextLabel("regrade.old_feedback", _("Feedback"), released.feedback if released else ""),
+            None,
+            role="inset",
+        )
+        after = Card(
+            label(_("NEW GRADE"), "eyebrow"),
+            label(_format_content(content, student), "title"),
+            RichTextLabel("regrade.new_feedback", _("Feedback"), content.feedback),
+            label(summarize_names(content.returned.names) if content.returned else "", "muted", wrap=True),
+            None,
+            role="inset",
+        )
+        self.add(
+            hbox(before, after, gap=12),
+            label(_("The previous grade stays in the grade history."), "muted", wrap=True),
+        )
+        self.on_submit = self._regrade
+
+    async def _regrade(self) -> None:
+        assignment, student, content = self._new
+        session = self._context.session
+        sent = await api.regrade(
+            session,
+            assignment=assignment,
+            row=student,
+            points=content.points,
+            feedback=content.feedback,
+            returned=content.returned,
+            rubric=content.rubric,
+        )
+        if sent.is_pending:
+            self.messages.info(
+                _("Saved on this computer. It will sync when the school network is available.")
+            )
+            return
+        conflict = await find_grade_conflict(session, assignment=assignment, student=student.student)
+        if conflict is not None:
+            notify_conflict(self.messages, conflict, student)
+        else:
+            self.messages.success(_("Updated grade released"))
+
+
+class GradeHistoryDialog(Dialog):
+    """Lists the revisions of a student's grade."""
+
+    def __init__(self, parent: QWidget, context: PageContext, assignment: int, student: GradingRow) -> None:
+        super().__init__(
+            parent, "history", _("{name}'s grade").format(name=student.name), _("&Close"), context.messages
+        )
+        self.cancel_button.hide()
+        self._context = context
+        self._grade_key = (assignment, student.student)
+        self._box = vbox()
+        scroll = ScrollPage(padding=0)
+        scroll.setMinimumHeight(260)
+        scroll.body.addLayout(self._box)
+        scroll.body.addStretch(1)
+        self.add(scroll)
+        self.tasks.start(self._load())
+
+    async def _load(self) -> None:
+        assignment, student = self._grade_key
+        entries = await load_grade_history(self._context.session, assignment=assignment, student=student)
+        self._box.addWidget(history_card(entries, self._context.zone))
+
+
+def _format_content(content: GradeContent, row: GradingRow) -> str:
+    return format_points(None) if content.is_blank else format_grade(content.points, row.grading)
+
+
+def _unscored_banner(preview: api.ReleasePreview) -> Banner:
+    count = sum(
+        line.will_release and _content(line).points is None and line.row.grading is not GradingType.UNGRADED
+        for line in preview.lines
+    )
+    text = ngettext(
+        "{n} student gets feedback without points.", "{n} students get feedback without points.", count
+    )
+    return Banner(text.format(n=count) if count else "", "warning")
+
+
+def notify_conflict(messages: Notifier, conflict: GradeConflict, row: GradingRow) -> None:
+    """Show a warning about a grade conflict that is not visible in the form."""
+    text = _("{colleague} graded {student} at the same time").format(
+        colleague=conflict.other_grader, student=row.name
+    )
+    hint = _("Their grade applies for now. Select the student to choose which grade to keep.")
+    messages.warning(text, hint=hint)

@@ -1,1 +1,0 @@
-"""Pages for tutor conversations, tutor settings and discussions with course staff."""

@@ -1,0 +1,379 @@
+"""The page on which a student takes a quiz, one question at a time."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from pathlib import Path
+
+from PySide6.QtCore import QTimer
+from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent, QResizeEvent, QShowEvent
+from PySide6.QtWidgets import QApplication, QStackedWidget
+
+from lms_desktop.assessment.prompts import ItemPrompt, Response, ResponseFile
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.quizzes.attempt import AttemptState, QuizAttempt, resume_attempt, start_attempt
+from lms_desktop.client.quizzes.submitting import read_response_file, upload_response_file
+from lms_desktop.client.tutor.safety import get_safety_message
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.school.deadlines import MINUTE
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.quizzes.quizzes import list_attempts
+from lms_desktop.views.quizzes.attempts.attempt_status import (
+    QuestionOverview,
+    format_countdown,
+    notice_for,
+    save_status,
+)
+from lms_desktop.views.quizzes.items.item_view import ItemView
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.tutor.safety import SafetyCard, TellInstructorDialog
+from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    ElidedLabel,
+    EmptyState,
+    ScrollPage,
+    button,
+    hbox,
+    label,
+    pill,
+    relabel,
+    restyle,
+    shortcut,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
+from lms_desktop.views.widgets.focus import tab_order
+from lms_desktop.views.widgets.tasks import TaskScope
+
+DISPLAY_INTERVAL_MS = 250
+AWAY_AFTER_CHECKS = 3
+"""Opening a dialog or going full screen also deactivates the window for a moment."""
+LOW_TIME_MS = 5 * MINUTE
+OVERVIEW_WIDTH = 290
+NARROW_WIDTH = 860
+
+
+class AttemptPage(Page):
+    """Continues the open attempt at quiz `route.key`, or starts attempt number `route.item`."""
+
+    reload_on = Changes.QUIZZES | Changes.SUBMISSIONS
+    shortcut_help = (
+        ("Ctrl+PgDown", N_("Next question")),
+        ("Ctrl+PgUp", N_("Previous question")),
+        ("Ctrl+M", N_("Flag question")),
+    )
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self.assignment_id, self._route = route.key, route
+        self.view: AttemptView | None = None
+        self._body = vbox()
+        self.set_content(wrap_layout(self._body))
+
+    async def load(self) -> None:
+        """Open the attempt, or pick up the staff's changes to it."""
+        if self.view is not None:
+            await self.view.attempt.refresh()
+            self.view.update_status()
+            return
+        await self.session.wait_for_keys()
+        earlier = await self.session.query(list_attempts, self._route.key, self.session.person.number)
+        open_attempt = start_attempt if len(earlier) < (self._route.item or 0) else resume_attempt
+        self._show(await open_attempt(self.session, self._route.key))
+
+    async def take_back(self) -> None:
+        """Continue here after another computer has taken the attempt over."""
+        self._show(await resume_attempt(self.session, self._route.key))
+
+    def _show(self, attempt: QuizAttempt) -> None:
+        if self.view is not None:
+            self.view.stop()
+            self.view.hide()
+            self.view.deleteLater()
+        self.view = AttemptView(self, attempt)
+        self._body.addWidget(self.view)
+
+    @property
+    def prevents_idle_lock(self) -> bool:
+        """A student who is working on paper must not lose time to the lock screen."""
+        attempt = self.view.attempt if self.view is not None else None
+        return attempt is not None and attempt.is_editable and attempt.remaining_ms is not None
+
+    def on_leave(self) -> None:
+        """Save the last keystrokes."""
+        if self.view is not None:
+            self.view.stop()
+            self.context.run_in_background(self.view.attempt.close())
+
+
+class AttemptView(QStackedWidget):
+    """Runs an attempt and shows its questions, then the confirmation that it was submitted."""
+
+    def __init__(self, page: AttemptPage, attempt: QuizAttempt) -> None:
+        super().__init__()
+        self.attempt = attempt
+        self._page, self._context = page, page.context
+        self._items: dict[int, ItemView] = {}
+        self._uploads: set[asyncio.Task[object]] = set()
+        self._away_checks = 0
+        self._end_reason = ""
+        self._shown: object = None
+        self._files = FileActions(self, page.context, page.tasks)
+        self._build()
+        shortcut(self, "Ctrl+PgDown", self._next.click)
+        shortcut(self, "Ctrl+PgUp", self._previous.click)
+        shortcut(self, "Ctrl+M", self._flag.click)
+        self.show_question(attempt.page)
+        self._timer = QTimer(self, interval=DISPLAY_INTERVAL_MS)
+        self._timer.timeout.connect(self._on_timer)
+        self._timer.start()
+        self._autosave = TaskScope(page.messages)
+        self._autosave.start(attempt.run(self.update_status))
+
+    def _build(self) -> None:
+        attempt, page = self.attempt, self._page
+        self._save_status, self._countdown = pill(), label("", "title")
+        self._save_status.setObjectName("attempt.saved")
+        self._countdown.setObjectName("attempt.timer")
+        self._take_back = button(
+            _("Continue &here"),
+            "attempt.take_back",
+            on_click=lambda: page.tasks.start(page.take_back(), busy=self._take_back),
+        )
+        self._notice = Banner("", "warning", self._take_back)
+        self._safety = SafetyCard("attempt.safety", self._tell_instructor)
+        self._heading, self._points = label("", "section"), label("", "muted")
+        self._flag = button("", "attempt.flag", kind="quiet", icon_name="flag", on_click=self._toggle_flag)
+        self._withdrawn, self._item_box = Banner(), vbox()
+        self._previous = button(
+            _("&Previous"), "attempt.previous", on_click=lambda: self.show_question(attempt.page - 1)
+        )
+        self._next = button(
+            _("&Next"), "attempt.next", kind="primary", on_click=lambda: self.show_question(attempt.page + 1)
+        )
+        self._check = button(_("&Check answer"), "attempt.check", on_click=self._check_answer)
+        self._submit = button(_("&Submit quiz ..."), "attempt.submit", on_click=self._confirm_submit)
+        self._overview = QuestionOverview(attempt, self.show_question)
+        self._overview.body.addWidget(self._submit)
+        if attempt.quiz.settings.exam_mode:
+            note = _("Exam mode is on. Your instructor can see when you leave this window.")
+            self._overview.body.addWidget(label(note, "small", wrap=True))
+        help_button = button(_("Get help now"), "attempt.help", kind="link", on_click=self._toggle_safety)
+        self._overview.body.addLayout(hbox(help_button, None))
+        question = Card(
+            hbox(self._heading, self._points, None, self._flag, gap=12),
+            self._withdrawn,
+            wrap_layout(self._item_box),  # keeps questions added later before the buttons in the tab order
+            hbox(self._previous, None, self._check, self._next),
+            gap=16,
+            padding=20,
+        )
+        self._columns = hbox(vbox(question, None), vbox(self._overview, None), gap=16, stretch=0)
+        self._scroll = ScrollPage(self._notice, self._safety, self._columns, None, padding=16)
+        title = ElidedLabel(attempt.quiz.title, "title")
+        header = hbox(title, self._save_status, self._countdown, gap=16, margins=(16, 4, 16, 0), stretch=0)
+        self.addWidget(wrap_layout(vbox(header, self._scroll, gap=0, stretch=1)))
+        self._done_button = button(_("View &receipt"), "attempt.done", kind="primary", on_click=self._leave)
+        self._done = EmptyState("check-circle", _("Quiz submitted"), " ", self._done_button)
+        self.addWidget(self._done)
+
+    def stop(self) -> None:
+        """Stop the timer and the autosave."""
+        self._timer.stop()
+        self._autosave.cancel()
+
+    def showEvent(self, event: QShowEvent) -> None:
+        super().showEvent(event)
+        if not event.spontaneous():
+            QTimer.singleShot(0, self, self._focus_question)
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        super().resizeEvent(event)
+        is_narrow, directions = self.width() < NARROW_WIDTH, self._columns.Direction
+        self._columns.setDirection(directions.TopToBottom if is_narrow else directions.LeftToRight)
+        self._overview.setMinimumWidth(OVERVIEW_WIDTH)
+        self._overview.setMaximumWidth(NARROW_WIDTH if is_narrow else OVERVIEW_WIDTH)
+
+    @property
+    def _prompt(self) -> ItemPrompt:
+        return self.attempt.prompts[self.attempt.page]
+
+    def show_question(self, position: int) -> None:
+        """Show the item at a zero-based position and move the focus to it."""
+        self.attempt.page = position
+        prompt = self._prompt
+        if position not in self._items:  # Kept afterwards, so that uploads continue and undo works.
+            view = self._items[position] = ItemView(prompt, self._attach, self._open_file)
+            view.set_response(self.attempt.responses.get(prompt.item, Response(prompt.item)))
+            view.changed.connect(partial(self._on_answered, view))
+            self._item_box.addWidget(view)
+        if self.isVisible():
+            self._flag.setFocus()
+        for other, view in self._items.items():
+            view.setVisible(other == position)
+        self._heading.setText(self._overview.titles[position])
+        self._points.setText(
+            _("Points: {points}").format(points=format_points(prompt.points)) if prompt.fields else ""
+        )
+        self._previous.setEnabled(position > 0)
+        self._next.setEnabled(position < len(self.attempt.prompts) - 1)
+        restyle(self._submit, kind="" if self._next.isEnabled() else "primary")
+        self._check.setVisible(self.attempt.paper.answer_key is not None and bool(prompt.fields))
+        self.update_status()
+        self._focus_question()
+
+    def _focus_question(self) -> None:
+        if self._scroll.isVisible():
+            next(iter(tab_order(self._items[self.attempt.page], None)), self._flag).setFocus()
+            self._scroll.verticalScrollBar().setValue(0)
+            self._announce(self._heading.text())
+
+    def update_status(self) -> None:
+        """Redraw whatever has changed: the timer, the save indicator, notices and the overview."""
+        attempt, item = self.attempt, self._prompt.item
+        remaining, state = attempt.remaining_ms, attempt.state
+        self._countdown.setText("" if remaining is None else format_countdown(remaining))
+        tone = "danger" if remaining is not None and remaining <= LOW_TIME_MS else ""
+        if tone != self._countdown.property("tone"):
+            restyle(self._countdown, tone=tone)
+            self._announce(self._countdown.text())
+        text, tone = save_status(attempt)
+        if text != self._save_status.text():
+            self._save_status.setText(text)
+            restyle(self._save_status, tone=tone)
+        self._overview.refresh()
+        notice, is_withdrawn = notice_for(attempt), item in attempt.quiz.withdrawn
+        shown = (state, attempt.is_editable, attempt.row, notice, item, is_withdrawn, attempt.flagged)
+        if shown == self._shown:
+            return
+        self._shown = shown
+        if notice[0] != self._notice.text():
+            self._notice.set_message(*notice)
+            self._announce(notice[0])
+        self._take_back.setVisible(state is AttemptState.TAKEN_OVER)
+        self._submit.setEnabled(state in (AttemptState.ACTIVE, AttemptState.EXPIRED))
+        relabel(self._flag, _("Remove &flag") if item in attempt.flagged else _("&Flag question"))
+        self._withdrawn.set_message(
+            _("Your instructor withdrew this question. You can skip it.") if is_withdrawn else ""
+        )
+        self._items[attempt.page].set_read_only(is_withdrawn or not attempt.is_editable)
+        if state is AttemptState.SUBMITTED:
+            self._show_submitted()
+
+    def _show_submitted(self) -> None:
+        attempt = self.attempt
+        message = _("Your answers have been received.")
+        if attempt.row.submission is None:
+            message = _("Your answers will be sent when enough computers are online. Leave this one on.")
+        if attempt.paper.answer_key is not None:
+            reviews = attempt.paper.answer_key.review(attempt.questions, attempt.responses.values())
+            scored = [
+                (review.points, prompt.points)
+                for review, prompt in zip(reviews, attempt.questions, strict=True)
+                if review.points is not None
+            ]
+            message = _("You scored {points} of {maximum}. Practice quizzes are not graded.").format(
+                points=format_points(max(0, sum(points for points, _maximum in scored))),
+                maximum=format_points(sum(maximum for _points, maximum in scored)),
+            )
+        if self.currentWidget() is not self._done and attempt.remaining_ms == 0:
+            self._end_reason = (
+                _("Time is up.") if attempt.row.ended is None else _("Your instructor ended this quiz.")
+            )
+        message = f"{self._end_reason} {message}".strip()
+        if self._can_review:
+            relabel(self._done_button, _("Review answers"))
+        self._timer.stop()
+        self._done.message.setText(message)
+        self.setCurrentWidget(self._done)
+        self._announce(f"{self._done.title.text()}. {message}")
+
+    @property
+    def _can_review(self) -> bool:
+        return self.attempt.quiz.settings.practice and self.attempt.row.submission is not None
+
+    def _leave(self) -> None:
+        quiz = self.attempt.quiz
+        self._context.navigate(
+            Route("quiz_review" if self._can_review else "assignment", quiz.assignment, quiz.title)
+        )
+
+    def _announce(self, text: str) -> None:
+        if text and self.isVisible():
+            QAccessible.updateAccessibility(QAccessibleAnnouncementEvent(self, text))
+
+    def _on_timer(self) -> None:
+        window, active = self.window(), QApplication.activeWindow()
+        while active is not None and active.parentWidget() is not None:
+            active = active.parentWidget()
+        is_present = active is window and window.isFullScreen()
+        self._away_checks = 0 if is_present else self._away_checks + 1
+        self.attempt.set_away(self._away_checks >= AWAY_AFTER_CHECKS)
+        self.update_status()
+
+    def _on_answered(self, view: ItemView) -> None:
+        self.attempt.answer(view.response())
+        view.show_review(None)
+        self.update_status()
+
+    def _toggle_flag(self) -> None:
+        self.attempt.set_flag(self._prompt.item, self._prompt.item not in self.attempt.flagged)
+        self.update_status()
+
+    def _check_answer(self) -> None:
+        view, key = self._items[self.attempt.page], self.attempt.paper.answer_key
+        if key is not None:
+            view.show_review(key.review([view.prompt], [view.response()])[0])
+
+    async def _attach(self, path: Path) -> ResponseFile:
+        attempt = self.attempt
+        upload = asyncio.create_task(
+            upload_response_file(self._context.session, attempt.quiz, path, attempt.responses.values())
+        )
+        self._uploads.add(upload)
+        try:
+            return await upload
+        finally:
+            self._uploads.discard(upload)
+
+    def _open_file(self, file: ResponseFile) -> None:
+        self._files.open(file.name, partial(read_response_file, self._context.session, file))
+
+    def _toggle_safety(self) -> None:
+        self._safety.set_text(get_safety_message(self._context.session) if self._safety.isHidden() else "")
+        self._scroll.verticalScrollBar().setValue(0)
+
+    def _tell_instructor(self) -> None:
+        TellInstructorDialog(self, self._context, self.attempt.quiz.course, None, "").open()
+
+    def _confirm_submit(self) -> None:
+        unanswered, flagged = (
+            len(self.attempt.questions) - self.attempt.answered_count,
+            len(self.attempt.flagged),
+        )
+        partly = len(self.attempt.partly_answered)
+        counts = (
+            (
+                unanswered,
+                ngettext("{n} question is unanswered.", "{n} questions are unanswered.", unanswered),
+            ),
+            (
+                partly,
+                ngettext("{n} question is partly answered.", "{n} questions are partly answered.", partly),
+            ),
+            (flagged, ngettext("{n} question is flagged.", "{n} questions are flagged.", flagged)),
+        )
+        warnings = [text.format(n=count) for count, text in counts if count]
+        message = " ".join([*warnings, _("You cannot change your answers after you submit.")])
+        prompt = ConfirmPrompt(_("Submit the quiz?"), message, _("&Submit"))
+        confirm(self, "submit_attempt", prompt, self._context.messages, self._submit_attempt)
+
+    async def _submit_attempt(self) -> None:
+        while self._uploads:
+            await asyncio.wait(self._uploads)
+        await self.attempt.submit()
+        self.update_status()

@@ -1,0 +1,112 @@
+"""Scored answers, and the page on which a student reviews theirs."""
+
+import asyncio
+import hashlib
+from collections.abc import Iterator, Sequence
+from functools import partial
+
+from lms_desktop.assessment.attempt_scores import ScoredResponse, attempt_total
+from lms_desktop.assessment.prompts import ResponseFile
+from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.quizzes.publishing import load_quiz
+from lms_desktop.client.quizzes.review import ReviewedAttempt, load_own_review
+from lms_desktop.client.quizzes.submitting import read_response_file
+from lms_desktop.i18n import _
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.views.quizzes.items.item_view import ItemView
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.viewer.file_view import FileView
+from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, clear_layout, label, vbox
+from lms_desktop.views.widgets.dialogs import Dialog
+
+
+def numbered(responses: Sequence[ScoredResponse]) -> Iterator[tuple[int, ScoredResponse]]:
+    """Yield each item with the question number that the student saw. Text-only items are not counted."""
+    number = 0
+    for scored in responses:
+        number += bool(scored.prompt.fields)
+        yield number, scored
+
+
+class ResponseCard(Card):
+    """A read-only question with the student's response and its result."""
+
+    def __init__(
+        self, page: Page, number: int, scored: ScoredResponse, submission: SubmissionRow | None
+    ) -> None:
+        super().__init__()
+        self.view = ItemView(scored.prompt, open_file=partial(_preview_upload, page, submission))
+        self.view.set_response(scored.response)
+        self.view.set_read_only(True)
+        if scored.prompt.fields:
+            self.body.addWidget(label(_("Question {number}").format(number=number), "strong"))
+        self.body.addWidget(self.view)
+        if scored.result.is_withdrawn:
+            self.body.addWidget(Banner(_("This question was withdrawn. Everyone gets its full points.")))
+        elif not scored.is_manual:
+            self.view.show_review(scored.result.review)
+
+
+def _preview_upload(page: Page, submission: SubmissionRow | None, file: ResponseFile) -> None:
+    dialog = Dialog(page, "upload_preview", file.name, _("Close"), page.messages, width=900)
+    dialog.cancel_button.hide()
+    actions = FileActions(dialog, page.context, dialog.tasks)
+    view: FileView = FileView(
+        "upload_preview.file",
+        dialog.tasks,
+        tools=actions.buttons("upload_preview", lambda: view.export_name, lambda: view.data()),
+        on_open_externally=lambda: actions.open(view.export_name, view.data),
+    )
+    view.setMinimumHeight(480)
+    view.close_file(_("Loading ..."))
+    dialog.add(view)
+    dialog.finished.connect(lambda: view.close_file(""))
+
+    async def load() -> None:
+        data = await read_response_file(page.session, file, submission)
+        digest = await asyncio.to_thread(hashlib.sha256, data)
+        await view.show_file(file.name, data, FileEntry(file.name, len(data), digest.digest()))
+
+    dialog.open()
+    dialog.tasks.start(load(), key="open", on_error=dialog.show_error)
+
+
+class QuizReviewPage(Page):
+    """A student's counted attempt, once its grade is released, or their latest practice attempt."""
+
+    reload_on = Changes.GRADES
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self._assignment = self.assignment_id = route.key
+        self._shown: ReviewedAttempt | None = None
+        self._title, self._summary = label("", "title", wrap=True), label("", "muted", wrap=True)
+        self._cards = vbox(gap=12)
+        self.set_content(ScrollPage(vbox(self._title, self._summary, gap=2), self._cards, None, width=860))
+
+    async def load(self) -> None:
+        quiz = await load_quiz(self.session, self._assignment)
+        attempt = await load_own_review(self.session, quiz)
+        if attempt == self._shown:
+            return
+        self._title.setText(quiz.title)
+        graded = [scored for scored in attempt.responses if scored.points is not None]
+        self._summary.setText(
+            _("Attempt {number}: {points} of {possible} points").format(
+                number=attempt.number,
+                points=format_points(attempt_total(graded)),
+                possible=format_points(sum(scored.prompt.points for scored in graded)),
+            )
+        )
+        clear_layout(self._cards)
+        for number, scored in numbered(attempt.responses):
+            card = ResponseCard(self, number, scored, attempt.submission)
+            if scored.result.comment:
+                card.body.addWidget(label(_("Instructor's comment"), "strong"))
+                card.body.addWidget(label(scored.result.comment, wrap=True, selectable=True))
+            self._cards.addWidget(card)
+            await asyncio.sleep(0)  # a long quiz must not freeze the window
+        self._shown = attempt

@@ -1,0 +1,167 @@
+"""The quiz editor."""
+
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+from msgspec.structs import replace
+from PySide6.QtWidgets import QTabWidget, QWidget
+
+from lms_desktop.assessment.quiz import MAX_ATTEMPTS, MAX_MINUTES, MAX_QUESTIONS, QuizPlan, QuizSettings
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
+from lms_desktop.client.quizzes.bank.quiz_drafts import build_key, publish_quiz_draft, save_quiz_draft
+from lms_desktop.i18n import N_, _
+from lms_desktop.school import limits
+from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.views.quizzes.bank.browser import notify_saved
+from lms_desktop.views.quizzes.bank.quiz_entries import QuizEntriesField, spin_box
+from lms_desktop.views.quizzes.bank.quiz_preview import QuizPreviewDialog
+from lms_desktop.views.quizzes.items.body_editor import FlagInput, GrowingTextEdit
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, button, hbox, named, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit
+from lms_desktop.views.widgets.due_date_edit import DueDateNotice, OptionalDueDateEdit
+from lms_desktop.views.widgets.fields import DropDown
+
+SETTING_TITLES = {
+    "shuffle_questions": N_("Shuffle questions"),
+    "shuffle_options": N_("Shuffle options"),
+    "show_answers": N_("Show correct answers and feedback with the results"),
+    "exam_mode": N_("Exam mode: full screen, without the tutor or course materials"),
+    "practice": N_("Practice quiz: not graded, with instant feedback"),
+}
+
+
+class QuizDialog(Dialog):
+    """Edits, previews and publishes the draft in `slot`, or a new one if `slot` is 0."""
+
+    def __init__(
+        self, parent: QWidget, context: PageContext, bank: ItemBank, draft: QuizDraft, slot: int = 0
+    ) -> None:
+        is_published = bool(draft.published_as)
+        super().__init__(
+            parent,
+            "quiz_dialog",
+            _("Edit quiz") if slot else _("New quiz"),
+            _("Publish as new quiz") if is_published else _("&Publish"),
+            context.messages,
+            risk="visible",
+            width=940,
+        )
+        self._context, self._bank, self._original, self._slot = context, bank, draft, slot or random_id()
+        self.title = line_edit("quiz_dialog.title", _("Title"), draft.title, limits.MAX_TITLE_LENGTH)
+        self.due = OptionalDueDateEdit("quiz_dialog.due", _("Due date"), context.zone, draft.due or None)
+        self.questions = QuizEntriesField(context, bank, draft.plan.entries)
+        self.tabs = named(QTabWidget(), "quiz_dialog.tabs", _("Quiz"))
+        named(self.tabs.tabBar(), "quiz_dialog.tab_bar", _("Quiz"))
+        self.tabs.addTab(self.questions, _("Questions"))
+        self.tabs.addTab(self._build_settings(draft), _("Settings"))
+        self._practice_warning = Banner()
+        if is_published:
+            self.add(Banner(_("Changes here do not affect the published quiz, which is under Assignments.")))
+        due_title = _("Due date ({zone} time)").format(zone=context.zone)
+        self.add(
+            hbox(
+                form_field(_("&Title"), self.title),
+                form_field(due_title, self.due),
+                vbox(None, self.due.no_date, 6),
+                gap=12,
+                stretch=0,
+            ),
+            DueDateNotice(self.due, _("This due date is in the past."), self.updateGeometry),
+            self.tabs,
+        )
+        self.add_status(self._practice_warning)
+        self._add_action("preview", _("Student preview"), self._preview)
+        self._add_action("save", _("Save draft"), self._save)
+        self.flags["practice"].toggled.connect(self._on_practice)
+        self._on_practice(draft.plan.settings.practice)
+        self.on_submit = self._publish
+        FormAutosave(self, context, f"{bank.course}/{slot or draft.title}")
+
+    def _build_settings(self, draft: QuizDraft) -> QWidget:
+        settings = draft.plan.settings
+        self.text = GrowingTextEdit("quiz_dialog.text", _("Instructions"), lines=2)
+        self.text.set_value(draft.text)
+        self.minutes = spin_box(
+            "quiz_dialog.minutes", _("Time limit in minutes (0 for none)"), settings.minutes, 0, MAX_MINUTES
+        )
+        self.attempts = spin_box(
+            "quiz_dialog.attempts", _("Attempts allowed"), settings.attempts, 1, MAX_ATTEMPTS
+        )
+        self.counted = DropDown("quiz_dialog.counted", _("Score to keep"))
+        self.counted.addItem(_("Highest"), "highest")
+        self.counted.addItem(_("Latest"), "latest")
+        self.counted.setCurrentIndex(self.counted.findData(settings.counted_attempt))
+        self.flags = {
+            name: FlagInput(f"quiz_dialog.{name}", _(title)) for name, title in SETTING_TITLES.items()
+        }
+        for name, box in self.flags.items():
+            box.setChecked(getattr(settings, name))
+        numbers = (
+            form_field(field.accessibleName(), field) for field in (self.minutes, self.attempts, self.counted)
+        )
+        return wrap_layout(
+            vbox(
+                form_field(_("Instructions"), self.text),
+                hbox(*numbers, gap=12),
+                vbox(*self.flags.values(), gap=0),
+                None,
+                gap=12,
+                margins=(0, 12, 0, 0),
+            )
+        )
+
+    def _add_action(self, name: str, text: str, action: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        widget = button(text, f"quiz_dialog.{name}")
+        widget.clicked.connect(lambda: self.tasks.start(action(), busy=widget, on_error=self.show_error))
+        self.footer.insertWidget(self.footer.indexOf(self.submit_button), widget)
+
+    def _on_practice(self, is_practice: bool) -> None:
+        warning = _(
+            "A practice quiz's answer key is stored on students' computers, for every question that it can "
+            "draw. Do not use those questions in a graded quiz."
+        )
+        self._practice_warning.set_message(warning if is_practice else "", "warning")
+        self.flags["exam_mode"].setEnabled(not is_practice)
+        if is_practice:
+            self.flags["exam_mode"].setChecked(False)
+
+    def _plan(self) -> QuizPlan:
+        if len(self.questions.entries) > MAX_QUESTIONS:
+            raise InvalidInputError(_("Select 1 to {limit} questions.").format(limit=MAX_QUESTIONS))
+        flags = {name: box.isChecked() for name, box in self.flags.items()}
+        settings = QuizSettings(
+            attempts=self.attempts.value(),
+            minutes=self.minutes.value(),
+            counted_attempt=self.counted.currentData(),
+            **flags,
+        )
+        return QuizPlan(tuple(self.questions.entries), settings)
+
+    def _draft(self) -> QuizDraft:
+        if not (title := " ".join(self.title.text().split())):
+            self.title.setFocus()
+            raise InvalidInputError(_("Enter {what}.").format(what=_("a title")))
+        return replace(
+            self._original,
+            title=title,
+            text=self.text.value(),
+            due=self.due.validated_timestamp(),
+            plan=self._plan(),
+        )
+
+    async def _preview(self) -> None:
+        QuizPreviewDialog(self, self._context, await build_key(self._bank, self._plan())).open()
+
+    async def _save(self) -> None:
+        notify_saved(
+            self._context, await save_quiz_draft(self._bank, self._slot, self._draft()), _("Draft saved")
+        )
+        self.accept()
+
+    async def _publish(self) -> None:
+        draft = self._draft()
+        await publish_quiz_draft(self._bank, self._slot, draft)
+        self.messages.success(_("“{title}” published").format(title=draft.title))

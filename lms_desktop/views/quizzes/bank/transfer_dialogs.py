@@ -1,0 +1,128 @@
+"""Import and export of questions, with a report of everything that is skipped or changed."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from PySide6.QtWidgets import QProgressBar, QWidget
+
+from lms_desktop.assessment.interchange.conversion import ConvertedItem
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.client.files.csv_export import save_csv
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.transfer import export_questions, read_question_file
+from lms_desktop.i18n import _, format_integer
+from lms_desktop.views.quizzes.bank.browser import format_question_count, notify_saved
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, button, label, named
+from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path
+from lms_desktop.views.widgets.tables import Column, Table
+
+
+def _status(row: ConvertedItem) -> tuple[str, str]:
+    if row.item is None:
+        return _("Skipped"), "danger"
+    return (_("Changed"), "warning") if row.notes else (_("Ready"), "success")
+
+
+def _details(row: ConvertedItem) -> str:
+    return " ".join(row.notes) or f"{_(row.item.body.LABEL)}: {row.item.title}"
+
+
+class _TransferDialog(Dialog):
+    def __init__(
+        self, parent: QWidget, context: PageContext, name: str, title: str, submit_text: str
+    ) -> None:
+        super().__init__(parent, name, title, submit_text, context.messages, width=900)
+        self.summary = Banner()
+        self.bar = named(QProgressBar(maximum=0, textVisible=False), f"{name}.progress", _("Progress"))
+        self.table: Table[ConvertedItem] = Table(
+            f"{name}.report",
+            _("Questions"),
+            [
+                Column(_("Question"), lambda row: row.source, 240, tip=lambda row: row.source),
+                Column(_("Status"), lambda row: _status(row)[0], 110, tone=lambda row: _status(row)[1]),
+                Column(_("Details"), _details, muted=True, tip=_details),
+            ],
+            identity=id,
+        )
+        details = label("", wrap=True, selectable=True)
+        self.table.row_selected.connect(lambda row: details.setText(_details(row) if row else ""))
+        self._save = button(
+            _("Save report ..."),
+            f"{name}.save",
+            on_click=lambda: choose_save_path(self, _("Save report"), "report.csv", self._save_report),
+        )
+        self.footer.insertWidget(0, self._save)
+        self.add(self.summary, self.bar, self.table, details)
+        self.table.hide()
+        self._save.hide()
+        self.submit_button.setEnabled(False)
+
+    def show_progress(self, count: int) -> None:
+        self.summary.set_message(_("Questions so far: {count}").format(count=format_integer(count)))
+
+    def show_report(self, rows: Sequence[ConvertedItem], summary: str) -> None:
+        self.bar.hide()
+        self.summary.set_message(summary, "warning" if any(row.notes for row in rows) else "success")
+        self.table.set_rows(sorted(rows, key=lambda row: (row.item is not None, not row.notes)))
+        self.table.fit_to_rows(8)
+        self.table.selectRow(0)
+        for widget in (self.table, self._save):
+            widget.setVisible(bool(rows))
+
+    def show_error(self, error: Exception) -> bool:
+        self.bar.hide()
+        return super().show_error(error)
+
+    def _save_report(self, path: Path) -> None:
+        columns = self.table.rows.columns
+        rows = ([column.text(row) for column in columns] for row in self.table.rows.rows)
+        self.tasks.start(save_csv(path, [column.title for column in columns], rows), on_error=self.show_error)
+
+
+class QuestionImportDialog(_TransferDialog):
+    """Shows what a file would add to the bank, and adds it on confirmation."""
+
+    def __init__(self, parent: QWidget, context: PageContext, bank: ItemBank, path: Path) -> None:
+        super().__init__(parent, context, "question_import", _("Import questions"), _("&Import"))
+        self._context, self._bank = context, bank
+        self._items: list[QuizItem] = []
+        self.on_submit = self._import
+        self.tasks.start(self._read(path), on_error=self.show_error)
+
+    async def _read(self, path: Path) -> None:
+        rows = await read_question_file(path, self._bank.items.values(), self.show_progress)
+        self._items = [row.item for row in rows if row.item]
+        summary = _("To import: {questions} ({changed} changed). Skipped: {skipped}.").format(
+            questions=format_question_count(len(self._items)),
+            changed=sum(bool(row.item and row.notes) for row in rows),
+            skipped=len(rows) - len(self._items),
+        )
+        self.show_report(rows, summary)
+        self.submit_button.setEnabled(bool(self._items))
+        self.submit_button.setFocus()
+
+    async def _import(self) -> None:
+        self.bar.show()
+        ids, result = await self._bank.add(self._items)
+        notify_saved(
+            self._context,
+            result,
+            _("Imported: {questions}").format(questions=format_question_count(len(ids))),
+        )
+
+
+class QuestionExportDialog(_TransferDialog):
+    """Writes Moodle XML and lists the questions that will behave differently in Moodle."""
+
+    def __init__(self, parent: QWidget, context: PageContext, items: Sequence[QuizItem], path: Path) -> None:
+        super().__init__(parent, context, "question_export", _("Export Moodle XML"), _("Close"))
+        self.tasks.start(self._export(items, path), on_error=self.show_error)
+
+    async def _export(self, items: Sequence[QuizItem], path: Path) -> None:
+        report = await export_questions(path, items, self.show_progress)
+        summary = _("Exported to {name}: {questions}. The file contains the answers, so keep it private.")
+        count = len(items) - sum(row.item is None for row in report)
+        self.show_report(report, summary.format(name=path.name, questions=format_question_count(count)))
+        self.submit_button.setEnabled(True)
+        self.cancel_button.hide()

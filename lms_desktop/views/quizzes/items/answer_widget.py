@@ -1,0 +1,138 @@
+"""The base class of answer widgets, and the inputs that several question types share."""
+
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from PySide6.QtCore import Qt, Signal
+from PySide6.QtGui import QWheelEvent
+from PySide6.QtWidgets import QLineEdit, QWidget
+
+from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH, AnswerField, ItemPrompt, Response, ResponseFile
+from lms_desktop.assessment.text import item_plain_text, literal_text, needs_rich_text
+from lms_desktop.assessment.types.true_false import TrueFalse
+from lms_desktop.i18n import _, decimal_separator
+from lms_desktop.views.quizzes.items.item_text import ItemText
+from lms_desktop.views.widgets.common import named, vbox
+from lms_desktop.views.widgets.fields import DropDown
+
+MAX_DROP_DOWN_CHARS = 60
+
+
+class FileHandlers(NamedTuple):
+    """Stores a chosen file, and opens a stored one."""
+
+    attach: Callable[[Path], Awaitable[ResponseFile]] | None = None
+    open_file: Callable[[ResponseFile], object] | None = None
+
+
+class ClosedWheelDropDown(DropDown):
+    """Ignores the mouse wheel, so that scrolling the page cannot change an answer."""
+
+    def wheelEvent(self, event: QWheelEvent) -> None:
+        event.ignore()
+
+
+class TextInput(QLineEdit):
+    def __init__(self, object_name: str, accessible_name: str) -> None:
+        super().__init__()
+        named(self, object_name, accessible_name)
+        self.setMaxLength(MAX_ANSWER_LENGTH)
+        self.changed = self.textChanged
+
+    def value(self) -> str:
+        return self.text()
+
+    def set_value(self, value: str) -> None:
+        self.setText(value)
+
+    def set_read_only(self, read_only: bool) -> None:
+        self.setReadOnly(read_only)
+
+
+class OptionInput(ClosedWheelDropDown):
+    """A drop-down of a field's options. If it cannot show them properly, it refers to a numbered `legend`."""
+
+    def __init__(self, object_name: str, accessible_name: str, field: AnswerField) -> None:
+        super().__init__(object_name, accessible_name)
+        self.legend = ""
+        numbered = any(
+            needs_rich_text(text) or len(item_plain_text(text)) > MAX_DROP_DOWN_CHARS
+            for text in field.options
+        )
+        self.addItem(_("Choose ..."), "")
+        for number, (option, text) in enumerate(field.displayed_options, 1):
+            title = _("Option {number}").format(number=number)
+            self.addItem(title if numbered else item_plain_text(text), str(option))
+            self.setItemData(number, item_plain_text(text) or title, Qt.ItemDataRole.AccessibleTextRole)
+            if numbered:
+                self.legend += captioned(title, text)
+        self.setMinimumWidth(120)
+        self.changed = self.currentIndexChanged
+
+    def value(self) -> str:
+        return self.currentData()
+
+    def set_value(self, value: str) -> None:
+        self.setCurrentIndex(max(self.findData(value), 0))
+
+    def set_read_only(self, read_only: bool) -> None:
+        self.setEnabled(not read_only)
+
+
+class AnswerWidget(QWidget):
+    """A question's text and inputs. A subclass implements `build` and registers one input per field."""
+
+    changed = Signal()
+
+    def __init__(self, prompt: ItemPrompt, handlers: FileHandlers) -> None:
+        super().__init__()
+        self.prompt, self.handlers = prompt, handlers
+        self.prefix = f"item.{prompt.item}"
+        self.decimal_comma = decimal_separator() == ","
+        self.inputs: list[Any] = []
+        self.body = vbox(gap=10)
+        self.setLayout(self.body)
+        self.build()
+
+    def build(self) -> None:
+        self.body.addWidget(self.rich_text("text", self.prompt.text))
+
+    def rich_text(self, name: str, text: str) -> ItemText:
+        return ItemText(f"{self.prefix}.{name}", text, self.prompt.images)
+
+    def register(self, field: Any) -> Any:
+        """Add an input with the methods of `TextInput`, and return it."""
+        self.inputs.append(field)
+        field.changed.connect(self._on_input)
+        field.setAccessibleDescription(item_plain_text(self.prompt.text))
+        return field
+
+    def _on_input(self, *_args: object) -> None:
+        self.changed.emit()
+
+    def response(self) -> Response:
+        return Response(
+            self.prompt.item, tuple(field.value() for field in self.inputs), (), self.decimal_comma
+        )
+
+    def set_response(self, response: Response) -> None:
+        if response.is_answered:
+            self.decimal_comma = response.decimal_comma
+        for index, field in enumerate(self.inputs):
+            if field.value() != response.value(index):
+                field.set_value(response.value(index))
+
+    def set_read_only(self, read_only: bool) -> None:
+        for field in self.inputs:
+            field.set_read_only(read_only)
+
+
+def captioned(caption: str, text: str) -> str:
+    """Return Markdown for a bold plain-text caption and `text`, on one line if possible."""
+    separator = "\n\n" if "\n" in text or text.startswith("<") else " "
+    return f"<b>{literal_text(caption)}:</b>{separator}{text}\n\n"
+
+
+def option_text(field: AnswerField, option: int) -> str:
+    return _(field.options[option]) if field.kind == TrueFalse.kind() else field.options[option]

@@ -1,0 +1,218 @@
+"""The base class of answer key editors, and a list of editable rows."""
+
+import re
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+from msgspec.structs import astuple, replace
+from PySide6.QtCore import QSize, QTimer, Signal
+from PySide6.QtWidgets import QCheckBox, QGridLayout, QPlainTextEdit, QSizePolicy, QWidget
+
+from lms_desktop.assessment.prompts import MAX_PARTS
+from lms_desktop.assessment.types.base import FULL_CREDIT, STANDARD_CREDITS
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.i18n import _
+from lms_desktop.views.quizzes.items.answer_widget import ClosedWheelDropDown
+from lms_desktop.views.widgets.common import (
+    button,
+    clear_layout,
+    hbox,
+    icon_button,
+    label,
+    named,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import form_field
+
+
+class GrowingTextEdit(QPlainTextEdit):
+    """A Markdown field that grows with its text."""
+
+    def __init__(self, object_name: str, title: str, *, lines: int = 1) -> None:
+        super().__init__()
+        named(self, object_name, title)
+        self._lines = lines
+        self.setTabChangesFocus(True)
+        self.document().setDocumentMargin(1)
+        self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
+        self.document().documentLayout().documentSizeChanged.connect(self._on_reflow)
+        self.changed = self.textChanged
+
+    def _on_reflow(self) -> None:
+        QTimer.singleShot(0, self, self.updateGeometry)  # it has no effect during a layout pass
+
+    def sizeHint(self) -> QSize:
+        lines = min(max(round(self.document().size().height()), self._lines), 12)
+        return QSize(200, lines * (self.fontMetrics().lineSpacing() + 1) + 18)
+
+    def minimumSizeHint(self) -> QSize:
+        return self.sizeHint()
+
+    def value(self) -> str:
+        """Unlike `toPlainText`, keep no-break spaces."""
+        return re.sub("[\u2028\u2029]", "\n", self.document().toRawText()).strip(" \n")
+
+    def set_value(self, text: str) -> None:
+        self.setPlainText(text)
+
+
+class CreditInput(ClosedWheelDropDown):
+    """Offers the percentages that Moodle accepts, and whichever other one the question already has."""
+
+    def __init__(self, object_name: str, title: str, *, negative: bool = True) -> None:
+        super().__init__(object_name, title)
+        for credit in STANDARD_CREDITS:
+            if negative or credit >= 0:
+                self.set_value(credit)
+        self.changed = self.activated
+
+    def value(self) -> int:
+        return self.currentData()
+
+    def set_value(self, credit: int) -> None:
+        if self.findData(credit) < 0:
+            self.addItem(f"{format_points(round(credit * 10_000 / FULL_CREDIT))}%", credit)
+        self.setCurrentIndex(self.findData(credit))
+
+
+class FlagInput(QCheckBox):
+    def __init__(self, object_name: str, title: str) -> None:
+        super().__init__(title)
+        named(self, object_name, title)
+        self.changed = self.toggled
+
+    def value(self) -> bool:
+        return self.isChecked()
+
+    def set_value(self, checked: bool) -> None:
+        self.setChecked(checked)
+
+
+class EditorColumn(NamedTuple):
+    """Edits one attribute of each row with the input that `create(object_name, title)` returns."""
+
+    attribute: str
+    title: str
+    create: Callable[[str, str], Any] = GrowingTextEdit
+    stretch: int = 3
+
+
+class RowsEditor(QWidget):
+    """Edits a tuple of records. Rows without any text are left out."""
+
+    changed = Signal()
+
+    def __init__(
+        self, prefix: str, columns: Sequence[EditorColumn], empty: Any, add_text: str, initial_rows: int = 1
+    ) -> None:
+        super().__init__()
+        self._prefix, self._columns, self._empty, self._initial_rows = prefix, columns, empty, initial_rows
+        self.rows: list[tuple[Any, dict[str, Any]]] = []
+        self._grid = QGridLayout()
+        self._grid.setContentsMargins(0, 0, 0, 0)
+        self._grid.setSpacing(6)
+        self._add = button(add_text, f"{prefix}.add", kind="link", icon_name="plus", on_click=self._on_add)
+        self.setLayout(vbox(wrap_layout(self._grid), hbox(self._add, None), gap=4))
+
+    def value(self) -> tuple[Any, ...]:
+        return tuple(
+            record
+            for record in self._records()
+            if any(
+                isinstance(value, str) and value != default
+                for value, default in zip(astuple(record), astuple(self._empty), strict=True)
+            )
+        )
+
+    def set_value(self, records: Sequence[Any]) -> None:
+        clear_layout(self._grid)
+        self.rows = []
+        for record in records or [self._empty] * self._initial_rows:
+            self._append(record)
+
+    def leading_widget(self, name: str, cells: dict[str, Any]) -> QWidget | None:
+        """Return an extra widget for the start of a new row."""
+        return None
+
+    def _records(self) -> list[Any]:
+        return [
+            replace(record, **{name: cell.value() for name, cell in cells.items()})
+            for record, cells in self.rows
+        ]
+
+    def _append(self, record: Any) -> None:
+        number, cells = len(self.rows) + 1, {}
+        name = f"{self._prefix}.{number}"
+        for column in self._columns:
+            cell = cells[column.attribute] = column.create(
+                f"{name}.{column.attribute}", f"{column.title} {number}"
+            )
+            cell.set_value(getattr(record, column.attribute))
+        if leading := self.leading_widget(name, cells):
+            self._grid.addWidget(leading, number, 0)
+        for position, column in enumerate(self._columns, 1):
+            if number == 1:
+                self._grid.addWidget(label(column.title, "strong"), 0, position)
+                self._grid.setColumnStretch(position, column.stretch)
+            self._grid.addWidget(cells[column.attribute], number, position)
+            cells[column.attribute].changed.connect(self.on_edit)
+        title = _("Remove row {number}").format(number=number)
+        remove = icon_button("close", f"{name}.remove", title, lambda: self._remove(number - 1))
+        self._grid.addWidget(remove, number, len(cells) + 1)
+        self.rows.append((record, cells))
+        self._add.setEnabled(number < MAX_PARTS)
+
+    def on_edit(self, *_args: object) -> None:
+        self.changed.emit()
+
+    def _on_add(self) -> None:
+        self._append(self._empty)
+        self.rows[-1][1][self._columns[0].attribute].setFocus()
+
+    def _remove(self, index: int) -> None:
+        records = self._records()
+        RowsEditor.set_value(self, records[:index] + records[index + 1 :])
+        self.on_edit()
+
+
+class BodyEditor(QWidget):
+    """Edits an `ItemBody`. A subclass implements `build` and calls `bind` for each attribute."""
+
+    changed = Signal()
+
+    def __init__(self, prefix: str, body: Any, question_text: GrowingTextEdit) -> None:
+        super().__init__()
+        self.prefix, self.original, self.question_text = prefix, body, question_text
+        self._inputs: dict[str, Any] = {}
+        self.setLayout(vbox())
+        self.build()
+
+    def build(self) -> None:
+        """Create the inputs."""
+
+    def bind(self, attribute: str, field: Any, title: str = "", hint: str = "") -> None:
+        """Add an input that has `value`, `set_value` and the signal `changed`."""
+        self._inputs[attribute] = field
+        field.set_value(getattr(self.original, attribute))
+        field.changed.connect(self.on_edit)
+        self.layout().addWidget(form_field(title, field, hint) if title else field)
+
+    def bind_flag(self, attribute: str, title: str) -> None:
+        self.bind(attribute, FlagInput(f"{self.prefix}.{attribute}", title))
+
+    def bind_text(self, attribute: str, title: str, hint: str = "") -> None:
+        self.bind(attribute, GrowingTextEdit(f"{self.prefix}.{attribute}", title), title, hint)
+
+    def on_edit(self, *_args: object) -> None:
+        self.changed.emit()
+
+    def value(self) -> Any:
+        """Return the body as entered, which need not be valid."""
+        return replace(self.original, **{name: field.value() for name, field in self._inputs.items()})
+
+
+def credit_columns() -> tuple[EditorColumn, ...]:
+    return EditorColumn("credit", _("Credit"), CreditInput, 0), EditorColumn(
+        "feedback", _("Feedback"), stretch=2
+    )

@@ -1,0 +1,40 @@
+"""Essays."""
+
+from lms_desktop.assessment.prompts import MAX_ESSAY_LENGTH
+from lms_desktop.i18n import _, format_integer, ngettext
+from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget
+from lms_desktop.views.quizzes.items.body_editor import BodyEditor, GrowingTextEdit
+from lms_desktop.views.widgets.common import Banner, add_to_layout, label
+
+
+class EssayInput(GrowingTextEdit):
+    def value(self) -> str:
+        return self.toPlainText()[:MAX_ESSAY_LENGTH]
+
+    def set_read_only(self, read_only: bool) -> None:
+        self.setReadOnly(read_only)
+
+
+class EssayWidget(AnswerWidget):
+    def build(self) -> None:
+        super().build()
+        self._edit = self.register(EssayInput(f"{self.prefix}.answer", _("Your answer"), lines=8))
+        self._count, self._warning = label("", "muted"), Banner()
+        add_to_layout(self.body, (self._edit, self._count, self._warning))
+        self._edit.changed.connect(self._update_count)
+        self._update_count()
+
+    def _update_count(self) -> None:
+        text = self._edit.toPlainText()
+        words = len(text.split())
+        self._count.setText(ngettext("{count} word", "{count} words", words).format(count=words))
+        warning = _("Only the first {limit} characters are saved. Shorten your answer.")
+        self._warning.set_message(
+            warning.format(limit=format_integer(MAX_ESSAY_LENGTH)) if len(text) > MAX_ESSAY_LENGTH else "",
+            "danger",
+        )
+
+
+class GradingNotesEditor(BodyEditor):
+    def build(self) -> None:
+        self.bind_text("grading_notes", _("Notes for graders"), _("Not shown to students."))

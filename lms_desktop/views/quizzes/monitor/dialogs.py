@@ -1,0 +1,127 @@
+"""Dialogs for running and regrading a quiz."""
+
+from collections.abc import Awaitable, Sequence
+
+from PySide6.QtWidgets import QSpinBox, QWidget
+
+from lms_desktop.assessment.quiz import MAX_MINUTES, QuizKey
+from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.quiz_scoring import QuizResults
+from lms_desktop.client.grading.rubrics import RescoreLine
+from lms_desktop.client.quizzes.proctoring import add_time
+from lms_desktop.client.quizzes.publishing import replace_answer_key
+from lms_desktop.client.quizzes.timing import set_extra_time
+from lms_desktop.client.session import WriteResult
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.quizzes.quiz_records import MAX_EXTRA_PERCENT
+from lms_desktop.school.quizzes.quizzes import QuizRow
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.widgets.common import Banner, label, named
+from lms_desktop.views.widgets.dialogs import Dialog, form_field
+from lms_desktop.views.widgets.tables import Column, Table
+
+MAX_NAMES = 40
+
+
+def report_waiting(page: Page) -> None:
+    """Say that an action has not taken effect yet."""
+    page.messages.warning(
+        _("Not enough computers are online."),
+        hint=_("Your change takes effect when they are back. Leave this one on."),
+    )
+
+
+async def send(page: Page, action: Awaitable[WriteResult]) -> None:
+    """Await a staff action, and say so if it is waiting for a quorum."""
+    if (await action).is_pending:
+        report_waiting(page)
+
+
+class StudentActionDialog(Dialog):
+    """Confirms an action, naming the students whom it affects."""
+
+    def __init__(self, page: Page, name: str, title: str, text: str, students: Sequence[GradingRow]) -> None:
+        super().__init__(page, name, title, title, page.messages, risk="visible")
+        self.students = [row.student for row in students]
+        count = ngettext("{n} student", "{n} students", len(students)).format(n=len(students))
+        names = ", ".join(row.name for row in students[:MAX_NAMES]) + " ..." * (len(students) > MAX_NAMES)
+        self.add(label(text, wrap=True), label(count, "strong"), label(names, "muted", wrap=True))
+
+
+class AddTimeDialog(StudentActionDialog):
+    """Extends attempts that are in progress."""
+
+    def __init__(self, page: Page, quiz: QuizRow, students: Sequence[GradingRow]) -> None:
+        super().__init__(
+            page, "add_time", _("Add time"), _("This applies to the current attempt only."), students
+        )
+        minutes = named(QSpinBox(minimum=1, maximum=MAX_MINUTES, value=5), "add_time.minutes", _("Minutes"))
+        minutes.selectAll()
+        self.add(form_field(_("Minutes"), minutes))
+        self.on_submit = lambda: send(page, add_time(page.session, quiz, self.students, minutes.value()))
+        FormAutosave(self, page.context, f"add-time/{quiz.assignment}")
+
+
+class ExtraTimeDialog(StudentActionDialog):
+    """Sets students' extra time for all quizzes of the course."""
+
+    def __init__(self, page: Page, course: int, students: Sequence[GradingRow], current: int) -> None:
+        text = _("This extends every time limit in this course, including attempts in progress.")
+        super().__init__(page, "extra_time", _("Set extra time"), text, students)
+        percent = named(
+            QSpinBox(maximum=MAX_EXTRA_PERCENT, singleStep=5), "extra_time.percent", _("Extra time (%)")
+        )
+        percent.setValue(current)
+        percent.selectAll()
+        self.add(form_field(_("Extra time (%)"), percent))
+
+        async def save() -> None:
+            if not await set_extra_time(page.session, course, dict.fromkeys(self.students, percent.value())):
+                report_waiting(page)
+
+        self.on_submit = save
+        FormAutosave(self, page.context, f"extra-time/{course}/{self.students[0]}")
+
+
+class KeyChangeDialog(Dialog):
+    """Shows whose points a corrected key changes, and stores the key if the instructor agrees."""
+
+    def __init__(
+        self, parent: QWidget, page: Page, results: QuizResults, key: QuizKey, lines: Sequence[RescoreLine]
+    ) -> None:
+        super().__init__(
+            parent,
+            "key_change",
+            _("Regrade with the corrected key"),
+            _("Regrade"),
+            page.messages,
+            risk="visible",
+            width=640,
+        )
+        text = ngettext("The points of {n} student change.", "The points of {n} students change.", len(lines))
+        self.add(Banner(text.format(n=len(lines)) if lines else _("Nobody's points change.")))
+        if lines:
+            table: Table[RescoreLine] = Table(
+                "key_change.lines",
+                _("Changed points"),
+                [
+                    Column(_("Student"), lambda line: line.row.name, strong=True),
+                    Column(_("Before"), lambda line: format_points(line.before), 90, right=True),
+                    Column(_("After"), lambda line: format_points(line.after), 90, right=True),
+                    Column("", lambda line: _("Released") if line.row.released else "", 110, muted=True),
+                ],
+                identity=lambda line: line.row.student,
+                sortable=False,
+            )
+            table.set_rows(lines)
+            table.fit_to_rows(8)
+            self.add(table)
+        note = _(
+            "Points that you entered by hand are kept. Students see the new grades when you release them."
+        )
+        self.add(label(note, "muted", wrap=True))
+        self.on_submit = lambda: send(
+            page, replace_answer_key(page.session, results.quiz, results.paper, key)
+        )

@@ -1,0 +1,263 @@
+"""Item analysis, with the actions that it leads to: correcting a key and withdrawing a question."""
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import dataclass
+from string import ascii_uppercase
+
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.assessment.item_analysis import ItemStatistics
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.text import item_plain_text
+from lms_desktop.assessment.types.base import FULL_CREDIT
+from lms_desktop.assessment.types.blanks import BLANK_MARKER
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer
+from lms_desktop.client.quizzes.proctoring import withdraw_question
+from lms_desktop.i18n import _
+from lms_desktop.views.quizzes.items.answer_widget import captioned, option_text
+from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
+from lms_desktop.views.quizzes.items.item_text import ItemText
+from lms_desktop.views.quizzes.monitor.dialogs import KeyChangeDialog, send
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    ScrollPage,
+    button,
+    clear_layout,
+    hbox,
+    label,
+    make_splitter,
+    relabel,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.tables import Column, Table
+
+MAX_TYPED_ANSWERS = 5
+
+
+@dataclass(frozen=True, slots=True)
+class AnalysedQuestion:
+    """A question by its index in the answer key."""
+
+    index: int
+    item: QuizItem
+    statistics: ItemStatistics
+    is_withdrawn: bool
+
+    @property
+    def title(self) -> str:
+        return _("Withdrawn: {title}").format(title=self.item.title) if self.is_withdrawn else self.item.title
+
+    @property
+    def average(self) -> str:
+        share = self.statistics.difficulty
+        return "–" if share is None else _("{percent}%").format(percent=round(100 * share))
+
+    @property
+    def discrimination(self) -> str:
+        value = self.statistics.discrimination
+        return format_points(None if value is None else round(100 * value))
+
+
+class ItemAnalysisTab(QWidget):
+    """Lists a quiz's questions, and charts the answers to the selected one."""
+
+    def __init__(self, page: Page, scorer: QuizScorer) -> None:
+        super().__init__()
+        self._page, self._scorer = page, scorer
+        self._results: QuizResults
+        self._shown: AnalysedQuestion | None = None
+        self.table: Table[AnalysedQuestion] = Table(
+            "analysis.questions",
+            _("Questions"),
+            [
+                Column(_("Question"), lambda row: row.title, strong=True, tip=lambda row: row.title),
+                Column(
+                    _("Students"),
+                    lambda row: str(len(row.statistics.responses)),
+                    85,
+                    right=True,
+                    key=lambda row: len(row.statistics.responses),
+                ),
+                Column(
+                    _("Average"),
+                    lambda row: row.average,
+                    85,
+                    right=True,
+                    key=lambda row: row.statistics.difficulty or 0,
+                ),
+                Column(
+                    _("Discrimination"),
+                    lambda row: row.discrimination,
+                    125,
+                    right=True,
+                    key=lambda row: row.statistics.discrimination or 0,
+                ),
+            ],
+            identity=lambda row: row.index,
+        )
+        self.table.row_selected.connect(self._show_question)
+        self._correct = button(_("Correct &key ..."), "analysis.correct", on_click=self._edit_key)
+        self._withdraw = button(_("&Withdraw ..."), "analysis.withdraw", on_click=self._ask_withdraw)
+        self._details = vbox(gap=12)
+        details = vbox(
+            hbox(self._correct, self._withdraw, None),
+            ScrollPage(Card(self._details), None, padding=0),
+            stretch=1,
+        )
+        splitter = make_splitter(
+            "analysis.split",
+            _("Questions and answers"),
+            self.table,
+            wrap_layout(details),
+            sizes=[540, 500],
+            gap=12,
+        )
+        hint = _(
+            "Based on first attempts. A low average means a difficult question. Discrimination, from -1 "
+            "to 1, shows whether stronger students did better on it; it needs at least five students."
+        )
+        self.setLayout(vbox(splitter, label(hint, "small", wrap=True), margins=(0, 12, 0, 0), stretch=0))
+
+    def show_results(self, results: QuizResults, statistics: Mapping[int, ItemStatistics]) -> None:
+        """List the questions in the author's order, with those that nobody has drawn last."""
+        self._results, key = results, results.key
+        rows = [
+            AnalysedQuestion(
+                index,
+                key.items[index],
+                statistics.get(index, ItemStatistics()),
+                index in results.quiz.withdrawn,
+            )
+            for index in dict.fromkeys(index for slot in key.slots for index in slot.pool)
+            if key.items[index].body.fields()
+        ]
+        rows.sort(key=lambda row: not row.statistics.responses)
+        self.table.set_rows(rows)
+        self._correct.setVisible(results.roster.course.is_staff and not key.settings.practice)
+        self._withdraw.setVisible(results.roster.course.is_staff)
+        if rows and self.table.selected_row() is None:
+            self.table.select(rows[0].index)
+        self._show_question(self.table.selected_row())
+
+    def _show_question(self, row: AnalysedQuestion | None) -> None:
+        if row is None or row == self._shown:
+            return
+        self._shown = row
+        relabel(self._withdraw, _("Reinstate ...") if row.is_withdrawn else _("&Withdraw ..."))
+        clear_layout(self._details)
+        self._details.addWidget(
+            ItemText("analysis.text", BLANK_MARKER.sub("…", row.item.text), row.item.images)
+        )
+        if (row.statistics.discrimination or 0) < 0:
+            self._details.addWidget(
+                Banner(_("Stronger students did worse on this question. Check its key."), "warning")
+            )
+        if not row.statistics.responses:
+            self._details.addWidget(label(_("No answers have been submitted yet."), "muted"))
+            return
+        for position, (title, bars) in enumerate(_charts(row)):
+            self._details.addWidget(label(title, "strong", wrap=True))
+            self._details.addWidget(BarChart(f"analysis.chart.{position}", title, bars))
+            field = row.item.body.fields()[position]
+            if legend := "".join(
+                captioned(_option_name(option), option_text(field, option))
+                for option in range(len(field.options))
+            ):
+                self._details.addWidget(ItemText(f"analysis.options.{position}", legend, row.item.images))
+
+    def _ask_withdraw(self) -> None:
+        page, quiz, row = self._page, self._results.quiz, self._shown
+        if row is None:
+            return
+        title, text = (
+            _("Withdraw question"),
+            _("Everyone who was given it gets its full points. Their answers are kept."),
+        )
+        if row.is_withdrawn:
+            title, text = (
+                _("Reinstate question"),
+                _("It is scored again. Students who skipped it get no points for it."),
+            )
+        dialog = Dialog(page, "withdraw_question", title, title, page.messages, risk="visible")
+        dialog.add(label(row.item.title, "strong", wrap=True), label(text, wrap=True))
+        dialog.on_submit = lambda: send(
+            page, withdraw_question(page.session, quiz, row.index, withdrawn=not row.is_withdrawn)
+        )
+        dialog.open()
+
+    def _edit_key(self) -> None:
+        page, row = self._page, self._shown
+        if row is None:
+            return
+
+        async def preview(item: QuizItem) -> None:
+            results = await self._scorer.load()
+            key = results.key.corrected(row.index, item)
+            dialog = KeyChangeDialog(
+                editor, page, results, key, await asyncio.to_thread(results.preview_key, key)
+            )
+            answers: asyncio.Queue[int] = asyncio.Queue()
+            dialog.finished.connect(answers.put_nowait)
+            dialog.open()
+            if not await answers.get():
+                raise InvalidInputError(
+                    _("The key has not been changed."), hint=_("Edit it further, or discard it.")
+                )
+
+        editor = ItemDialog(
+            page, page.context, row.item, f"quiz-key/{page.assignment_id}/{row.index}", preview
+        )
+        relabel(editor.submit_button, _("Preview regrade"))
+        editor.open()
+
+
+def _option_name(option: int) -> str:
+    return ascii_uppercase[option] if option < len(ascii_uppercase) else str(option + 1)
+
+
+def _charts(row: AnalysedQuestion) -> list[tuple[str, list[Bar]]]:
+    """Return a title and bars for each field. Correct answers have a tick as well as a colour."""
+    statistics, fields, charts = row.statistics, row.item.body.fields(), []
+    if any(scored.is_manual for scored in statistics.responses):
+        shares = (scored.result.review.credit for scored in statistics.responses)
+        return [
+            (
+                _("Scores (%)"),
+                percent_histogram(100 * share / FULL_CREDIT for share in shares if share is not None),
+            )
+        ]
+    solution = Response(row.index, row.item.body.solution())
+    for position, field in enumerate(fields):
+        if field.options:
+            counts, correct = (
+                statistics.option_counts(field, position),
+                solution.chosen(len(field.options), position),
+            )
+            answers = [
+                ((_option_name(option), option in correct), counts[option])
+                for option in range(len(field.options))
+            ]
+        else:
+            answers = statistics.answer_counts(position).most_common()
+        shown = answers if field.options else answers[:MAX_TYPED_ANSWERS]
+        bars = [
+            Bar(f"✓ {text}", count, "success") if is_correct else Bar(text, count)
+            for (text, is_correct), count in shown
+        ]
+        if others := sum(count for _answer, count in answers[len(shown) :]):
+            bars.append(Bar(_("Other"), others, "field"))
+        skipped = sum(not scored.response.value(position).strip() for scored in statistics.responses)
+        title = item_plain_text(field.label) or _("Blank {number}").format(number=position + 1)
+        charts.append(
+            (title if len(fields) > 1 else _("Answers"), [*bars, Bar(_("No answer"), skipped, "field")])
+        )
+    return charts

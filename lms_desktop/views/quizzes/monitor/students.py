@@ -1,0 +1,345 @@
+"""The live monitor: who is where, and what staff can do about it."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.quiz_scoring import QuizResults
+from lms_desktop.client.quizzes import proctoring
+from lms_desktop.client.quizzes.collecting import collect_attempts, load_attempt_histories
+from lms_desktop.client.quizzes.proctoring import LiveAttempt
+from lms_desktop.client.quizzes.timing import load_extra_time
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.deadlines import MINUTE
+from lms_desktop.school.machines.machines import list_machine_identities
+from lms_desktop.views.quizzes.monitor.dialogs import (
+    AddTimeDialog,
+    ExtraTimeDialog,
+    StudentActionDialog,
+    report_waiting,
+    send,
+)
+from lms_desktop.views.screen.page import Page, Route
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, vbox
+from lms_desktop.views.widgets.tables import Column, Table
+
+
+@dataclass(frozen=True, slots=True)
+class MonitorRow:
+    """A student with their latest attempt. `is_admitted` means that they may start."""
+
+    grading: GradingRow
+    live: LiveAttempt | None
+    is_admitted: bool
+    computer: str
+    points: str
+    notes: str
+
+    @property
+    def is_open(self) -> bool:
+        return self.live is not None and self.live.row.submission is None
+
+    @property
+    def is_running(self) -> bool:
+        return (
+            self.live is not None
+            and self.is_open
+            and self.live.row.ended is None
+            and not self.live.is_start_missing
+        )
+
+    @property
+    def is_disconnected(self) -> bool:
+        return self.live is not None and self.is_open and not self.live.is_connected
+
+    @property
+    def status(self) -> tuple[str, str]:
+        """A label and its colour tone."""
+        live, submission = self.live, self.grading.current_version
+        if live is None:
+            return _("Not started") if self.is_admitted else _("Not admitted"), ""
+        if not self.is_open:
+            return _("Collected") if submission and submission.is_collected else _("Submitted"), "success"
+        if live.deadline is not None and live.now >= live.deadline:
+            return _("Time is up"), "warning"
+        if self.is_disconnected:
+            return _("No contact"), "danger"
+        return (
+            (_("Left the window"), "warning")
+            if live.presence and live.presence.is_away
+            else (_("Working"), "accent")
+        )
+
+    @property
+    def progress(self) -> str:
+        presence = self.live.presence if self.live and self.is_open else None
+        return f"{presence.answered} / {presence.total}" if presence else ""
+
+    @property
+    def remaining_ms(self) -> int | None:
+        return (
+            max(0, self.live.deadline - self.live.now)
+            if self.live and self.live.deadline and self.is_open
+            else None
+        )
+
+    @property
+    def silent_ms(self) -> int | None:
+        return self.live.silent_ms if self.live and self.is_open else None
+
+
+def format_duration(ms: int | None) -> str:
+    """Format as whole seconds or minutes, and None as ""."""
+    if ms is None:
+        return ""
+    return _("{n} s").format(n=ms // 1000) if ms < MINUTE else _("{n} min").format(n=ms // MINUTE)
+
+
+class StudentMonitor(QWidget):
+    """The class list of a quiz. Actions apply to the selected students, or to all if none is selected."""
+
+    def __init__(self, page: Page) -> None:
+        super().__init__()
+        self._page = page
+        self._results: QuizResults
+        self._totals: Mapping[int, int | None] = {}
+        self._extra: dict[int, int] = {}
+        self.table: Table[MonitorRow] = Table(
+            "monitor.students",
+            _("Students"),
+            [
+                Column(_("Student"), lambda row: row.grading.name, 150, strong=True),
+                Column(_("Status"), lambda row: row.status[0], 130, tone=lambda row: row.status[1]),
+                Column(_("Computer"), lambda row: row.computer, 95),
+                Column(
+                    _("Answered"),
+                    lambda row: row.progress,
+                    90,
+                    right=True,
+                    key=lambda row: (len(row.progress), row.progress),
+                ),
+                Column(
+                    _("Time left"),
+                    lambda row: format_duration(row.remaining_ms),
+                    85,
+                    right=True,
+                    key=lambda row: row.remaining_ms or 0,
+                ),
+                Column(
+                    _("Last contact"),
+                    lambda row: format_duration(row.silent_ms),
+                    105,
+                    right=True,
+                    key=lambda row: row.silent_ms or 0,
+                ),
+                Column(
+                    _("Points"),
+                    lambda row: row.points,
+                    85,
+                    right=True,
+                    key=lambda row: self._totals.get(row.grading.student) or 0,
+                ),
+                Column(_("Notes"), lambda row: row.notes, muted=True, tip=lambda row: row.notes),
+            ],
+            identity=lambda row: row.grading.student,
+            multi_select=True,
+        )
+        self.table.row_selected.connect(self._update_actions)
+        self.table.row_activated.connect(self._open_answers)
+        self._start = button(_("&Start exam ..."), "monitor.start", kind="primary", on_click=self._ask_start)
+        self._add = button(_("Add &time ..."), "monitor.add_time", on_click=self._ask_time)
+        self._set_extra = button(_("E&xtra time ..."), "monitor.extra_time", on_click=self._ask_extra)
+        self._collect = button(_("C&ollect ..."), "monitor.collect", on_click=self._ask_collect)
+        self._end = button(_("&End now ..."), "monitor.end", on_click=self._ask_end)
+        self._clear = button(
+            _("Clear selection"), "monitor.clear", kind="link", on_click=self.table.clearSelection
+        )
+        self._refund = button(
+            _("Give back time"),
+            "monitor.give_back",
+            on_click=lambda: page.tasks.start(self._give_back(), busy=self._refund),
+        )
+        self._offline, self._lost = Banner(), Banner(action=self._refund)
+        self._hint = label("", "small", wrap=True)
+        actions = hbox(self._start, self._add, self._set_extra, self._collect, self._end, None, self._clear)
+        self.setLayout(
+            vbox(actions, self._offline, self._lost, self.table, self._hint, margins=(0, 12, 0, 0), stretch=3)
+        )
+
+    async def show_results(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
+        """Show new results. `totals` has each student's points, or None if answers await grading."""
+        self._results, self._totals = results, totals
+        self._extra = await load_extra_time(self._page.session, results.quiz.course)
+        hints = [_("Actions apply to the selected students, or to everyone if nobody is selected.")]
+        if results.quiz.settings.exam_mode:
+            hints.append(_("Exam mode cannot block other programs, other devices or a modified app."))
+        self._hint.setText(" ".join(hints))
+        await self.poll()
+
+    async def poll(self) -> None:
+        """Read the latest heartbeats, and collect overdue attempts unless time could still be given back."""
+        session, tasks = self._page.session, self._page.tasks
+        attempts = {
+            live.row.student: live
+            for live in await proctoring.load_live_attempts(session, self._results.quiz)
+        }
+        machines = tuple({live.presence.machine for live in attempts.values() if live.presence} - {0})
+        names = {row.machine: row.name for row in await session.query(list_machine_identities, machines)}
+        has_quorum = (await session.status()).quorum
+        rows = [self._row(row, attempts.get(row.student), names) for row in self._results.roster.rows]
+        self.table.set_rows(rows)
+        for number, column in enumerate(self.table.rows.columns):  # leaves room for the notes
+            self.table.setColumnHidden(number, column.right and not any(map(column.text, rows)))
+        offline = _(
+            "Not enough computers are online. Students who have started can continue; your actions wait."
+        )
+        self._offline.set_message("" if has_quorum else offline, "warning")
+        self._update_actions()
+        overdue = [
+            row.grading
+            for row in rows
+            if row.live and row.live.is_overdue and not row.live.lost_minutes and not row.grading.is_inactive
+        ]
+        if overdue and has_quorum and not tasks.is_running("collect"):
+            tasks.start(self._collect_answers(overdue), key="collect")
+
+    def _row(self, row: GradingRow, live: LiveAttempt | None, names: Mapping[int, str]) -> MonitorRow:
+        quiz, histories = self._results.quiz, self._results.histories.get(row.student, [])
+        presence = live.presence if live else None
+        versions = [version for history in histories for version in history.versions]
+        exits = max(
+            [
+                presence.window_exits if presence else 0,
+                *(version.save.answers.window_exits for version in versions),
+            ]
+        )
+        extra, lost = self._extra.get(row.student), live.lost_minutes if live else 0
+        is_start_missing = (live and live.is_start_missing) or any(
+            history.is_start_missing for history in histories
+        )
+        notes = (
+            (not row.has_signed_in, _("Has not signed in yet")),
+            (any(history.error for history in histories), _("Answers cannot be opened")),
+            (any(len(history.versions) > 1 for history in histories), _("Several versions")),
+            (any(version.is_late for version in versions), _("Late answers")),
+            (is_start_missing, _("Start lost in a system recovery")),
+            (lost, _("{n} min lost").format(n=lost)),
+            (exits, ngettext("Left the window {n} time", "Left the window {n} times", exits).format(n=exits)),
+            (extra, _("{percent}% extra time").format(percent=extra)),
+        )
+        points = ""
+        if row.student in self._totals:
+            total = self._totals[row.student]
+            points = _("To grade") if total is None else format_points(total)
+        return MonitorRow(
+            row,
+            live,
+            row.student in quiz.sitting or not quiz.settings.exam_mode,
+            names.get(presence.machine, "") if presence else "",
+            points,
+            " · ".join(text for applies, text in notes if applies),
+        )
+
+    def _scope(self) -> Sequence[MonitorRow]:
+        return self.table.selected_rows() or self.table.rows.rows
+
+    def _targets(self, applies: Callable[[MonitorRow], bool]) -> list[GradingRow]:
+        return [row.grading for row in self._scope() if applies(row) and not row.grading.is_inactive]
+
+    def _can_start(self, row: MonitorRow) -> bool:
+        used = 0 if row.live is None else row.live.row.number - (row.is_open and row.live.is_start_missing)
+        has_attempts = used < self._results.quiz.settings.attempts
+        return has_attempts and not row.is_admitted and row.grading.has_signed_in
+
+    def _can_end(self, row: MonitorRow) -> bool:
+        return row.is_running or row.grading.student in self._results.quiz.sitting
+
+    def _update_actions(self) -> None:
+        settings, is_instructor = self._results.quiz.settings, self._results.roster.course.is_staff
+        selected = self.table.selected_rows()
+        for action, is_offered, students in (
+            (self._start, settings.exam_mode and is_instructor, self._targets(self._can_start)),
+            (self._add, settings.minutes, self._targets(lambda row: row.is_running)),
+            (self._set_extra, settings.minutes and is_instructor, selected),
+            (self._collect, True, self._targets(lambda row: row.is_disconnected)),
+            (self._end, True, self._targets(self._can_end)),
+            (self._clear, selected, selected),
+        ):
+            action.setVisible(bool(is_offered))
+            action.setEnabled(bool(students))
+        count = len(self._interrupted())
+        text = ngettext(
+            "{n} student has lost time to an interruption.",
+            "{n} students have lost time to an interruption.",
+            count,
+        )
+        self._lost.set_message(text.format(n=count) if count else "", "warning")
+
+    def _interrupted(self) -> list[LiveAttempt]:
+        return [row.live for row in self._scope() if row.live and row.live.lost_minutes]
+
+    def _open_answers(self, row: MonitorRow) -> None:
+        quiz = self._results.quiz
+        self._page.context.navigate(Route("grading", quiz.assignment, quiz.title, row.grading.student))
+
+    def _ask_start(self) -> None:
+        page, quiz = self._page, self._results.quiz
+        text = _(
+            "These students can open the questions. If anyone is absent, select only those who are here."
+        )
+        dialog = StudentActionDialog(
+            page, "start_exam", _("Start exam"), text, self._targets(self._can_start)
+        )
+        dialog.on_submit = lambda: send(page, proctoring.start_sitting(page.session, quiz, dialog.students))
+        dialog.open()
+
+    def _ask_end(self) -> None:
+        page, quiz = self._page, self._results.quiz
+        text = _("Attempts in progress are submitted as they are, and cannot be continued.")
+        dialog = StudentActionDialog(page, "end_exam", _("End now"), text, self._targets(self._can_end))
+        dialog.on_submit = lambda: send(page, proctoring.end_sitting(page.session, quiz, dialog.students))
+        dialog.open()
+
+    def _ask_time(self) -> None:
+        AddTimeDialog(self._page, self._results.quiz, self._targets(lambda row: row.is_running)).open()
+
+    def _ask_extra(self) -> None:
+        students = [row.grading for row in self._scope()]
+        ExtraTimeDialog(
+            self._page, self._results.quiz.course, students, self._extra.get(students[0].student, 0)
+        ).open()
+
+    def _ask_collect(self) -> None:
+        students = self._targets(lambda row: row.is_disconnected)
+        text = _(
+            "Their last saved answers are submitted. They can then no longer continue on another computer."
+        )
+        dialog = StudentActionDialog(self._page, "collect", _("Collect answers"), text, students)
+        dialog.on_submit = partial(self._collect_answers, students)
+        dialog.open()
+
+    async def _collect_answers(self, students: Sequence[GradingRow]) -> None:
+        session, quiz = self._page.session, self._results.quiz
+        names = {row.student: row.name for row in students}
+        attempts = [
+            history
+            for student in names
+            for history in await load_attempt_histories(session, quiz, student)
+            if history.row.submission is None
+        ]
+        if not all(item.state.is_settled for item in await collect_attempts(session, quiz, attempts)):
+            report_waiting(self._page)
+        if missing := [names[history.row.student] for history in attempts if not history.versions]:
+            raise InvalidInputError(
+                _("No saved answers were found for {names}.").format(names=", ".join(missing)),
+                hint=_("Turn on the computers that they used."),
+            )
+
+    async def _give_back(self) -> None:
+        for live in self._interrupted():
+            await send(self._page, proctoring.give_back_time(self._page.session, live))

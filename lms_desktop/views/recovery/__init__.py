@@ -1,0 +1,1 @@
+"""Reviewing and restoring the changes that a disaster recovery orphaned."""

@@ -1,0 +1,206 @@
+"""The dialog in which authors review, restore or discard the changes that a recovery left out."""
+
+from collections.abc import Iterator
+
+from PySide6.QtWidgets import QProgressBar, QWidget
+
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.recovery import changes, restorer
+from lms_desktop.client.recovery.changes import LostChange
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.school.tutor.tutor import TutorMode
+from lms_desktop.views.tutor.tutor_management import format_tutor_mode
+from lms_desktop.views.widgets.common import button, hbox, label, named, relabel
+from lms_desktop.views.widgets.dialogs import Dialog, text_edit
+from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.tables import Column, Table
+
+_TEXT_FIELD_LABELS = {
+    "title": N_("Title"),
+    "name": N_("Name"),
+    "username": N_("Username"),
+    "code": N_("Code"),
+    "description": N_("Description"),
+    "text": N_("Text"),
+    "safety_message": N_("Text"),
+    "file_name": N_("File"),
+    "link": N_("Link"),
+    "feedback": N_("Feedback"),
+    "reason": N_("Reason"),
+    "extension_reason": N_("Reason"),
+    "exemption_reason": N_("Reason"),
+}
+_TIME_FIELD_LABELS = {
+    "due": N_("Due date"),
+    "until": N_("Due date"),
+    "at": N_("Scheduled for"),
+    "starts": N_("From"),
+    "ends": N_("Until"),
+}
+
+
+def format_change_content(change: LostChange, zone: str) -> str:
+    """Return what the author entered, one labelled field per line."""
+    return "\n".join(
+        _("{field}: {value}").format(field=field, value=value) for field, value in _fields(change, zone)
+    )
+
+
+def _fields(change: LostChange, zone: str) -> Iterator[tuple[str, str]]:
+    for student in change.students:
+        yield _("Student"), student
+    for name, value in change.fields():
+        if name in _TEXT_FIELD_LABELS and value:
+            yield _(_TEXT_FIELD_LABELS[name]), value
+        elif name in _TIME_FIELD_LABELS and value:
+            yield _(_TIME_FIELD_LABELS[name]), format_datetime(value, zone, now_ms())
+        elif name == "points" and value is not None:
+            yield _("Points"), format_points(value)
+        elif name == "exempt" and value:
+            yield _("Status"), _("Exempt")
+        elif isinstance(value, TutorMode):
+            yield _("Tutor"), format_tutor_mode(value)
+
+
+class LostChangesDialog(Dialog):
+    """Lists the changes with their content. The main button restores all that can be restored."""
+
+    def __init__(self, parent: QWidget, session: Session, messages: Notifier) -> None:
+        super().__init__(
+            parent,
+            "lost_changes",
+            _("Restore your changes"),
+            _("Restore"),
+            messages,
+            risk="visible",
+            width=900,
+        )
+        self._session = session
+        self._changes: list[LostChange] = []
+        self._failures: dict[int, str] = {}
+        self.table: Table[LostChange] = Table(
+            "lost_changes.list",
+            _("Changes to restore"),
+            [
+                Column(_("Description"), lambda change: change.summary),
+                Column(
+                    _("Date"),
+                    lambda change: format_datetime(change.details.timestamp, session.zone, now_ms()),
+                    130,
+                    muted=True,
+                ),
+                Column(
+                    _("Status"),
+                    lambda change: self._status(change)[0],
+                    150,
+                    tone=lambda change: self._status(change)[1],
+                ),
+            ],
+            identity=lambda change: change.command_id,
+            sortable=False,
+            multi_select=True,
+        )
+        self.content = text_edit("lost_changes.content", _("Content of the selected change"), "", 130)
+        self.content.setReadOnly(True)
+        self._discard = button(_("&Discard selected"), "lost_changes.discard", on_click=self._confirm_discard)
+        self._progress = named(QProgressBar(), "lost_changes.progress", _("Progress"))
+        self._progress.setTextVisible(False)
+        self._progress.setRange(0, 0)
+        explanation = _(
+            "The school's records were recovered from a computer that did not have these changes. "
+            "Restoring saves them again in your name. Others will see what you had sent or published."
+        )
+        self.add(
+            label(explanation, "muted", wrap=True),
+            self.table,
+            hbox(self._discard, None),
+            self.content,
+            self._progress,
+        )
+        relabel(self.cancel_button, _("Close"), _("Close"))
+        self.table.row_selected.connect(self._show_change)
+        self._set_busy(True)
+        self.tasks.start(self._reload(), on_error=self.show_error)
+
+    def submit(self) -> None:
+        """Restore the listed changes. The dialog stays open while any are left."""
+        self.error_banner.set_message("")
+        self._set_busy(True)
+        self.tasks.start(self._restore(), key="work", on_error=self.show_error)
+
+    def show_error(self, error: Exception) -> bool:
+        self._set_busy(False)
+        return super().show_error(error)
+
+    def _status(self, change: LostChange) -> tuple[str, str]:
+        if change.manual_reason:
+            return _("Redo manually"), "warning"
+        return (
+            (_("Not restored"), "danger")
+            if change.command_id.reference in self._failures
+            else (_("Ready"), "accent")
+        )
+
+    def _set_busy(self, busy: bool) -> None:
+        self._progress.setVisible(busy)
+        self._discard.setEnabled(not busy)
+        self.submit_button.setEnabled(not busy and any(not change.manual_reason for change in self._changes))
+
+    async def _reload(self) -> None:
+        self._changes = (await changes.load_lost_changes(self._session)).own
+        if not self._changes:
+            self.accept()
+            return
+        count = sum(not change.manual_reason for change in self._changes)
+        text = (
+            ngettext("Restore {n} change", "Restore {n} changes", count).format(n=count)
+            if count
+            else _("Restore")
+        )
+        relabel(self.submit_button, text, text)
+        self.table.clearSelection()
+        self.table.set_rows(self._changes)
+        self.table.fit_to_rows(5)
+        self.table.selectRow(0)
+        self._set_busy(False)
+        self.fit_to_content()
+
+    def _show_change(self, change: LostChange | None) -> None:
+        parts: tuple[str, ...] = ()
+        if change is not None:
+            reason = change.manual_reason or self._failures.get(change.command_id.reference, "")
+            parts = change.summary, reason, format_change_content(change, self._session.zone)
+        self.content.setPlainText("\n".join(filter(None, parts)))
+
+    def _show_progress(self, done: int, total: int) -> None:
+        self._progress.setRange(0, total)
+        self._progress.setValue(done)
+
+    async def _restore(self) -> None:
+        self._failures = await restorer.restore_changes(
+            self._session, self._changes, on_progress=self._show_progress
+        )
+        count = sum(not change.manual_reason for change in self._changes) - len(self._failures)
+        if count:
+            self.messages.success(
+                ngettext("{n} change restored", "{n} changes restored", count).format(n=count)
+            )
+        await self._reload()
+
+    def _confirm_discard(self) -> None:
+        selected = self.table.selected_rows()
+        if not selected:
+            return
+        title = ngettext("Discard {n} change?", "Discard {n} changes?", len(selected)).format(n=len(selected))
+        dialog = Dialog(self, "discard_changes", title, _("Discard"), self.messages, risk="danger")
+        dialog.add(
+            label(
+                _("Discarded changes cannot be restored, nor can grades or submissions that depend on them."),
+                wrap=True,
+            )
+        )
+        dialog.on_submit = lambda: restorer.discard_changes(self._session, selected)
+        dialog.accepted.connect(lambda: self.tasks.start(self._reload(), on_error=self.show_error))
+        dialog.open()

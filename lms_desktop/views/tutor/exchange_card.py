@@ -1,0 +1,410 @@
+"""Widgets for one tutor exchange: the question, relevance check, citations and answer."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from PySide6.QtCore import Qt, QTimer
+from PySide6.QtWidgets import QFrame, QPushButton
+
+from lms_desktop.client.courses.sources import Source
+from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange
+from lms_desktop.client.tutor.record_answers import LinkTarget
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.screen.tutor_chat import BUSY, ExchangeState, progress_text, relevance_label
+from lms_desktop.views.tutor.safety import SafetyCard
+from lms_desktop.views.viewer.generated_text import GeneratedText
+from lms_desktop.views.viewer.rich_text_label import RichTextLabel
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    RowButton,
+    button,
+    clear_layout,
+    hbox,
+    label,
+    pill,
+    plain_tooltip,
+    relabel,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import text_edit
+from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+from lms_desktop.views.widgets.icons import IconLabel
+
+_LINKS = {
+    LinkTarget.ASSIGNMENT: ("assignment", N_("View assignment")),
+    LinkTarget.GRADE: ("assignment", N_("View grade")),
+    LinkTarget.FEEDBACK: ("assignment", N_("View feedback")),
+    LinkTarget.GRADING: ("grading", N_("View assignment")),
+    LinkTarget.COURSE: ("course", N_("View course")),
+    LinkTarget.SUBMISSIONS: ("my_submissions", N_("View my submissions")),
+    LinkTarget.GRADES: ("grades", N_("View my grades")),
+}
+ATTACHMENT_HEIGHT = 110  # pixels; longer attachments scroll
+REDRAW_INTERVAL_MS = 60  # throttles layout while an answer streams
+RELEVANCE_ICONS = {
+    AnswerStatus.ANSWERED: ("check-circle", "success"),
+    AnswerStatus.BORDERLINE: ("info", "warning"),
+    AnswerStatus.DECLINED: ("alert", "warning"),
+}
+
+
+class RecordAnswerCard(Card):
+    """An answer from the school's records. Readers other than the author see only its topic."""
+
+    def __init__(self, name: str, zone: str, navigate: Callable[[Route], Any] | None) -> None:
+        super().__init__(gap=10)
+        self._zone = zone
+        self._navigate = navigate
+        self._route: Route | None = None
+        self._as_of = label("", "small")
+        self._text = label("", wrap=True, selectable=True)
+        self._open = button("", f"{name}.open", icon_name="open", on_click=self._on_open)
+        heading = label(_("From the school's records"), "strong")
+        self.body.addLayout(hbox(IconLabel("school", "accent", 18), heading, None, self._as_of))
+        self.body.addWidget(self._text)
+        self.body.addLayout(hbox(self._open, None))
+        self.hide()
+
+    def show_exchange(self, exchange: Exchange | None) -> None:
+        """Show the exchange's answer if it comes from the records, and otherwise hide the card."""
+        self.setVisible(exchange is not None and exchange.is_records_lookup)
+        if exchange is None or not exchange.is_records_lookup:
+            return
+        answer = exchange.records
+        self._text.setText(exchange.reason if answer is None else "\n".join(answer.lines))
+        as_of_ms = answer.as_of_ms if answer is not None else 0
+        self._as_of.setText(_("As of {when}").format(when=format_datetime(as_of_ms, self._zone, now_ms())))
+        self._as_of.setVisible(as_of_ms > 0)
+        self._open.setVisible(self._navigate is not None and answer is not None and answer.target is not None)
+        if answer is not None and answer.target is not None:
+            route_name, link_text = _LINKS[answer.target]
+            self._route = Route(route_name, answer.number, answer.course_title)
+            relabel(self._open, _(link_text))
+
+    def _on_open(self) -> None:
+        if self._navigate is not None and self._route is not None:
+            self._navigate(self._route)
+
+
+@dataclass(frozen=True, slots=True)
+class ExchangeActions:
+    """Callbacks for an exchange's buttons. None hides a button, as when staff read a student's exchange."""
+
+    open_source: Callable[[Source], Any]
+    cancel: Callable[[], Any] | None = None
+    retry: Callable[[ExchangeState], Any] | None = None
+    confirm: Callable[[ExchangeState], Any] | None = None
+    ask_instructor: Callable[[ExchangeState], Any] | None = None
+    navigate: Callable[[Route], Any] | None = None
+    report_risk: Callable[[str], Any] | None = None
+
+
+def create_source_card(
+    object_name: str, source: Source, number: int, on_click: Callable[[], Any]
+) -> RowButton:
+    """Create a clickable card with a quoted passage and its location. `number` 0 omits the index badge."""
+    quote = RichTextLabel(f"{object_name}.quote", source.location, source.quote)
+    quote.setAttribute(Qt.WidgetAttribute.WA_TransparentForMouseEvents)
+    quote.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+    if not source.quote:
+        quote.hide()
+    lead = [pill(str(number), "accent")] if number else []
+    heading = hbox(*lead, label(source.location, "strong", wrap=True), gap=8, stretch=len(lead))
+    content = hbox(
+        vbox(heading, quote, gap=4),
+        IconLabel("chevron-right", "muted", 16),
+        gap=10,
+        margins=(12, 10, 10, 10),
+        stretch=0,
+    )
+    card = RowButton(
+        object_name,
+        _("Open {place}: {quote}").format(place=source.location, quote=quote.plain_text()),
+        content,
+        kind="tile",
+    )
+    card.setToolTip(
+        plain_tooltip(_("Open {place} with this passage highlighted").format(place=source.location))
+    )
+    card.clicked.connect(lambda: on_click())
+    return card
+
+
+class ExchangeCard(QFrame):
+    """Displays an exchange as it progresses. Unchanged parts are not rebuilt, so they keep focus."""
+
+    def __init__(self, name: str, actions: ExchangeActions, zone: str, *, show_author: bool = False) -> None:
+        super().__init__()
+        self.setObjectName(name)
+        self.state: ExchangeState | None = None
+        self._actions = actions
+        self._zone = zone
+        self._show_author = show_author
+        self._rendered: dict[str, Any] = {}
+        self._pending: ExchangeState | None = None
+        self._redraw_timer = QTimer(self, singleShot=True, interval=REDRAW_INTERVAL_MS)
+        self._redraw_timer.timeout.connect(self._flush_pending)
+        self._byline = label("", "small")
+        self.question = label("", wrap=True, selectable=True)
+        self.attachment = text_edit(f"{name}.shown", _("Attached work"), "", ATTACHMENT_HEIGHT)
+        self.attachment.setMaximumHeight(ATTACHMENT_HEIGHT)
+        self.attachment.setReadOnly(True)
+        question_frame = QFrame()
+        question_frame.setProperty("role", "asked")
+        question_frame.setLayout(
+            vbox(self._byline, self.question, self.attachment, gap=2, margins=(14, 10, 14, 10))
+        )
+        self._safety_card = SafetyCard(
+            f"{name}.help",
+            (lambda: actions.report_risk(self.question.text())) if actions.report_risk else None,
+        )
+        self._check_icon = IconLabel("check-circle", "success", 18)
+        self._check = label("", "small", wrap=True)
+        self._check_row = wrap_layout(hbox(self._check_icon, self._check, gap=8, stretch=1))
+        self._records = RecordAnswerCard(f"{name}.records", zone, actions.navigate)
+        self._note = Banner("", "warning")
+        self._relevance = vbox(gap=8)
+        self._sources = vbox(gap=8)
+        self._pages = wrap_layout(self._sources)
+        self._pages.hide()
+        self._engine = label("", "small", wrap=True)
+        self.answer = GeneratedText(f"{name}.answer")
+        self._unsupported_note = label("", "small", tone="warning", wrap=True)
+        self._generated = Card(
+            hbox(label(_("Generated answer"), "strong"), pill(_("AI"), "warning"), None),
+            self._engine,
+            self.answer,
+            self._unsupported_note,
+            gap=6,
+        )
+        self._progress = label("", "muted")
+        self._progress.setObjectName(f"{name}.progress")
+        self.stop = button(_("Stop"), f"{name}.cancel", icon_name="stop", on_click=self._on_cancel)
+        self._waiting = wrap_layout(hbox(IconLabel("clock", "muted", 16), self._progress, self.stop, None))
+        self._footer = vbox(gap=8)
+        self.setLayout(
+            vbox(
+                self._safety_card,
+                question_frame,
+                self._check_row,
+                self._waiting,
+                self._records,
+                self._note,
+                self._relevance,
+                self._generated,
+                self._footer,
+                self._pages,  # last, because three quotes can be taller than the window
+                gap=10,
+            )
+        )
+
+    def show_state_throttled(self, state: ExchangeState) -> None:
+        """Show a streaming state at most every `REDRAW_INTERVAL_MS`, and a final state immediately."""
+        self._pending = state
+        if not state.is_running:
+            self._redraw_timer.stop()
+            self._flush_pending()
+        elif not self._redraw_timer.isActive():
+            self._redraw_timer.start()
+
+    def _flush_pending(self) -> None:
+        if self._pending is not None:
+            state, self._pending = self._pending, None
+            self.show_state(state)
+
+    def show_state(self, state: ExchangeState) -> None:
+        """Update the card immediately."""
+        self.state = state
+        author = state.name if self._show_author else _("You")
+        time_text = format_datetime(state.asked_ms, self._zone, now_ms()) if state.asked_ms else ""
+        self._byline.setText("  ·  ".join(part for part in (author, time_text) if part))
+        self.question.setText(state.question)
+        if self._has_changed("shown", state.attached_text):
+            self.attachment.setPlainText(state.attached_text)
+            self.attachment.setVisible(bool(state.attached_text))
+        self._safety_card.set_text(state.help_text)
+        self._show_check(state)
+        self._records.show_exchange(state.exchange)
+        self._note.set_message(state.note if state.is_running or state.text else "", "warning")
+        if self._has_changed(
+            "verdict",
+            (
+                state.status,
+                state.reason,
+                state.nearest,
+                state.confirmed,
+                state.is_running,
+                state.hides_refusal,
+            ),
+        ):
+            clear_layout(self._relevance)
+            self._show_relevance(state)
+        if self._has_changed("sources", state.sources):
+            clear_layout(self._sources)
+            self._show_sources(state.sources)
+        self._generated.setVisible(bool(state.generated_text))
+        if state.generated_text:
+            self.answer.show_text(state.generated_text, state.unsupported)
+            self._show_disclaimer(state)
+        self._waiting.setVisible(state.is_running)
+        self._progress.setText(progress_text(state))
+        self.stop.setVisible(self._actions.cancel is not None)
+        if self._has_changed(
+            "end",
+            (
+                state.failure,
+                state.failure_message,
+                state.problem,
+                state.is_unsynced,
+                state.save_error,
+                state.is_running,
+            ),
+        ):
+            clear_layout(self._footer)
+            self._show_footer(state)
+            self._pages.raise_()  # Tab follows the order of the children.
+
+    def _has_changed(self, part: str, value: Any) -> bool:
+        if self._rendered.get(part, self) == value:
+            return False
+        self._rendered[part] = value
+        return True
+
+    def _show_check(self, state: ExchangeState) -> None:
+        text = relevance_label(state)
+        self._check_row.setVisible(bool(text))
+        if text and state.status is not None:
+            is_weak = state.exchange is not None and state.exchange.is_weak_match
+            self._check_icon.set_icon(*RELEVANCE_ICONS[AnswerStatus.BORDERLINE if is_weak else state.status])
+            self._check.setText(text)
+
+    def _show_sources(self, sources: tuple[Source, ...]) -> None:
+        self._pages.setVisible(bool(sources))
+        if sources:
+            self._sources.addWidget(label(_("From the course materials"), "strong"))
+        for number, source in enumerate(sources, 1):
+            card = create_source_card(
+                f"{self.objectName()}.source.{number}",
+                source,
+                number,
+                lambda source=source: self._actions.open_source(source),
+            )
+            self._sources.addWidget(card)
+
+    def _show_relevance(self, state: ExchangeState) -> None:
+        is_lookup = state.exchange is not None and state.exchange.is_records_lookup
+        if state.status is AnswerStatus.ANSWERED and state.reason and not is_lookup:
+            self._relevance.addWidget(label(state.reason, wrap=True))  # how to use the passages below
+        if state.hides_refusal or state.status not in (AnswerStatus.BORDERLINE, AnswerStatus.DECLINED):
+            return
+        declined = state.status is AnswerStatus.DECLINED
+        fallback = (
+            _("The tutor only uses this course's materials and found no close match.")
+            if declined
+            else _("This question may not be about this course.")
+        )
+        self._relevance.addWidget(label(state.reason or fallback, wrap=True))
+        if state.nearest is not None:
+            heading = (
+                _("Closest match")
+                if declined
+                else _("Are you asking about “{place}”?").format(place=state.nearest.location)
+            )
+            self._relevance.addWidget(label(heading, "strong", wrap=True))
+            nearest = state.nearest
+            self._relevance.addWidget(
+                create_source_card(
+                    f"{self.objectName()}.nearest", nearest, 0, lambda: self._actions.open_source(nearest)
+                )
+            )
+        buttons: list[QPushButton] = []
+        if not declined and self._actions.confirm is not None:
+            confirm = self._actions.confirm
+            buttons.append(
+                button(
+                    _("Yes, answer it"),
+                    f"{self.objectName()}.yes",
+                    kind="primary",
+                    on_click=lambda: confirm(state),
+                )
+            )
+        if self._actions.ask_instructor is not None:
+            text = _("Ask the instructor") if declined else _("No, ask the instructor")
+            buttons.append(self._create_instructor_button(state, text, "primary" if declined else ""))
+        if buttons:
+            self._relevance.addLayout(hbox(*buttons, None))
+
+    def _create_instructor_button(self, state: ExchangeState, text: str, kind: str) -> QPushButton:
+        return button(
+            text,
+            f"{self.objectName()}.instructor",
+            kind=kind,
+            icon_name="send",
+            on_click=lambda: self._actions.ask_instructor(state),
+        )
+
+    def _show_disclaimer(self, state: ExchangeState) -> None:
+        self._engine.setText(
+            _("Generated by AI on {machine}. It may be wrong, so check the sources.").format(
+                machine=state.answered_by
+            )
+            if state.answered_by
+            else _("Generated by AI. It may be wrong, so check the sources.")
+        )
+        count = len(state.unsupported)
+        self._unsupported_note.setText(
+            ngettext(
+                "{n} highlighted sentence was not found in the course materials.",
+                "{n} highlighted sentences were not found in the course materials.",
+                count,
+            ).format(n=count)
+        )
+        self._unsupported_note.setVisible(count > 0)
+        marked = " ".join(state.generated_text[start:end] for start, end in state.unsupported)
+        self.answer.setAccessibleDescription(
+            _("Not found in the course materials: {sentences}").format(sentences=marked) if marked else ""
+        )
+
+    def _show_footer(self, state: ExchangeState) -> None:
+        if state.problem:
+            self._footer.addWidget(Banner(state.problem, "danger"))
+        elif state.failure == "cancelled":
+            self._footer.addWidget(Banner(_("Stopped. The answer is incomplete."), "accent"))
+        elif state.failure:
+            tone = "warning" if state.failure == BUSY else "danger"
+            self._footer.addWidget(Banner(state.failure_message or _("The answer was interrupted."), tone))
+        if state.save_error:
+            self._footer.addWidget(
+                Banner(
+                    _("This answer could not be saved: {error}").format(error=state.save_error),
+                    "warning",
+                )
+            )
+        if state.is_unsynced:
+            self._footer.addWidget(
+                label(_("Saved on this computer. It will sync automatically."), "small", wrap=True)
+            )
+        buttons: list[QPushButton] = []
+        if state.failure and state.retryable and self._actions.retry is not None:
+            retry = self._actions.retry
+            name = f"{self.objectName()}.again"
+            buttons.append(button(_("Try again"), name, kind="primary", on_click=lambda: retry(state)))
+        if state.failure and state.failure != "cancelled" and self._actions.ask_instructor is not None:
+            buttons.append(self._create_instructor_button(state, _("Ask the instructor"), ""))
+        elif state.exchange and state.exchange.may_need_instructor and self._actions.ask_instructor:
+            is_about_deadline = state.exchange.is_records_lookup
+            text = _("Ask the instructor for more time") if is_about_deadline else _("Ask the instructor")
+            buttons.append(self._create_instructor_button(state, text, ""))
+        if buttons:
+            self._footer.addLayout(hbox(*buttons, None))
+
+    def _on_cancel(self) -> None:
+        if self._actions.cancel is not None:
+            self._progress.setText(_("Stopping ..."))
+            self._actions.cancel()

@@ -1,0 +1,83 @@
+"""The safety message for students at risk, and the dialog in which they can tell an instructor."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.client.discussions import discussions as api
+from lms_desktop.i18n import _
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label
+from lms_desktop.views.widgets.dialogs import Dialog, form_field, text_edit
+
+
+class SafetyCard(Card):
+    """Shows the safety message; hidden while it has none."""
+
+    def __init__(self, name: str, on_report: Callable[[], object] | None = None) -> None:
+        """Without `on_report` there is no "Tell an instructor" button."""
+        super().__init__(gap=12)
+        self._text = label("", "large", wrap=True, selectable=True)
+        self._text.setObjectName(name)
+        note = label(_("Nobody is notified unless you choose to tell an instructor."), "small", wrap=True)
+        header = hbox(note, stretch=0)  # above the text, so that a long one cannot push it off the screen
+        if on_report is not None:
+            header.addWidget(
+                button(_("Tell an instructor"), f"{name}.tell", kind="primary", on_click=on_report)
+            )
+        self.body.addLayout(header)
+        self.body.addWidget(self._text)
+        self.hide()
+
+    def set_text(self, text: str) -> None:
+        """Show a message, and announce it to screen readers when the card appears."""
+        appears = self.isHidden()
+        self._text.setText(text)
+        self.setVisible(bool(text))
+        if appears and self.isVisible():
+            QAccessible.updateAccessibility(QAccessibleAnnouncementEvent(self, text))
+
+
+class TellInstructorDialog(Dialog):
+    """Sends an ordinary private question, so that its record looks like any other."""
+
+    def __init__(
+        self, parent: QWidget, context: PageContext, course: int, assignment: int | None, message: str
+    ) -> None:
+        super().__init__(
+            parent,
+            "tell_instructor",
+            _("Tell an instructor"),
+            _("&Send to the instructor"),
+            context.messages,
+            risk="visible",
+            width=600,
+        )
+        self._session = context.session
+        self._course = course
+        self._assignment = assignment
+        opening = _("I need help. Please talk to me in private.")
+        self._text = text_edit("tell_instructor.text", _("Your message"), f"{opening}\n\n{message}", 150)
+        readers = _("Your instructors and teaching assistants can see this message. Other students cannot.")
+        delay = _(
+            "They may not see it today. If you need help now, go to an adult or call the emergency number."
+        )
+        self.add(form_field(_("Your message"), self._text, readers), Banner(delay, "warning"))
+        FormAutosave(self, context, f"{course}/{assignment or 0}")
+        self.on_submit = self._send
+
+    async def _send(self) -> None:
+        sent = await api.ask_instructor(
+            self._session, course=self._course, assignment=self._assignment, text=self._text.toPlainText()
+        )
+        if sent.is_pending:
+            self.messages.warning(
+                _("Your message has not been delivered yet."),
+                hint=_("This computer keeps trying. If you need help now, go to an adult."),
+            )
+        else:
+            self.messages.success(_("Message sent. Replies appear under Discussions."))

@@ -1,0 +1,622 @@
+"""The page for chatting with the tutor about a course or assignment, and its conversation history."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+from PySide6.QtCore import Qt, QTimer
+from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent
+from PySide6.QtWidgets import QMenu, QWidget
+
+from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.courses.sources import Source
+from lms_desktop.client.discussions import discussions as discussions_api
+from lms_desktop.client.discussions.discussions import PublishedAnswer, find_similar_answers
+from lms_desktop.client.files.printouts import safe_file_name
+from lms_desktop.client.session import Role
+from lms_desktop.client.tutor import conversations as conversations_api
+from lms_desktop.client.tutor import safety
+from lms_desktop.client.tutor import tutor as api
+from lms_desktop.client.tutor import tutor_settings as settings_api
+from lms_desktop.client.tutor.conversations import Conversation
+from lms_desktop.client.tutor.exchanges import AnswerStatus
+from lms_desktop.i18n import N_, _, format_integer, ngettext
+from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.tutor.tutor import TutorMode, TutorPolicyRow
+from lms_desktop.views.screen.autosave import TextAutosave
+from lms_desktop.views.screen.page import RELOAD_DELAY_MS, Page, PageContext, Route
+from lms_desktop.views.screen.tutor_chat import (
+    READY_STATUS_POLL_MS,
+    STATUS_POLL_MS,
+    ExchangeState,
+    TutorChat,
+    tutor_status_label,
+)
+from lms_desktop.views.tutor.ask_instructor import AskInstructorDialog
+from lms_desktop.views.tutor.attachment_editor import AttachmentEditor
+from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard
+from lms_desktop.views.tutor.safety import SafetyCard, TellInstructorDialog
+from lms_desktop.views.viewer.citation_panel import CitationPanel, CitationSplitter
+from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.widgets.common import (
+    Banner,
+    ElidedLabel,
+    EmptyState,
+    ScrollPage,
+    button,
+    clear_layout,
+    hbox,
+    icon_button,
+    label,
+    list_row,
+    named,
+    restyle,
+    set_visible,
+    shortcut,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path
+from lms_desktop.views.widgets.fields import Composer
+from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
+from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.tasks import ReloadTimer
+
+MAX_CHAT_WIDTH = 940
+
+
+class TutorChatPage(Page):
+    """A conversation with the tutor.
+
+    The route's `key` is the course and its `item` the assignment, if any.
+    """
+
+    reload_on = Changes.TUTOR | Changes.DISCUSSIONS | Changes.MATERIALS | Changes.ASSIGNMENTS
+    shortcut_help = (
+        ("Enter", N_("Ask")),
+        ("Shift+Enter", N_("New line")),
+        ("Ctrl+N", N_("New conversation")),
+        ("Ctrl+H", N_("Conversation history")),
+        ("Ctrl+M", N_("Ask the instructor")),
+        ("Esc", N_("Close the cited page")),
+    )
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self._course = self.course_id = route.key
+        self._assignment: int | None = route.item
+        self._is_course_wide = route.item is None
+        self._course_title = ""
+        self._checked_text = ""
+        self._state: api.TutorState | None = None
+        self._setting: TutorPolicyRow | None = None
+        self._cards: dict[int, ExchangeCard] = {}
+        self._answers: tuple[PublishedAnswer, ...] = ()
+        self._history: tuple[Conversation, ...] = ()
+        self._is_student = context.session.person.role == Role.STUDENT
+        self._subtitle = ElidedLabel("", "muted")
+        self._status = label("", "small")
+        self._status_icon = IconLabel("tutor", "muted", 16)
+        self._notice = Banner("", "warning")
+        self._build_header()
+        self._build_transcript()
+        self._build_footer()
+        chat = QWidget()
+        chat.setMaximumWidth(MAX_CHAT_WIDTH)
+        chat.setLayout(
+            vbox(
+                self._header,
+                self._notice,
+                self._scroll,
+                self._footer,
+                gap=10,
+                margins=(24, 16, 12, 16),
+                stretch=2,
+            )
+        )
+        left = QWidget()
+        left.setMinimumWidth(370)
+        left.setLayout(hbox(chat, gap=0))
+        left.layout().setAlignment(chat, Qt.AlignmentFlag(0))
+        self.cited = CitationPanel("ask", context.session, self.tasks, margins=(0, 12, 16, 12))
+        self._split = CitationSplitter("ask.split", left, cited=self.cited)
+        self._split.setStretchFactor(0, 1)
+        self.set_content(self._split)
+        self._poll_timer = QTimer(self, interval=STATUS_POLL_MS)
+        self._poll_timer.timeout.connect(lambda: self.tasks.start(self._load_state(), key="state"))
+        self._poll_timer.start()
+        self._records_debouncer = ReloadTimer(
+            self, self.tasks, "records", self._refresh_record_answers, RELOAD_DELAY_MS
+        )
+        self._draft = TextAutosave(self.composer, context)
+        key = (self._course, self._assignment)
+        self._chat = context.tutor_chats.get(key) or TutorChat(context.session, *key)
+        self._set_chat(self._chat)
+
+    # Layout
+
+    def _build_header(self) -> None:
+        self._new_button = icon_button(
+            "plus", "ask.new", _("New conversation (Ctrl+N)"), self.new_conversation
+        )
+        self._history_button = icon_button(
+            "history", "ask.history", _("Conversation history (Ctrl+H)"), self.show_history
+        )
+        self._more_button = icon_button("more", "ask.more", _("Save or print this conversation"))
+        menu = named(QMenu(self._more_button), "ask.more.menu", _("Save or print this conversation"))
+        menu.addAction(_("Print ...")).triggered.connect(self._print)
+        menu.addAction(_("Save as PDF ...")).triggered.connect(lambda: self._save_as(".pdf"))
+        menu.addAction(_("Save as text ...")).triggered.connect(lambda: self._save_as(".txt"))
+        self._more_button.setMenu(menu)
+        status_row = hbox(self._status_icon, self._status, None, gap=6)
+        self._header = wrap_layout(
+            hbox(
+                vbox(label(_("Ask the tutor"), "title"), self._subtitle, status_row, gap=2),
+                vbox(hbox(self._new_button, self._history_button, self._more_button, gap=2), None),
+                stretch=0,
+            )
+        )
+
+    def _build_transcript(self) -> None:
+        self._exchanges = vbox(gap=24)
+        self._empty = EmptyState(
+            "tutor",
+            _("Ask about this course") if self._is_course_wide else _("Ask about this assignment"),
+            _(
+                "The tutor answers from the course materials and cites its sources. If it cannot help, you "
+                "can ask your instructor."
+            )
+            if self._is_student
+            else _(
+                "The tutor answers from the course materials and cites its sources. If it cannot help, "
+                "students can ask you."
+            ),
+        )
+        on_report = (lambda: self._tell_instructor(self.composer.trimmed_text)) if self._is_student else None
+        self._safety_card = SafetyCard("ask.help", on_report)
+        self._scroll = ScrollPage(
+            self._empty, self._exchanges, self._safety_card, None, gap=16, padding=4, width=MAX_CHAT_WIDTH
+        )
+
+    def _build_footer(self) -> None:
+        self._similar = vbox(gap=0)
+        self._similar_box = wrap_layout(
+            vbox(label(_("Already answered for the class"), "small"), self._similar, gap=2)
+        )
+        self._similar_box.hide()
+        self.composer = Composer(
+            "ask.question",
+            _("Your question about this course")
+            if self._is_course_wide
+            else _("Your question about this assignment"),
+            api.MAX_QUESTION_LENGTH,
+        )
+        self.privacy_note = label(
+            _("Your instructors and teaching assistants can read this conversation. Other students cannot.")
+            if self._is_student
+            else _("Course staff can read your conversations with the tutor."),
+            "small",
+            wrap=True,
+        )
+        self._help_button = button(_("Get help now"), "ask.get_help", kind="link", on_click=self._toggle_help)
+        set_visible(self._help_button, self._is_student)
+        self.composer.setAccessibleDescription(self.privacy_note.text())
+        self.composer.sent.connect(self.ask)
+        self.composer.edited.connect(self._on_edit)
+        self._count = label("", "small")
+        self._ask_button = button(_("&Ask"), "ask.send", kind="primary", icon_name="send", on_click=self.ask)
+        self._instructor_button = button(
+            _("Ask the &instructor"), "ask.instructor", on_click=lambda: self.ask_instructor(None)
+        )
+        set_visible(self._instructor_button, self._is_student)
+        self.attachment = AttachmentEditor(self)
+        self.attachment.edited.connect(self._update_controls)
+        self.composer.installEventFilter(self.attachment)
+        show = button(_("Attach my &work"), "ask.attach", on_click=self.attachment.expand)
+        self._footer = wrap_layout(
+            vbox(
+                self._similar_box,
+                hbox(self.privacy_note, self._help_button, stretch=0),
+                self.composer,
+                self.attachment,
+                hbox(self._count, None, show, self._instructor_button, self._ask_button),
+                gap=6,
+            )
+        )
+        for keys, action in {
+            "Ctrl+N": self.new_conversation,
+            "Ctrl+H": self.show_history,
+            "Ctrl+M": lambda: self.ask_instructor(None),
+        }.items():
+            shortcut(self, keys, action)
+
+    # Loading
+
+    async def load(self) -> None:
+        course = await courses_api.get_course(self.session, self._course)
+        subtitle = course.content.title
+        if self._assignment is not None:
+            row = await courses_api.get_assignment(self.session, self._assignment)
+            subtitle = f"{subtitle}  ·  {row.content.title}"
+        self._course_title = course.content.title
+        self._subtitle.set_full_text(subtitle)
+        self._history = await conversations_api.list_own_conversations(
+            self.session, course=self._course, assignment=self._assignment
+        )
+        self._answers = await discussions_api.list_class_answers(self.session, course=self._course)
+        setting = await settings_api.get_effective_setting(
+            self.session, course=self._course, assignment=self._assignment
+        )
+        self.show_setting(setting)
+        await self._chat.refresh_record_answers()
+        await self._load_state()
+        if not self.is_loaded:
+            # A question in flight is still saved as a draft. Hide it so that it is not sent twice.
+            name, attachment = api.question_draft_names(self._course, self._assignment)
+            self._draft.open(name, restore=not self._chat.is_running)
+            self.attachment.draft.open(attachment)
+            self.composer.setFocus()
+
+    def on_changes(self, changes: ChangeSet) -> None:
+        """Also refresh the answers that came from the school's records."""
+        super().on_changes(changes)
+        if changes.areas & (Changes.SUBMISSIONS | Changes.GRADES):
+            self._records_debouncer.schedule()
+
+    def _refresh_record_answers(self) -> None:
+        self.tasks.start(self._chat.refresh_record_answers(), key="records")
+
+    async def _load_state(self) -> None:
+        self.show_tutor_state(await api.get_tutor_state(self.session, course=self._course))
+
+    def show_tutor_state(self, state: api.TutorState) -> None:
+        """Show where the tutor runs and whether it is available."""
+        self._state = state
+        text, tone = tutor_status_label(state)
+        if state.queued and state.state == "ready":
+            waiting = ngettext(
+                "{where}; {n} question in the queue", "{where}; {n} questions in the queue", state.queued
+            )
+            text = waiting.format(where=text, n=state.queued)
+        self._status.setText(text)
+        restyle(self._status, tone="" if tone == "success" else tone)
+        self._status_icon.set_icon("tutor", tone)
+        self._poll_timer.setInterval(READY_STATUS_POLL_MS if state.state == "ready" else STATUS_POLL_MS)
+        self._update_controls()
+
+    def show_setting(self, setting: TutorPolicyRow) -> None:
+        """Show any restriction that the instructor has put on the tutor."""
+        self._setting = setting
+        off = setting.mode is TutorMode.OFF
+        self._notice.set_message(
+            settings_api.describe_restriction(setting, self.context.zone), "warning" if off else "accent"
+        )
+        self._update_controls()
+
+    def _toggle_help(self) -> None:
+        self._show_help(self._safety_card.visibleRegion().isEmpty())
+
+    def _show_help(self, visible: bool = True) -> None:
+        """Show or hide the standalone safety message."""
+        self._safety_card.set_text(safety.get_safety_message(self.session) if visible else "")
+        self._empty.setVisible(not visible and not self._chat.states)
+        self._scroll.anchor_to(self._safety_card if visible else None)
+
+    def _tell_instructor(self, message: str) -> None:
+        TellInstructorDialog(self, self.context, self._course, self._assignment, message).open()
+
+    def _update_controls(self) -> None:
+        off = self._setting is not None and self._setting.mode is TutorMode.OFF
+        available = self._state is None or self._state.can_ask
+        ready = self.composer.can_send and self.attachment.is_within_limit
+        self._ask_button.setEnabled(ready and not self._chat.is_running and not off and available)
+        if (
+            self.composer.trimmed_text
+            and not self._ask_button.isEnabled()
+            and self.composer.trimmed_text != self._checked_text
+        ):
+            # It cannot be sent, so run the safety check while it is typed.
+            self._checked_text = self.composer.trimmed_text
+            self.tasks.start(safety.check_phrases(self._checked_text, self._show_help), key="phrases")
+        length = self.composer.max_length - self.composer.remaining_length
+        self._count.setText(
+            _("{length} of {most}").format(
+                length=format_integer(length), most=format_integer(self.composer.max_length)
+            )
+        )
+        restyle(self._count, tone="danger" if self.composer.remaining_length < 0 else "")
+        self._more_button.setEnabled(any(state.exchange for state in self._chat.states))
+        self._new_button.setEnabled(bool(self._chat.states))
+
+    # The conversation
+
+    def _set_chat(self, chat: TutorChat) -> None:
+        self.context.tutor_chats[self._course, self._assignment] = chat
+        if chat is not self._chat:
+            self._chat.changed.disconnect(self._on_change)
+        self._chat = chat
+        self._show_help(False)
+        chat.changed.connect(self._on_change)
+        self._cards.clear()
+        clear_layout(self._exchanges)
+        for index in range(len(chat.states)):
+            self._on_change(index)
+        self._update_controls()
+
+    def _on_change(self, index: int) -> None:
+        state = self._chat.states[index]
+        card = self._cards.get(index)
+        if card is None:
+            card = self._add_card(index)
+            card.show_state(state)
+        else:
+            self._announce(card.state, state)
+            if state.help_text and not card.state.help_text:
+                self._scroll.anchor_to(card)
+            if not state.is_running and card.stop.hasFocus():
+                self.composer.setFocus()  # the Stop button is about to disappear
+            card.show_state_throttled(state)
+        if not state.is_running and index == len(self._chat.states) - 1:
+            self._on_finished(state)
+
+    def _add_card(self, index: int) -> ExchangeCard:
+        actions = ExchangeActions(
+            self.open_source,
+            cancel=self._cancel,
+            retry=self._retry,
+            confirm=self._confirm,
+            ask_instructor=self.ask_instructor if self._is_student else None,
+            navigate=self.context.navigate,
+            report_risk=self._tell_instructor if self._is_student else None,
+        )
+        card = ExchangeCard(f"ask.exchange.{index + 1}", actions, self.context.zone)
+        self._cards[index] = card
+        self._exchanges.addWidget(card)
+        self._show_help(False)
+        self._scroll.anchor_to(card)
+        return card
+
+    def _announce(self, previous: ExchangeState | None, current: ExchangeState) -> None:
+        announcement = ""
+        if current.hides_refusal:
+            return
+        if current.sources and (previous is None or not previous.sources):
+            announcement = _("{count} passages found in the course materials").format(
+                count=len(current.sources)
+            )
+        elif previous is not None and previous.is_running and not current.is_running:
+            declined = current.status in (AnswerStatus.DECLINED, AnswerStatus.BORDERLINE)
+            announcement = current.failure_message or (
+                current.reason if declined else _("The answer is complete")
+            )
+        if announcement:
+            QAccessible.updateAccessibility(QAccessibleAnnouncementEvent(self, announcement))
+
+    def _on_finished(self, state: ExchangeState) -> None:
+        self._update_controls()
+        self.tasks.start(self._load_state(), key="state")  # the queue is now shorter
+        if state.exchange is not None:
+            self._draft.finish_send()
+
+    def ask(self) -> None:
+        """Send the typed question. One that cannot be sent still gets the safety check."""
+        if self._ask_button.isEnabled() and self.composer.can_send:
+            text = self.composer.trimmed_text
+            self._draft.begin_send()
+            self._start(text, self.attachment.attached_text)
+            self.attachment.reset()
+        else:
+            check = safety.check_message(
+                self.session,
+                self.composer.trimmed_text,
+                self._show_help,
+                attached_text=self.attachment.attached_text,
+            )
+            self.tasks.start(check, key="safety")
+
+    def _start(self, text: str, attached_text: str, *, confirmed: bool = False) -> None:
+        if not self._chat.is_running:
+            chat = self._chat
+            last = len(chat.states) - 1
+            if last >= 0 and chat.states[last].failure and chat.states[last].exchange is None:
+                self._scroll.anchor_to(None)
+                card = self._cards.pop(last)  # replace a question that was not accepted
+                self._exchanges.removeWidget(card)
+                card.deleteLater()
+            # Owned by the shell, so the answer keeps streaming if the user leaves the page.
+            self.context.run_in_background(chat.ask(text, attached_text=attached_text, confirmed=confirmed))
+            self._update_controls()
+
+    def _retry(self, state: ExchangeState) -> None:
+        self._start(state.question, state.attached_text, confirmed=state.confirmed)
+        self.composer.setFocus()
+
+    def _confirm(self, state: ExchangeState) -> None:
+        self._start(state.question, state.attached_text, confirmed=True)
+        self.composer.setFocus()
+
+    def _cancel(self) -> None:
+        self.tasks.start(self._chat.cancel())
+
+    def new_conversation(self) -> None:
+        """Start a new conversation. The current one remains in the history."""
+        if self._chat.states:
+            if self._chat.is_running:
+                self.context.run_in_background(self._chat.cancel())
+            self._set_chat(TutorChat(self.session, self._course, self._assignment))
+            self.refresh()
+        self.composer.setFocus()
+
+    def show_history(self) -> None:
+        """Open the list of earlier conversations."""
+        ConversationHistoryDialog(self, self.context, self._history, self._on_history_selected).open()
+
+    def _on_history_selected(self, conversation: Conversation) -> None:
+        if conversation.first_exchange.conversation != self._chat.conversation:
+            self.tasks.start(self._resume_conversation(conversation), key="earlier")
+
+    async def _resume_conversation(self, conversation: Conversation) -> None:
+        loaded = await conversations_api.load_conversation(
+            self.session, conversation=conversation.first_exchange.conversation
+        )
+        if self._chat.is_running:
+            self.context.run_in_background(self._chat.cancel())
+        self._set_chat(TutorChat.resume(self.session, loaded))
+        self.tasks.start(self._chat.recheck_safety(), key="recheck")
+        self.composer.setFocus()
+
+    # Citations, escalation and export
+
+    def open_source(self, source: Source) -> None:
+        """Open a cited page in the side panel."""
+        self._split.open_source(source)
+
+    def ask_instructor(self, state: ExchangeState | None) -> None:
+        """Open the dialog that forwards an exchange's question, or the typed text, to the instructor."""
+        if not self._is_student:
+            return
+        question = state.question if state is not None else self.composer.trimmed_text
+        if not question and self._chat.states:
+            question = self._chat.states[-1].question
+        near = (state.nearest,) if state is not None and state.nearest is not None else ()
+        dialog = AskInstructorDialog(
+            self,
+            self.context,
+            course=self._course,
+            assignment=self._assignment,
+            question=question,
+            conversation=self._chat.as_conversation(),
+            pages=near,
+        )
+        if state is None:  # otherwise the composer may hold an unrelated draft
+            dialog.accepted.connect(self._clear_composer)
+        dialog.open()
+
+    def _clear_composer(self) -> None:
+        self.composer.clear()
+        self._draft.finish_send()
+
+    def _on_edit(self) -> None:
+        self._update_controls()
+        matches = find_similar_answers(self.composer.trimmed_text, self._answers)
+        clear_layout(self._similar)
+        for answer in matches:
+            self._similar.addWidget(
+                list_row(
+                    f"ask.similar.{answer.answer}",
+                    answer.title,
+                    " ".join(answer.text.split()),
+                    leading=IconLabel("check-circle", "success", 18),
+                    accessible_name=_("Answered for the class: {title}").format(title=answer.title),
+                    on_click=lambda answer=answer: self.context.navigate(
+                        Route("questions", 0, _("Discussions"), answer.answer)
+                    ),
+                )
+            )
+        self._similar_box.setVisible(bool(matches))
+
+    def _save_as(self, suffix: str) -> None:
+        chat = self._chat.as_conversation()
+        if chat is not None:
+            name = safe_file_name(
+                _("Tutor - {course_title}{suffix}").format(course_title=self._course_title, suffix=suffix),
+                fallback=f"conversation{suffix}",
+            )
+            choose_save_path(
+                self, _("Save this conversation"), name, lambda path: self.tasks.start(self._save(path))
+            )
+
+    def _print(self) -> None:
+        chat = self._chat.as_conversation()
+        if chat is not None:
+            conversation = self._chat.conversation
+            FileActions(self, self.context, self.tasks).print(
+                _("Tutor - {course_title}").format(course_title=self._course_title),
+                lambda: conversations_api.render_conversation_pdf(self.session, conversation=conversation),
+            )
+
+    async def _save(self, path: Path) -> None:
+        written = await conversations_api.export_conversation(
+            self.session, conversation=self._chat.conversation, destination=path
+        )
+        self.messages.success(_("Saved: {name}").format(name=written.name), hint=str(written.parent))
+
+    def close_page(self) -> None:
+        self._poll_timer.stop()
+        self._chat.changed.disconnect(self._on_change)
+        super().close_page()
+        self.cited.clear()
+
+
+class ConversationHistoryDialog(Dialog):
+    """Lists earlier conversations, newest first, and passes the selected one to `on_open`."""
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        conversations: tuple[Conversation, ...],
+        on_open: Callable[[Conversation], None],
+    ) -> None:
+        super().__init__(
+            parent, "conversations", _("Conversation history"), _("&Open"), context.messages, width=720
+        )
+        self._on_open = on_open
+        zone = context.zone
+        self.table: Table[Conversation] = Table(
+            "conversations.list",
+            _("Conversation history"),
+            [
+                Column(
+                    _("First question"),
+                    lambda conversation: " ".join(conversation.first_question.split()),
+                    strong=True,
+                ),
+                Column(
+                    _("Topic"),
+                    lambda conversation: conversation.assignment_title or _("Whole course"),
+                    170,
+                    muted=True,
+                ),
+                Column(
+                    _("Questions"),
+                    lambda conversation: str(len(conversation.exchanges)),
+                    60,
+                    right=True,
+                    key=lambda conversation: len(conversation.exchanges),
+                ),
+                Column(
+                    _("Last activity"),
+                    lambda conversation: format_time_ago(conversation.last_asked_ms, zone, now_ms()),
+                    130,
+                    muted=True,
+                ),
+            ],
+            identity=lambda conversation: conversation.first_exchange.conversation,
+        )
+        self.table.set_rows(conversations)
+        self.table.fit_to_rows(9)
+        self.table.row_selected.connect(
+            lambda conversation: self.submit_button.setEnabled(conversation is not None)
+        )
+        self.table.row_activated.connect(lambda _: self.submit())
+        empty = EmptyState(
+            "tutor",
+            _("No conversations yet"),
+            _("Your conversations with the tutor will appear here. Course staff can also read them."),
+        )
+        set_visible(self.table, bool(conversations))
+        set_visible(empty, not conversations)
+        self.submit_button.setEnabled(False)
+        self.add(self.table, empty)
+        if conversations:
+            self.table.select(conversations[0].first_exchange.conversation)
+        self.accepted.connect(self._open_selected)
+
+    def _open_selected(self) -> None:
+        conversation = self.table.selected_row()
+        if conversation is not None:
+            self._on_open(conversation)

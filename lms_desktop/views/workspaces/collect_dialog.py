@@ -1,0 +1,108 @@
+"""Previews and collects the workspaces of a class."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from PySide6.QtWidgets import QProgressBar
+
+from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.grading.grades import GradingRoster, GradingRow
+from lms_desktop.client.workspaces.collecting import CollectableWork, collect_work, preview_collection
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.views.quizzes.monitor.dialogs import report_waiting
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.widgets.common import label, named
+from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
+from lms_desktop.views.widgets.tables import Column, Table
+
+
+class CollectDialog(Dialog):
+    """Lists what will be collected from whom, and how old it is. One failure does not stop the others."""
+
+    def __init__(
+        self, page: Page, roster: GradingRoster, rows: Sequence[GradingRow], *, hide_names: bool
+    ) -> None:
+        super().__init__(
+            page, "collect", _("Collect work"), _("Collect work"), page.messages, risk="visible", width=760
+        )
+        self._page = page
+        self.table: Table[CollectableWork] = Table(
+            "collect.students",
+            _("Students"),
+            [
+                Column(
+                    _("Student"), lambda work: _("Hidden") if hide_names else work.row.name, 180, strong=True
+                ),
+                Column(
+                    _("Last saved"),
+                    lambda work: (
+                        format_time_ago(work.saved_at, page.context.zone, now_ms()) if work.saved_at else ""
+                    ),
+                    150,
+                    key=lambda work: work.saved_at,
+                ),
+                Column(_("To collect"), _describe, tip=_describe),
+            ],
+            identity=lambda work: work.row.student,
+        )
+        self.table.setMinimumHeight(280)
+        self._progress = named(QProgressBar(textVisible=False), "collect.progress", _("Progress"))
+        text = _(
+            "Each student's last synced workspace becomes their submission, labelled as collected. They can "
+            "keep working, and resubmit while the assignment is open."
+        )
+        self.add(label(text, wrap=True), self.table)
+        self.add_status(self._progress)
+        self.on_submit = self._collect
+        self.submit_button.setEnabled(False)
+        self.tasks.start(self._load(roster, rows), on_error=self.show_error)
+
+    async def _load(self, roster: GradingRoster, rows: Sequence[GradingRow]) -> None:
+        preview = await preview_collection(self._page.session, roster, rows, self._show_progress)
+        self.table.set_rows(sorted(preview, key=lambda work: bool(work.skip_reason)))
+        self.submit_button.setEnabled(not all(work.skip_reason for work in preview))
+
+    def _show_progress(self, done: int, total: int) -> None:
+        self._progress.setRange(0, total)
+        self._progress.setValue(done)
+        self._progress.setVisible(done < total)
+
+    async def _collect(self) -> None:
+        session, queued, errors = self._page.session, [], []
+        due = [work for work in self.table.rows.rows if not work.skip_reason]
+        for done, work in enumerate(due, 1):
+            try:
+                queued.append((work, await collect_work(session, work)))
+                self.table.update_rows([replace(work, skip_reason=_("Collected"))])
+            except ClientError as error:
+                errors.append(replace(work, note=str(error)))
+            self._show_progress(done, len(due))
+        is_committed = (await session.status()).quorum
+        for work, item in queued:
+            try:
+                is_committed = (
+                    is_committed and (await session.wait_for_outcome(item, item.label)).state.is_settled
+                )
+            except ClientError as error:
+                errors.append(replace(work, note=str(error)))
+        if errors:
+            self.table.update_rows(errors)
+            raise InvalidInputError(
+                _("Some work could not be collected."), hint=_("See the list, then try again.")
+            )
+        if is_committed:
+            text = ngettext(
+                "Collected work from {n} student", "Collected work from {n} students", len(queued)
+            )
+            self.messages.success(text.format(n=len(queued)))
+        else:
+            report_waiting(self._page)
+
+
+def _describe(work: CollectableWork) -> str:
+    count, current = len(work.files), work.row.current_version
+    parts = [work.skip_reason or ngettext("{n} file", "{n} files", count).format(n=count), work.note]
+    if current is not None and not work.skip_reason:
+        parts.append(_("Replaces version {number}").format(number=current.number))
+    return " · ".join(filter(None, parts))

@@ -1,0 +1,114 @@
+"""Generated PDFs have the expected text in any supported script and never treat names as markup."""
+
+import re
+from pathlib import Path
+
+import pytest
+from pypdf import PdfReader
+
+from lms_desktop.client.errors import FileWriteError
+from lms_desktop.client.files import printouts
+from lms_desktop.school.people.people import Role
+
+CODE = "abacus abode acacia academy accord acorn acre"
+INVITATION = printouts.PrintableInvitation("Zoë Αθηνά Привет", "zoe", Role.STUDENT, CODE, "Lycée Łódź")
+
+
+def _pages(tmp_path: Path, data: bytes) -> list[str]:
+    path = printouts.write_file(tmp_path / "page.pdf", data)
+    return [re.sub(r"\s+", " ", page.extract_text()) for page in PdfReader(path).pages]
+
+
+@pytest.mark.parametrize(("per_page", "pages"), [(1, 5), (2, 3), (3, 2)])
+def test_invitations_are_laid_out_per_page(tmp_path: Path, per_page: int, pages: int) -> None:
+    texts = _pages(tmp_path, printouts.render_invitations([INVITATION] * 5, per_page=per_page))
+    assert len(texts) == pages
+    text = " ".join(texts)
+    assert text.count(INVITATION.code) == 5
+    assert INVITATION.name in text
+    assert INVITATION.school in text
+
+
+def test_a_name_is_text_and_never_markup(tmp_path: Path) -> None:
+    hostile = printouts.PrintableInvitation("<img src='x'/> & <para>", "x", Role.STUDENT, CODE, "<b>School")
+    (page,) = _pages(tmp_path, printouts.render_invitations([hostile]))
+    assert "<img src='x'/> & <para>" in page
+
+
+def test_recovery_kit_contains_the_key(tmp_path: Path) -> None:
+    code = "AAAAA-BBBBB-CCCCC\nDDDDD-EEEEE"
+    kit = printouts.RecoveryKitText("Lycée", "ab12cd", "Ada", "ada", "2026-01-02", code)
+    (page,) = _pages(tmp_path, printouts.render_recovery_kit(kit))
+    assert all(line in page for line in code.splitlines())
+    assert "Lycée" in page
+
+
+def test_a_receipt_carries_its_machine_readable_form(tmp_path: Path) -> None:
+    text = printouts.ReceiptText("Receipt", "K7QF-2M9X", (("SHA-256", "ab" * 32),), "Safe.")
+    path = printouts.write_file(
+        tmp_path / "r.pdf", printouts.render_receipt(text, machine_readable=b"\x01\x02raw")
+    )
+    reader = PdfReader(path)
+    assert reader.attachments[printouts.RECEIPT_ATTACHMENT] == [b"\x01\x02raw"]
+    assert "K7QF-2M9X" in reader.pages[0].extract_text()
+
+
+def test_transcript_contains_speakers_text_and_citations(tmp_path: Path) -> None:
+    text = printouts.Transcript(
+        "Questions to the tutor",
+        (("Student", "Zoë & <Co>"),),
+        (
+            printouts.TranscriptEntry("Zoë, 14:03", "Why halve?\nAnd why twice?"),
+            printouts.TranscriptEntry(
+                "Tutor", "", (("Each step halves <the> list.", "Cost, page 2"),), "Unsure."
+            ),
+        ),
+    )
+    (page,) = _pages(tmp_path, printouts.render_transcript_pdf(text))
+    plain = printouts.render_transcript_text(text).decode()
+    for expected in ("Zoë & <Co>", "Why halve?", "And why twice?", "Each step halves <the> list.", "Unsure."):
+        assert expected in page
+        assert expected in plain
+    assert plain.index("Why halve?\nAnd why twice?") < plain.index("Cost, page 2")
+
+
+def test_file_is_written_atomically(tmp_path: Path) -> None:
+    target = tmp_path / "folder" / "file.pdf"
+    printouts.write_file(target, b"first")
+    printouts.write_file(target, b"second")
+    assert target.read_bytes() == b"second"
+    assert [path.name for path in target.parent.iterdir()] == ["file.pdf"]
+    with pytest.raises(FileWriteError, match="could not be saved"):
+        printouts.write_file(target / "below a file.pdf", b"third")
+    assert target.read_bytes() == b"second"
+
+
+@pytest.mark.parametrize(
+    ("name", "safe"),
+    [
+        ("../../etc/passwd", "_.._etc_passwd"),
+        ("C:\\work\\a.pdf", "C__work_a.pdf"),
+        ("essay.pdf", "essay.pdf"),
+        ("...", "file.pdf"),
+        ("доклад 1.pdf", "доклад 1.pdf"),
+        ("a\x00b\n.pdf", "a_b_.pdf"),
+    ],
+)
+def test_user_supplied_names_cannot_become_paths(name: str, safe: str) -> None:
+    assert printouts.safe_file_name(name, fallback="file.pdf") == safe
+
+
+RECEIPT = printouts.ReceiptText("Receipt", "K7QF-2M9X", (("School", "Hill School"),), "Safe.")
+
+
+def test_the_receipt_is_found_in_the_saved_pdf() -> None:
+    saved = printouts.render_receipt(RECEIPT, machine_readable=b"\x9d receipt")
+    assert printouts.extract_receipt(saved) == b"\x9d receipt"
+    assert printouts.extract_receipt(b"\x9d receipt") == b"\x9d receipt"
+
+
+@pytest.mark.parametrize(
+    "data", [b"%PDF-1.7 no", printouts.render_invitations([], per_page=1)], ids=["damaged", "another"]
+)
+def test_other_pdfs_contain_no_receipt(data: bytes) -> None:
+    assert printouts.extract_receipt(data) is None

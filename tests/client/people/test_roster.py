@@ -1,0 +1,317 @@
+"""Importing rosters from spreadsheets, with errors reported by line number."""
+
+import io
+import tempfile
+import zipfile
+from collections.abc import Sequence
+from pathlib import Path
+
+import openpyxl
+import pytest
+
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.people.roster.columns import suggest_mapping
+from lms_desktop.client.people.roster.files import MAX_ROWS, RosterTable, read_tables
+from lms_desktop.client.people.roster.matching import identifier_hash
+from lms_desktop.client.people.roster.plan import RosterOptions, RosterPlan, plan_import
+from lms_desktop.client.people.roster.rows import read_entries
+from lms_desktop.school import limits
+from lms_desktop.school.cohorts.cohorts import CohortRow
+from lms_desktop.school.people.people import AccountRow, Role
+
+CLUSTER = bytes(32)
+
+
+def _table(data: str | bytes) -> RosterTable:
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "roster")
+        path.write_bytes(data.encode() if isinstance(data, str) else data)
+        return read_tables(path)[0]
+
+
+def _account(
+    number: int, name: str, username: str, role: Role = Role.STUDENT, sis: str = "", email: str = ""
+) -> AccountRow:
+    hashes = identifier_hash(CLUSTER, sis), identifier_hash(CLUSTER, email)
+    return AccountRow(number, name, username, role, True, 1, None, (), False, *hashes)
+
+
+def _plan(data: str | bytes, *accounts: AccountRow, cohorts: Sequence[CohortRow] = ()) -> RosterPlan:
+    return plan_import(_table(data), RosterOptions(), CLUSTER, accounts, cohorts)
+
+
+def _people(text: str, *, encoding: str = "utf-8") -> list[tuple[int, str, str]]:
+    table = _table(text.encode(encoding))
+    entries = read_entries(table, suggest_mapping(table.headings))
+    assert not any(entry.problem for entry in entries)
+    return [(entry.line, entry.name, entry.username) for entry in entries]
+
+
+def _problems(text: str, *accounts: AccountRow) -> list[tuple[int, str]]:
+    return [(row.line, row.problem) for row in _plan(text, *accounts).skipped]
+
+
+def _zip(**files: str) -> bytes:
+    data = io.BytesIO()
+    with zipfile.ZipFile(data, "w") as archive:
+        for name, text in files.items():
+            archive.writestr(f"export/{name}.csv", text)
+    return data.getvalue()
+
+
+PLAIN = [(2, "Ann Lee", "ann"), (3, "Bo Chan", "bo")]
+
+
+@pytest.mark.parametrize("separator", [",", ";", "\t"])
+@pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_separators_line_ends_and_byte_order_marks(separator: str, newline: str, encoding: str) -> None:
+    rows = [["name", "username"], ["Ann Lee", "ann"], ["Bo Chan", "bo"]]
+    text = newline.join(separator.join(row) for row in rows) + newline
+    assert _people(text, encoding=encoding) == PLAIN
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Login;Email;Full Name\nann;a@x.org;Ann Lee\nbo;b@x.org;Bo Chan",
+        "Surname,First name,Username\nLee,Ann,ann\nChan,Bo,bo",
+        "USER_NAME,given-name,family name\nANN,Ann,Lee\n bo ,Bo,  Chan ",
+    ],
+)
+def test_columns_in_any_order_and_by_their_usual_names(text: str) -> None:
+    assert _people(text) == PLAIN
+
+
+def test_roles_are_read_and_a_blank_one_is_asked_for() -> None:
+    plan = _plan("name,login,role\nA,a,Teacher\nB,b,\nC,c,ADMINISTRATOR\nD,d,cook\n")
+    assert [new.has_role and new.person.role for new in plan.new] == [
+        Role.INSTRUCTOR,
+        False,
+        Role.ADMINISTRATOR,
+    ]
+    assert plan.needs_role
+    (bad,) = plan.skipped
+    assert bad.line == 5
+    assert "role “cook” is not" in bad.problem
+
+
+def test_quoted_fields_may_contain_separators_and_newlines() -> None:
+    text = 'name,login\n"Lee, Ann ""Annie""",ann\n"Chan\nBo",bo\nZoe,zoe\n'
+    assert _people(text) == [(2, 'Lee, Ann "Annie"', "ann"), (3, "Chan Bo", "bo"), (5, "Zoe", "zoe")]
+
+
+def test_blank_rows_are_skipped() -> None:
+    assert _people("\n\nname,login\n\nAnn Lee,ann\n,\n  ,  \nBo Chan,bo\n\n") == [
+        (5, "Ann Lee", "ann"),
+        (8, "Bo Chan", "bo"),
+    ]
+
+
+def test_names_in_any_script() -> None:
+    names = ["李小龍", "محمد علي", "Đỗ Thị Hà", "Œuvré-O’Neil", "नमस्ते"]
+    text = "name,login\n" + "".join(f"{name},u{index}\n" for index, name in enumerate(names))
+    assert [name for _, name, _ in _people(text)] == names
+    assert _people("name,login\nZoe\u0308,zoe") == [(2, "Zoë", "zoe")]
+
+
+def test_duplicate_reports_the_line_of_the_first_occurrence() -> None:
+    text = "name,login\nAnn Lee,ann\nAnn Two,ANN\nBo,bo\nAnn Three,ann\n"
+    assert _problems(text, _account(1, "Robert", "bo")) == [
+        (3, "the username ann is already on line 2"),
+        (4, "the username bo belongs to Robert"),
+        (5, "the username ann is already on line 2"),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("text", "people"),
+    [
+        ('"Name (Last, First)";Login\n"Ruiz, Ana";aruiz\n', [(2, "Ana Ruiz", "aruiz")]),
+        ("Name (Last, First);Login\nRuiz, Ana;aruiz\n", [(2, "Ana Ruiz", "aruiz")]),
+        ("sep=;\nname;login\nAna Ruiz;aruiz\n", [(3, "Ana Ruiz", "aruiz")]),
+        ('\ufeff"SEP=,"\r\nname,login\r\nAna Ruiz,aruiz\r\n', [(3, "Ana Ruiz", "aruiz")]),
+        ("user_id,login_id,full_name\n50001,aruiz,Ana Ruiz\n", [(2, "Ana Ruiz", "aruiz")]),
+        ("full_name,user_id\nAna Ruiz,aruiz\n", [(2, "Ana Ruiz", "")]),
+        ('name,login\n"Ruiz, Ana",aruiz\n"Lind, Bo",bo\n', [(2, "Ana Ruiz", "aruiz"), (3, "Bo Lind", "bo")]),
+    ],
+)
+def test_common_header_variants_are_recognised(text: str, people: list[tuple[int, str, str]]) -> None:
+    assert _people(text) == people
+
+
+def test_username_without_leading_zeros_matches_existing_person() -> None:
+    rows = "name,login\nAna Ruiz,123\nBo Lind,0045\nKim,7\nKim,07\n"
+    plan = _plan(
+        rows, _account(1, "Ana Ruiz", "00123"), _account(2, "Bo Lind", "45"), _account(3, "Bo Lind", "045")
+    )
+    assert [new.person.username for new in plan.new] == ["7"]
+    assert [account.username for account in plan.unchanged] == ["00123"]
+    assert [row.line for row in plan.skipped] == [3, 5]
+
+
+@pytest.mark.parametrize(
+    "username", ["2.02101E+11", "2,02101E+11", "2E+11", "20210100124.0", '"20210100124,00"']
+)
+def test_username_mangled_by_spreadsheet_is_rejected_with_a_remedy(username: str) -> None:
+    ((_line, problem),) = _problems(f"name;login\nAna Ruiz;{username}\n")
+    assert "a spreadsheet changed the username" in problem
+    assert "Format the column as text" in problem
+
+
+def test_lms_exports_skip_placeholder_and_inactive_users() -> None:
+    def read(text: str) -> tuple[list[tuple[str, str, Role]], list[int]]:
+        preview = _plan(text.encode())
+        people = [
+            (person.name, person.username, person.role) for person in (new.person for new in preview.new)
+        ]
+        return people, [row.line for row in preview.skipped]
+
+    student, instructor = Role.STUDENT, Role.INSTRUCTOR
+    canvas = (
+        "Student,ID,SIS User ID,SIS Login ID,Section\n,,,,Manual Posting\n    Points Possible,,,,\n"
+        f'"Larsen, Mia",101,S0042,mia@example.org,7A\n"Student, Test",103,,{"3f2a9c0d" * 5},7A\n'
+    )
+    assert read(canvas) == ([("Mia Larsen", "mia@example.org", student)], [])
+    kolibri = (
+        "Database ID (UUID),Username (USERNAME),Password (PASSWORD),Full name (FULL_NAME),"
+        "User type (USER_TYPE)\n"
+        "5792,mia,*,Mia Larsen,LEARNER\n2414,tea,*,Tea Cher,CLASS_COACH\n2415,root,*,Root,SUPERUSER\n"
+    )
+    assert read(kolibri) == ([("Mia Larsen", "mia", student), ("Tea Cher", "tea", instructor)], [4])
+    moodle = (
+        "username,firstname,lastname,course1,role1,role2\nmia,Mia,Larsen,B,student,\n"
+        "tea,Tea,Cher,B,editingteacher,teacher\nbo,Bo,Lind,B,student,teacher\n"
+    )
+    assert read(moodle) == ([("Mia Larsen", "mia", student), ("Tea Cher", "tea", instructor)], [4])
+    oneroster = (
+        "sourcedId,status,enabledUser,role,username,givenName,familyName\n"
+        "u1,active,true,student,mia,Mia,Larsen\nu2,tobedeleted,true,student,gone,Left,School\n"
+        "u3,active,false,student,off,Disabled,User\nu5,active,true,guardian,mum,Mum,Larsen\n"
+    )
+    assert read(oneroster) == ([("Mia Larsen", "mia", student)], [3, 4, 5])
+
+
+def test_invalid_rows_are_explained_and_valid_rows_imported() -> None:
+    long = "x" * 300
+    text = f"name,login\n,nobody\nAnn,\nBo,b o\n{long},long\nA\0nn,nul\nZoe,zoe,,extra\nOk,ok\n"
+    preview = _plan(text.encode())
+    assert [new.person.username for new in preview.new] == ["ann", "ok"]
+    problems = {row.line: row.problem for row in preview.skipped}
+    assert problems[2] == "the name is required"
+    assert problems[4].startswith("the username must be 1 to 64 characters (a-z")
+    assert problems[5] == f"the name is longer than {limits.MAX_NAME_LENGTH} characters"
+    assert problems[6] == "the name contains an invalid character"
+    assert problems[7] == "the row has 4 columns, but the header has 2"
+
+
+@pytest.mark.parametrize(
+    ("data", "message"),
+    [
+        (b"", r"empty"),
+        (b"\xef\xbb\xbf\n \n", r"empty"),
+        (b"\nlogin\nann", r"name column is missing"),
+        (b"PK\x03\x04", r"damaged"),
+        (b"\xd0\xcf\x11\xe0", r"Save it as .xlsx"),
+        (_zip(notes="a,b"), r"no OneRoster users.csv"),
+        (_zip(manifest="propertyName,value\nfile.users,delta"), r"only changes"),
+        (b"name,login\nAnn,ann\nZo\xeb,zoe\n", r"Line 3 is not UTF-8 text.*CSV UTF-8"),
+        (b'name,login\nAnn,ann\n"Zoe,zoe\n', r"Line 3 cannot be read.*quotation marks"),
+        (b"name,login\n" + b"A,a\n" * (MAX_ROWS + 1), rf"more than {MAX_ROWS} rows"),
+        (b"name,login\n" + b"x" * 200_000 + b",x\n", r"Line 2 cannot be read"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else len(value),
+)
+def test_unusable_file_reports_location_and_remedy(data: bytes, message: str) -> None:
+    with pytest.raises(ClientError, match=message):
+        _plan(data)
+
+
+@pytest.mark.parametrize(
+    ("text", "classes"),
+    [
+        ('Nom (FULL_NAME),Inscrit (ENROLLED_IN)\nMia,"7A,Maths, set 2"', ("7A", "Maths, set 2")),
+        ('firstname,lastname,course1,type1,cohort1\nMia,L,"B,7",1,7A', ("B,7", "7A")),
+        ("Student,ID,SIS Login ID,Section\nMia,1,mia,7A and 7B\nBo,2,bo,7A", ("7A", "7B")),
+        ("Student,ID,SIS Login ID,Section\nMia,1,mia,Art and Design", ("Art and Design",)),
+        ("name,login,class\nMia,mia,7A\nMia,mia,7a|Choir", ("7A", "Choir")),
+    ],
+)
+def test_classes_are_read_in_each_system_s_notation(text: str, classes: tuple[str, ...]) -> None:
+    assert _plan(text).new[0].classes == classes
+
+
+def test_oneroster_zip_joins_roles_and_current_enrolments() -> None:
+    plan = _plan(
+        _zip(
+            users="sourcedId,givenName,familyName\nu1,Mia,L\nu2,Head,Teacher\nu3,Mum,L",
+            roles="userSourcedId,role\nu1,student\nu2,administrator\nu2,parent\nu3,guardian",
+            classes='sourcedId,title,classCode\nc1,"Art, I",A\nc2,"Art, I",B',
+            enrollments="classSourcedId,userSourcedId,endDate\nc1,u1,\nc2,u1,2001-06-01\nc2,u2,9999-01-01",
+        )
+    )
+    assert [(new.person.role, new.classes) for new in plan.new] == [
+        (Role.STUDENT, ("Art, I (A)",)),
+        (Role.INSTRUCTOR, ("Art, I (B)",)),
+    ]
+    assert plan.skipped == []
+
+
+def test_workbook_with_a_title_and_numeric_usernames() -> None:
+    book, data = openpyxl.Workbook(), io.BytesIO()
+    sheet = book.create_sheet("7A")
+    for row in (
+        ["Class list"],
+        [],
+        ["Nom", "Prénom", "Login"],
+        ["Lee", "Ann", 42],
+        ["Chan", "Bo", 20210100124.0],
+    ):
+        sheet.append(row)
+    sheet["C4"].number_format = "0000"
+    book.save(data)
+    assert [(new.person.name, new.person.username) for new in _plan(data.getvalue()).new] == [
+        ("Ann Lee", "0042"),
+        ("Bo Chan", "20210100124"),
+    ]
+
+
+def test_generated_usernames_are_valid_and_unused() -> None:
+    text = "name,email,login\nSøren O'Núñez,,\n李小龍,,\nMia A,mia@x.org,\nMia B,,mia2"
+    plan = _plan(text, _account(1, "Mia C", "mia"))
+    assert [new.person.username for new in plan.new] == ["soren.onunez", "user", "mia3", "mia2"]
+
+
+@pytest.mark.parametrize(
+    ("text", "result"),
+    [
+        ("name\nMia Larsen", "unchanged"),
+        ("name,student id\nMia Berg,0042", "changed"),
+        ("name,email\nMia Berg,home@x.org", "changed"),
+        ("name,email\nTom Larsen,home@x.org", "new"),
+        ("name,student id\nMia Larsen,43", "new"),
+        ("name,student id\nBo Chan,42", "new"),
+        ("name,login\nMax Larsen,mlarsen", "skipped"),
+        ("name,login,role\nMia Larsen,mlarsen,admin", "unchanged"),
+        ("name,login,suspended\nMia Larsen,mlarsen,1", "departed"),
+    ],
+)
+def test_renamed_people_are_told_from_siblings_and_namesakes(text: str, result: str) -> None:
+    plan = _plan(text, _account(1, "Mia Larsen", "mlarsen", sis="42", email="home@x.org"))
+    assert len(getattr(plan, result)) == 1
+
+
+def test_leavers_come_only_from_the_imported_classes() -> None:
+    names = ("stays", "moves", "typo", "left", "sings", "elsewhere")
+    accounts = [_account(number, name, name) for number, name in enumerate(names, 1)]
+    plan = _plan(
+        "name,login,class\nstays,stays,7a\nmoves,moves,7B\n#REF!,typo,7A",
+        *accounts,
+        _account(7, "teacher", "teacher", Role.INSTRUCTOR),
+        cohorts=[CohortRow(1, "7A", (1, 2, 3, 4, 5, 7), ()), CohortRow(2, "Choir", (5, 6), ())],
+    )
+    assert [(leaver.account.name, leaver.deactivate) for leaver in plan.departed] == [
+        ("left", True),
+        ("sings", False),
+    ]
+    assert [(change.joins, change.leaves) for change in plan.changed] == [(("7B",), ("7A",))]

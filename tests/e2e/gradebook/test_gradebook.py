@@ -1,0 +1,274 @@
+"""The gradebook on a real node: edits, policies, exports, reports and the life cycle of its records."""
+
+import asyncio
+import csv
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+from openpyxl import load_workbook
+from pypdf import PdfReader
+
+from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, LatePolicy
+from lms_desktop.cli import verify
+from lms_desktop.client.audit import erasure
+from lms_desktop.client.courses import copy, course, extensions, staff
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook import editing, settings
+from lms_desktop.client.gradebook.book import Gradebook
+from lms_desktop.client.gradebook.explanation import explain_items
+from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.reports import create_report
+from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.people import people
+from lms_desktop.client.recovery import changes, restorer
+from lms_desktop.client.session import Role, Session
+from lms_desktop.demo.gradebook import seed_gradebook
+from lms_desktop.i18n import set_language
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.gradebook.gradebook import ManualColumn
+from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
+from tests.client import pdfs
+from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, eventually, new_assignment, submit_file
+from tests.support.orphans import abandoned_history, session_at
+
+
+async def load(room: Classroom, session: Session | None = None) -> Gradebook:
+    return await load_gradebook(session or room.instructor, course=room.course)
+
+
+async def percents(room: Classroom, session: Session | None = None) -> list[int | None]:
+    return [line.percent for line in (await load(room, session)).lines]
+
+
+async def paste(room: Classroom, text: str, column: int = 0, **options: Any) -> int:
+    """Paste at the first row and return the number of changed cells."""
+    edits = [
+        edit for edit in editing.parse_paste(await load(room), text, row=0, column=column) if edit.is_change
+    ]
+    assert await editing.save_edits(room.instructor, course=room.course, edits=edits, **options) == []
+    return len(edits)
+
+
+async def release(room: Classroom, assignment: int) -> None:
+    await grades.release_grades(
+        room.instructor, preview=await grades.preview_release(room.instructor, assignment=assignment)
+    )
+
+
+async def add_column(room: Classroom, title: str = "Oral") -> int:
+    return await settings.save_manual_column(
+        room.instructor, course=room.course, column=ManualColumn(title, 1000)
+    )
+
+
+async def set_scheme(room: Classroom, scheme: GradingScheme) -> None:
+    await settings.save_scheme(room.instructor, course=room.course, scheme=scheme, replaces=None)
+
+
+def test_late_missing_and_exempt_work(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        mia, instructor = classroom.students[0], classroom.instructor
+        overdue = await new_assignment(classroom, due_in_ms=-DAY_MS - HOUR_MS)
+        await submit_file(mia, overdue, pdfs.sample(tmp_path))
+        await set_scheme(classroom, GradingScheme(late=LatePolicy(1000), missing_as_zero=True))
+        await paste(classroom, "18")
+        assert (await load(classroom, mia)).lines[0].cells[0].record is None, "drafts are hidden"
+        await release(classroom, overdue)
+        assert (await percents(classroom), await percents(classroom, mia)) == ([7000, 0], [7000])
+        book = await load(classroom)
+        assert [explain_items(book, line)[0].note for line in book.lines] == [
+            "2 days late: 18 − 4",
+            "Missing",
+        ]
+        await paste(classroom, "\nex")
+        await extensions.grant_extension(
+            instructor, assignment=overdue, students=[mia.person.number], due_ms=await mia.now_ms(), reason=""
+        )
+        assert (await percents(classroom), await percents(classroom, mia)) == ([9000, None], [9000])
+
+    asyncio.run(scenario())
+
+
+def test_interrupted_paste_can_be_repeated_and_keeps_feedback(classroom: Classroom) -> None:
+    def crash(done: int) -> None:
+        if done == 2:
+            raise InterruptedError
+
+    async def scenario() -> None:
+        instructor, assignment = classroom.instructor, classroom.assignment
+        row = (await grades.load_grading_roster(instructor, assignment=assignment)).rows[0]
+        await grades.save_grade_draft(instructor, assignment=assignment, row=row, points=1, feedback="Good")
+        await add_column(classroom)
+        with pytest.raises(InterruptedError):
+            await paste(classroom, "7,5\t1\n8\t2\n", on_progress=crash)
+        assert [await paste(classroom, "7,5\t1\n8\t2\n") for _again in range(2)] == [2, 0]
+        saved = (await grades.load_grading_roster(instructor, assignment=assignment)).rows[0].saved_grade
+        assert saved is not None
+        assert (saved.points, saved.feedback) == (750, "Good")
+        for invalid in ("21\n-1", "=A1\n1,500", "mia\t1\nLarsen, Mia\t2"):
+            assert await paste(classroom, invalid) == 0
+        for too_large in ("1\n2\n3", "1\t2\t3\t4"):
+            with pytest.raises(InvalidInputError, match="do not fit"):
+                await paste(classroom, too_large)
+
+    asyncio.run(scenario())
+
+
+def test_assistant_edits_their_group_but_not_unseen_grades_or_overrides(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        invitation = await people.add_person(
+            classroom.admin, person=people.NewPerson("tom", "Tom", Role.INSTRUCTOR)
+        )
+        tom = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+        await staff.save_group(
+            classroom.instructor,
+            course=classroom.course,
+            group=None,
+            title="Monday",
+            students=(classroom.students[0].person.number,),
+            assistants=(tom.person.number,),
+        )
+        await add_column(classroom)
+        stale = editing.parse_paste(await load(classroom, tom), "1\t2\t3", row=0, column=0)
+        await paste(classroom, "5\t6")
+        failed = await editing.save_edits(tom, course=classroom.course, edits=stale)
+        assert ["has just changed" in edit.error for edit in failed] == [True, True, False]
+        fresh = editing.parse_paste(await load(classroom, tom), "2", row=0, column=1)
+        assert await editing.save_edits(tom, course=classroom.course, edits=fresh) == []
+        (line,) = (await load(classroom, tom)).lines
+        assert [cell.latest.points for cell in line.cells] == [500, 200, None]
+
+    asyncio.run(scenario())
+
+
+def test_records_follow_a_first_sign_in_a_key_reset_a_copy_and_an_erasure(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        instructor, school = classroom.instructor, classroom.school
+        invitation = await people.add_person(
+            classroom.admin, person=people.NewPerson("al", "Al", Role.STUDENT)
+        )
+        (account,) = (row for row in await people.list_accounts(classroom.admin) if row.name == "Al")
+        number = account.person
+        await course.enrol(instructor, course=classroom.course, students=(number,))
+        item = await add_column(classroom)
+        await set_scheme(
+            classroom, GradingScheme(rules=(GradeItemRule(classroom.assignment, None), GradeItemRule(item)))
+        )
+        await paste(classroom, "6\t65\n7", column=1)
+        assert await editing.release_manual_grades(instructor, course=classroom.course, item=item) == (
+            1,
+            ["Al"],
+        )
+        al = await school.first_sign_in(school.nodes[0], invitation)
+        for column, expected in ((item, 6000), (0, 6500)):
+            await editing.release_manual_grades(instructor, course=classroom.course, item=column)
+            assert await percents(classroom, al) == [expected]
+
+        al = await school.first_sign_in(school.nodes[0], await people.reinvite(instructor, person=account))
+        assert (await load(classroom, al)).lines[0].unreadable
+        await Rewrapper(instructor).run()
+        (line,) = (await load(classroom, al)).lines
+        assert (line.percent, line.total and line.total.percent) == (6500, 6000)
+
+        plan = await copy.preview_copy(instructor, course=classroom.course, days=365)
+        copied, _result = await copy.copy_course(instructor, plan=plan, content=Course("Next", "N", ""))
+        work, oral = (await load_gradebook(instructor, course=copied)).items
+        assert (work.rule.category, oral.title, oral.id) == (None, "Oral", item)
+
+        content = await erasure.find_personal_content(classroom.admin, person=number)
+        await erasure.erase(classroom.admin, entries=content.own, reason="Left")
+        assert await percents(classroom) == [None, 7000, None]
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.slow
+def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        async with abandoned_history(classroom):
+            await seed_gradebook(
+                classroom.instructor, classroom.course, [classroom.students[0].person.number]
+            )
+            await paste(classroom, "\n55%", column=2)
+            await editing.release_manual_grades(classroom.instructor, course=classroom.course, item=0)
+        session = await session_at(classroom.school, classroom.school.nodes[0], "omar")
+        await eventually(lambda: changes.count_lost_changes(session))
+        assert await restorer.restore_changes(session, (await changes.load_lost_changes(session)).own) == {}
+        assert await percents(classroom, session) == [8000, 5500]
+        assert (await load(classroom, session)).scheme.weighted
+
+    asyncio.run(scenario())
+
+
+def test_exports(classroom: Classroom, tmp_path: Path, request: pytest.FixtureRequest) -> None:
+    async def export_all() -> None:
+        await add_column(classroom, "=Oral")
+        await paste(classroom, "7,5\t10\nEX")
+        await release(classroom, classroom.assignment)
+        set_language("fr")
+        for layout in GradebookFormat:
+            await export_gradebook(await load(classroom), tmp_path / f"book.{layout}", layout)
+
+    def rows(layout: str, delimiter: str = ",") -> list[list[str]]:
+        return list(
+            csv.reader((tmp_path / f"book.{layout}").read_text("utf-8-sig").splitlines(), delimiter=delimiter)
+        )
+
+    request.addfinalizer(lambda: set_language("en"))
+    asyncio.run(export_all())
+    assert rows("canvas")[0][:5] == ["Student", "ID", "SIS User ID", "SIS Login ID", "Section"]
+    assert rows("canvas")[1:] == [
+        ["    Points Possible", "", "", "", "", "20", "10"],
+        ["Mia Larsen", "", "", "mia", "", "7.5", ""],
+        ["Yusuf Demir", "", "", "yusuf", "", "EX", ""],
+    ]
+    assert rows("moodle")[1:] == [["mia", "Mia Larsen", "7.5", ""], ["yusuf", "Yusuf Demir", "", ""]]
+    assert rows("csv", ";")[1][2:5] == ["7,5", "10", "37,5"]
+    sheet = load_workbook(tmp_path / "book.xlsx", data_only=True).worksheets[0]
+    assert [sheet[cell].value for cell in ("D1", "C2", "D2", "E2", "C3")] == [
+        "=Oral (10)",
+        7.5,
+        10,
+        37.5,
+        "EX",
+    ]
+
+
+def test_only_an_unchanged_report_from_a_current_instructor_verifies(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    path, (node,), mia = tmp_path / "report.pdf", classroom.school.nodes, classroom.students[0]
+
+    def status(content: bytes) -> int:
+        path.write_bytes(content)
+        return verify.main([str(path), "--data", str(node.data)])
+
+    async def report_by(session: Session) -> bytes:
+        book = await load(classroom)
+        return await create_report(session, book, book.lines[0])
+
+    asyncio.run(seed_gradebook(classroom.instructor, classroom.course, [mia.person.number]))
+    report = asyncio.run(report_by(classroom.instructor))
+    assert status(report) == verify.EXIT_VALID
+    assert "80% (B)" in PdfReader(path, strict=True).pages[0].extract_text()
+    forged = replace(GradeReport.extract(report), summary=()).sign(mia.cluster_id, mia.keys.signing)
+    for invalid in (
+        report.replace(b"Grade report", b"Grade retort"),
+        report + b"\n% an incremental update",
+        forged.append_to(report.partition(REPORT_MARKER)[0]),
+        asyncio.run(report_by(mia)),
+    ):
+        assert status(invalid) == verify.EXIT_INVALID
+    assert status(asyncio.run(report_by(classroom.admin))) == verify.EXIT_UNVERIFIABLE
+    node.stop()
+    assert status(report) == verify.EXIT_VALID
+
+
+@pytest.mark.parametrize("text", ["A", "A 101\nF 0", "A 90\na 0", "A 90\nB 90\nF 0", "A 90\nB 80"])
+def test_invalid_scale_is_rejected(text: str) -> None:
+    with pytest.raises(InvalidInputError):
+        settings.parse_scale(text)

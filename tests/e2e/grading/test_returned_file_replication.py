@@ -1,0 +1,54 @@
+"""Returned files are replicated like submissions."""
+
+import asyncio
+from pathlib import Path
+
+from lms_desktop.client.encryption import FeedbackFiles
+from lms_desktop.client.files import preflight
+from lms_desktop.client.grading import grades, returned_files
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.school.grading.grades import get_grade_file
+from tests.client import pdfs
+from tests.e2e.lab import Classroom, eventually, has_blob, new_assignment, read_single_file, submit_file
+
+
+def test_returned_file_reaches_all_storage_nodes_and_opens_on_another_machine(
+    lab: Classroom, tmp_path: Path
+) -> None:
+    async def run() -> None:
+        staff, student, assignment = lab.instructor, lab.students[0], await new_assignment(lab)
+        await submit_file(student, assignment, pdfs.sample(tmp_path))
+        annotated = pdfs.unique(tmp_path, "annotated.pdf", 3)
+
+        async def arrived() -> grades.GradingRow | None:
+            rows = (await grades.load_grading_roster(staff, assignment=assignment)).rows
+            return next((row for row in rows if row.current_version is not None), None)
+
+        row = await eventually(arrived)
+        checked = await preflight.inspect_file(annotated)
+        file = await returned_files.upload_returned_files(
+            staff, assignment=assignment, row=row, files=[checked]
+        )
+        await grades.save_grade_draft(
+            staff, assignment=assignment, row=row, points=1000, feedback="See the file.", returned=file
+        )
+        await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=assignment))
+        returned = await eventually(lambda: _returned(student, assignment))
+        assert (
+            await read_single_file(await returned_files.open_returned_files(student, returned))
+            == annotated.read_bytes()
+        )
+        (file_row,) = await staff.query(get_grade_file, file.file)
+
+        async def is_replicated() -> bool:
+            return all(has_blob(machine, file_row.manifest) for machine in lab.school.nodes)
+
+        assert await eventually(is_replicated)
+
+    asyncio.run(run())
+
+
+async def _returned(student: Session, assignment: int) -> FeedbackFiles | None:
+    page = await load_assignment_details(student, assignment=assignment)
+    return page.grade.content.returned if page.grade is not None else None

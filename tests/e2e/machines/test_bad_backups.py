@@ -1,0 +1,244 @@
+"""Restoring a corrupt, truncated, forged or incompatible backup fails clearly and changes nothing."""
+
+import asyncio
+import shutil
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.backup import folder as folders
+from lms_desktop.backup import format as layout
+from lms_desktop.backup.format import BackupIndex, BackupPart, PartKind
+from lms_desktop.client import signin
+from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError, NodeRequestError
+from lms_desktop.client.machines import restore, setup
+from lms_desktop.client.machines.setup import SetupStage
+from lms_desktop.client.people.people import add_person
+from lms_desktop.config import Provisioning, Seed
+from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
+from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
+from lms_desktop.protocol.local import JoinSchool, RestoreEntries, StartRestore
+from lms_desktop.trust.keyring import RecoveryKey
+from lms_desktop.trust.primitives import SigningKey
+from lms_desktop.wire import encode
+from tests.e2e.machines.test_restore import back_up
+from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.templates import Template, Templates
+
+UNKNOWN_SIGNER = SigningKey(bytes([8]) * 32)
+
+
+async def _bootstrap_and_back_up(school: DemoSchool) -> str:
+    """Return the recovery key."""
+    admin = await school.create_cluster()
+    await add_person(admin, person=INSTRUCTOR)
+    (school.folder / "share").mkdir()
+    await back_up(admin, school.folder / "share")
+    return read_recovery_key(school.folder / "recovery-kit.pdf")
+
+
+@dataclass
+class Backup:
+    """A valid backup, its credentials and a fresh machine to restore it on."""
+
+    share: Path
+    key: str
+    passphrase: str
+    machine: DemoNode
+
+    def restore_from(self, share: Path, key: str | None = None) -> restore.RestoreResult:
+        async def run() -> restore.RestoreResult:
+            return await restore.restore_school(
+                self.machine.link,
+                backup=list_path(share),
+                recovery_key=key or self.key,
+                username="ines",
+                passphrase=self.passphrase,
+                on_progress=lambda done, total: None,
+            )
+
+        return asyncio.run(run())
+
+
+@pytest.fixture
+def valid_backup(templates: Templates, tmp_path: Path) -> Iterator[Backup]:
+    with templates.copy(Template("backed-up", _bootstrap_and_back_up)) as (school, key):
+        share, passphrase = school.folder / "share", school.people[0].passphrase
+    (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
+    try:
+        asyncio.run(machine.restart())
+        yield Backup(share, key, passphrase, machine)
+    finally:
+        machine.close()
+
+
+def stage(machine: DemoNode) -> SetupStage:
+    async def run() -> SetupStage:
+        return (await setup.get_setup_status(machine.link)).stage
+
+    return asyncio.run(run())
+
+
+def list_path(share: Path) -> Path:
+    return next(share.glob("*/*.list"))
+
+
+def truncate_list(share: Path, _key: RecoveryKey) -> None:
+    path = list_path(share)
+    path.write_bytes(path.read_bytes()[:-100])
+
+
+def bump_format_version(share: Path, _key: RecoveryKey) -> None:
+    path = list_path(share)
+    path.write_bytes(path.read_bytes().replace(b"LMS backup 1", b"LMS backup 3", 1))
+
+
+def flip_bit(share: Path, _key: RecoveryKey) -> None:
+    victim = next(share.glob("*/parts/*/*"))
+    data = victim.read_bytes()
+    victim.write_bytes(data[:-1] + bytes([data[-1] ^ 1]))
+
+
+def delete_part(share: Path, _key: RecoveryKey) -> None:
+    next(share.glob("*/parts/*/*")).unlink()
+
+
+def rewrite(
+    share: Path, key: RecoveryKey, change: Callable[[BackupIndex, bytes], bytes], signer: SigningKey
+) -> None:
+    """Forge a backup as a holder of the recovery key could: change its entries and sign it again."""
+    path = list_path(share)
+    backup = folders.read_index(path)
+    header = backup.header
+    (part,) = [part for part in backup.parts if part.kind is PartKind.ENTRIES]
+    content = change(backup, folders.read_decrypted_part(path.parent, header, part, key.encryption))
+    encrypted = layout.encrypt_part(header.recovery_public, header.cluster_id, part.kind, part.name, content)
+    other = BackupPart(part.kind, part.name, layout.part_hash(encrypted), len(encrypted))
+    target = folders.part_path(path.parent, other.hash)
+    target.parent.mkdir(exist_ok=True)
+    target.write_bytes(encrypted)
+    parts = [other if existing == part else existing for existing in backup.parts]
+    path.write_bytes(layout.encode_index(replace(header, machine_public=signer.public), parts, signer))
+
+
+def sign_with_unknown_key(share: Path, key: RecoveryKey) -> None:
+    rewrite(share, key, lambda backup, content: content, UNKNOWN_SIGNER)
+
+
+def alter_last_entry(share: Path, key: RecoveryKey) -> None:
+    def change(backup: BackupIndex, content: bytes) -> bytes:
+        batch = layout.decode_entries(content)
+        *rows, last = batch.entries
+        other = replace(last, payload=last.payload[:-1] + bytes([last.payload[-1] ^ 1]))
+        return encode(replace(batch, entries=(*rows, other)))
+
+    rewrite(share, key, change, UNKNOWN_SIGNER)
+
+
+def drop_last_entry(share: Path, key: RecoveryKey) -> None:
+    def change(backup: BackupIndex, content: bytes) -> bytes:
+        batch = layout.decode_entries(content)
+        return encode(replace(batch, entries=batch.entries[:-1]))
+
+    rewrite(share, key, change, UNKNOWN_SIGNER)
+
+
+def drop_first_entry(share: Path, key: RecoveryKey) -> None:
+    def change(backup: BackupIndex, content: bytes) -> bytes:
+        batch = layout.decode_entries(content)
+        return encode(replace(batch, first=batch.first + 1, entries=batch.entries[1:]))
+
+    rewrite(share, key, change, UNKNOWN_SIGNER)
+
+
+@pytest.mark.parametrize(
+    ("corrupt", "error", "message"),
+    [
+        (truncate_list, InvalidFileError, "damaged"),
+        (bump_format_version, InvalidFileError, "newer"),
+        (flip_bit, InvalidFileError, "damaged"),
+        (delete_part, InvalidFileError, "missing"),
+        (sign_with_unknown_key, InvalidFileError, "not made by one of the school's computers"),
+        (alter_last_entry, InvalidFileError, "do not match its index"),
+        (drop_last_entry, InvalidFileError, "do not match its index"),
+        (drop_first_entry, NodeRequestError, "Entry 1 is missing"),
+    ],
+)
+def test_invalid_backup_is_rejected(
+    valid_backup: Backup,
+    tmp_path: Path,
+    corrupt: Callable[[Path, RecoveryKey], None],
+    error: type[ClientError],
+    message: str,
+) -> None:
+    share = tmp_path / "share"
+    shutil.copytree(valid_backup.share, share)
+    corrupt(share, RecoveryKey.parse(valid_backup.key))
+    with pytest.raises(error, match=message):
+        valid_backup.restore_from(share)
+    assert stage(valid_backup.machine) is SetupStage.NO_SCHOOL
+    assert valid_backup.restore_from(valid_backup.share).epoch == 2, (
+        "the failed attempt does not block the next one"
+    )
+
+
+def test_recovery_key_of_another_school_is_rejected(valid_backup: Backup) -> None:
+    with pytest.raises(InvalidInputError, match="different school"):
+        valid_backup.restore_from(valid_backup.share, RecoveryKey.generate().text)
+    assert stage(valid_backup.machine) is SetupStage.NO_SCHOOL
+
+
+def test_restore_can_be_retried_after_a_node_crash(
+    valid_backup: Backup,
+) -> None:
+    backup = folders.read_index(list_path(valid_backup.share))
+    school, key = list_path(valid_backup.share).parent, RecoveryKey.parse(valid_backup.key).encryption
+
+    async def crash_during_restore() -> None:
+        link = valid_backup.machine.link
+        await link.call(StartRestore())
+        for part in backup.parts:
+            if part.kind is PartKind.ENTRIES:
+                content = folders.read_decrypted_part(school, backup.header, part, key)
+                reached = await link.call(RestoreEntries(content))
+                assert await link.call(RestoreEntries(content)) == reached, "requests must be idempotent"
+        file = Provisioning(bytes(32), (Seed("127.0.0.1", 1, 2, bytes(32)),), bytes(32))
+        with pytest.raises(NodeRequestError, match="being restored"):
+            await link.call(JoinSchool(file.to_json()))
+        valid_backup.machine.kill()
+        await valid_backup.machine.restart()
+
+    asyncio.run(crash_during_restore())
+    assert stage(valid_backup.machine) is SetupStage.NO_SCHOOL
+    assert valid_backup.restore_from(valid_backup.share).epoch == 2
+    assert stage(valid_backup.machine) is SetupStage.READY
+
+
+def test_restored_school_can_be_backed_up_and_restored_again(valid_backup: Backup, tmp_path: Path) -> None:
+    """The second backup's log spans two epochs."""
+    valid_backup.restore_from(valid_backup.share)
+    share = tmp_path / "share"
+    share.mkdir()
+    (third,) = create_demo_nodes(tmp_path / "third", ("O",))
+
+    async def run() -> None:
+        admin = await signin.sign_in(
+            valid_backup.machine.link,
+            username="ines",
+            passphrase=valid_backup.passphrase,
+            user_data=valid_backup.machine.user_data,
+        )
+        await back_up(admin, share)
+        third.start()
+        await third.wait_until_ready()
+
+    asyncio.run(run())
+    valid_backup.machine = third
+    try:
+        assert valid_backup.restore_from(share).epoch == 3
+        assert stage(third) is SetupStage.READY
+    finally:
+        third.close()

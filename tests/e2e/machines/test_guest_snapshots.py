@@ -1,0 +1,81 @@
+"""A guest that starts from a snapshot does everything but recovery and backups."""
+
+import asyncio
+import sys
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.backup.errors import BackupError
+from lms_desktop.client.audit.erasure import erase
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.machines import machines
+from lms_desktop.client.submissions.receipts import fetch_raw_receipt
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.client.tutor import tutor
+from lms_desktop.client.tutor.conversations import decrypt_own_exchanges
+from lms_desktop.config import PROVISIONING_FILE
+from lms_desktop.demo.nodes import create_demo_nodes
+from lms_desktop.demo.school import DemoSchool
+from lms_desktop.node.backup.source import LedgerSource
+from lms_desktop.protocol.local import GetRecoveryPreview, ItemState
+from lms_desktop.school.tutor.tutor import list_author_exchanges
+from tests.client import pdfs
+from tests.e2e.lab import create_classroom, eventually, sign_in, submit_file
+from tests.e2e.machines.test_guest_machines import boot
+
+pytestmark = pytest.mark.slow
+
+
+def test_guest_reads_and_erases_what_predates_its_snapshot(tmp_path: Path) -> None:
+    school = DemoSchool(tmp_path / "school", ("A",))
+    (voter,), (guest,) = school.nodes, create_demo_nodes(tmp_path / "guest", ("G",))
+    voter.command = sys.executable, "-m", "tests.node.launch_snapshots", "10", "0"
+
+    async def is_in_step() -> bool:
+        return (await guest.status()).digest == (await voter.status()).digest
+
+    async def run() -> None:
+        classroom = await create_classroom(school)
+        (student,), course = classroom.students, classroom.course
+        await submit_file(student, classroom.assignment, pdfs.sample(tmp_path), until=ItemState.ACCEPTED)
+        for text in ("What is a triangle?", "What is a circle?"):
+            async for _ in tutor.ask(
+                student, course=course, conversation=tutor.new_conversation_id(), text=text
+            ):
+                pass
+        arguments = student.person.number, course, 0
+        expected = await decrypt_own_exchanges(
+            student, await student.query(list_author_exchanges, *arguments)
+        )
+        guest.data.mkdir(parents=True, exist_ok=True)
+        await machines.create_provisioning_file(
+            classroom.admin, destination=guest.data / PROVISIONING_FILE, guests=True
+        )
+        await boot(guest)
+        await eventually(is_in_step)
+
+        student = await sign_in(school, student.person.username, guest)
+        rows = await student.query(list_author_exchanges, *arguments)
+        assert [row.ciphertext for row in rows] == [b"", b""]
+        assert await decrypt_own_exchanges(student, rows) == expected
+        (version,) = (await load_assignment_details(student, assignment=classroom.assignment)).versions
+        await fetch_raw_receipt(student, version)
+
+        await erase(classroom.admin, entries=[rows[1].position], reason="Requested")
+        await eventually(is_in_step)
+        assert not (await guest.status()).alarms
+        with pytest.raises(BackupError, match="guest"):
+            LedgerSource(guest.data, 0)
+
+        voter.kill()
+        guest.kill()
+        await guest.restart()
+        (offline,) = await decrypt_own_exchanges(student, rows[:1])
+        assert "could not be downloaded" in offline.error
+        with pytest.raises(NodeRequestError, match="guest computer"):
+            await guest.link.call(GetRecoveryPreview(classroom.admin.person.number))
+
+    with closing(school), closing(guest):
+        asyncio.run(run())

@@ -1,0 +1,54 @@
+"""A question bank survives a backup and restore."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.assessment.items import item_image
+from lms_desktop.client import signin
+from lms_desktop.client.machines import restore
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.demo.nodes import create_demo_nodes
+from tests.e2e.lab import Classroom
+from tests.e2e.machines.test_restore import back_up
+from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.quiz_items import ITEMS
+
+
+@pytest.mark.slow
+def test_questions_and_images_are_restored_on_a_new_machine(classroom: Classroom, tmp_path: Path) -> None:
+    image = item_image(bytes(100_000), ".png")
+    items = [ITEMS["numeric"], replace(ITEMS["essay"], text=f"![]({image.name})", images=(image,))]
+    passphrases = {person.username: person.passphrase for person in classroom.school.people}
+    (share := tmp_path / "share").mkdir()
+    (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
+
+    async def run(backup: Path) -> None:
+        await machine.restart()
+        await restore.restore_school(
+            machine.link,
+            backup=backup,
+            recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
+            username="ines",
+            passphrase=passphrases["ines"],
+            on_progress=lambda done, total: None,
+        )
+        omar = await signin.sign_in(
+            machine.link, username="omar", passphrase=passphrases["omar"], user_data=machine.user_data
+        )
+        bank = ItemBank(omar, classroom.course)
+        await bank.load()
+        assert set(bank.items.values()) == set(items)
+
+    async def fill_and_back_up() -> None:
+        for item in items:  # one inline batch and one blob
+            await ItemBank(classroom.instructor, classroom.course).add([item])
+        await back_up(classroom.admin, share)
+
+    try:
+        asyncio.run(fill_and_back_up())
+        asyncio.run(run(next(share.glob("*/*.list"))))
+    finally:
+        machine.close()

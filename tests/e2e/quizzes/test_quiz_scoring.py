@@ -1,0 +1,119 @@
+"""Marks and reviews on a real node: key resets, erasure and disaster recovery."""
+
+import asyncio
+from unittest.mock import AsyncMock
+
+import pytest
+
+from lms_desktop.assessment.attempt_scores import ResponseMark
+from lms_desktop.client.audit import erasure
+from lms_desktop.client.errors import CommandRejectedError
+from lms_desktop.client.grading import quiz_scoring
+from lms_desktop.client.grading.grades import preview_release, release_grades
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.people import people
+from lms_desktop.client.quizzes import collecting
+from lms_desktop.client.quizzes.attempt import start_attempt
+from lms_desktop.client.quizzes.review import load_own_review
+from lms_desktop.client.records import load_records
+from lms_desktop.client.recovery import changes, restorer
+from lms_desktop.client.session import Session
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.people import list_accounts
+from lms_desktop.school.quizzes.quiz_records import QuizMark, QuizReview
+from lms_desktop.school.quizzes.quizzes import QuizRow
+from tests.e2e.lab import Classroom, eventually
+from tests.support.exams import open_exam, write_essay
+from tests.support.orphans import abandoned_history, session_at
+from tests.support.quiz_items import sample_quiz
+
+
+async def submit_essay(room: Classroom) -> QuizRow:
+    quiz = await open_exam(room.instructor, room.course, key=sample_quiz("essay"))
+    attempt = await start_attempt(room.students[0], quiz.assignment)
+    write_essay(attempt, "tilt")
+    await room.students[0].wait_for_outcome(await attempt.submit(), "")
+    return quiz
+
+
+async def grade_and_release(room: Classroom, quiz: QuizRow) -> QuizScorer:
+    staff, scorer = room.instructor, QuizScorer(room.instructor, quiz.assignment)
+    (attempt,) = (await scorer.load()).all_counted().values()
+    await scorer.save_mark(attempt, attempt.responses[0].response, ResponseMark(150, "Why?"))
+    assert await scorer.score()
+    await release_grades(staff, preview=await preview_release(staff, assignment=quiz.assignment))
+    await eventually(lambda: load_records(room.students[0], QuizReview, course=room.course))
+    return scorer
+
+
+async def reviewed(student: Session, quiz: QuizRow) -> tuple[int | None, str]:
+    (essay,) = (await load_own_review(student, quiz)).responses
+    return essay.points, essay.result.comment
+
+
+def test_results_follow_a_key_reset_and_stay_erased(classroom: Classroom) -> None:
+    async def run() -> None:
+        quiz, admin = await submit_essay(classroom), classroom.admin
+        scorer = await grade_and_release(classroom, quiz)
+        (account,) = [row for row in await admin.query(list_accounts) if row.username == "mia"]
+        student = await classroom.school.first_sign_in(
+            classroom.school.nodes[0], await people.reinvite(admin, person=account)
+        )
+        await Rewrapper(classroom.instructor).run()
+        assert await reviewed(student, quiz) == (150, "Why?")
+        assert [attempt.total for attempt in (await scorer.load(reread=True)).all_counted().values()] == [150]
+        content = await erasure.find_personal_content(admin, person=account.person)
+        await erasure.erase(admin, entries=content.own, reason="Asked", person=account.person)
+        await scorer.score()
+        assert not (await scorer.load()).all_counted()
+        assert not await load_records(classroom.instructor, QuizMark, course=quiz.course)
+        assert not await load_records(classroom.instructor, QuizReview, course=quiz.course)
+
+    asyncio.run(run())
+
+
+def test_results_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) -> None:
+    async def run() -> None:
+        quiz, school = await submit_essay(classroom), classroom.school
+        async with abandoned_history(classroom):
+            await grade_and_release(classroom, quiz)
+        staff = await session_at(school, school.nodes[0], classroom.instructor.person.username)
+        await eventually(lambda: changes.count_lost_changes(staff))
+        assert await restorer.restore_changes(staff, (await changes.load_lost_changes(staff)).own) == {}
+        assert await load_records(staff, QuizMark, course=quiz.course)
+        assert await reviewed(await session_at(school, school.nodes[0], "mia"), quiz) == (150, "Why?")
+
+    asyncio.run(run())
+
+
+def test_a_mark_never_applies_to_another_question(
+    classroom: Classroom, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(quiz_scoring, "keyed_hash", lambda *_parts: bytes(32))
+
+    async def run() -> None:
+        student = classroom.students[0]
+        quiz = await open_exam(classroom.instructor, classroom.course, key=sample_quiz("essay", "numeric"))
+        await student.wait_for_outcome(await (await start_attempt(student, quiz.assignment)).submit(), "")
+        results = await (await grade_and_release(classroom, quiz)).load()
+        assert [attempt.total for attempt in results.all_counted().values()] == [150]
+
+    asyncio.run(run())
+
+
+def test_a_rejected_fork_does_not_stop_scoring(classroom: Classroom, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def run() -> None:
+        staff = classroom.instructor
+        quiz = await open_exam(staff, classroom.course, key=sample_quiz("essay"))
+        attempt = await start_attempt(classroom.students[0], quiz.assignment)
+        await attempt.save()
+        await collecting.collect_attempts(staff, quiz, await collecting.load_attempt_histories(staff, quiz))
+        write_essay(attempt, "afterwards")
+        await attempt.save()
+        submit = AsyncMock(side_effect=CommandRejectedError(Outcome.QUOTA_EXCEEDED, "Full"))
+        monkeypatch.setattr(collecting, "submit_answers", submit)
+        assert await (await grade_and_release(classroom, quiz)).score(reread=True)
+        assert submit.await_count == 1
+
+    asyncio.run(run())

@@ -1,0 +1,123 @@
+"""Students' work survives a recovery, whichever orphaned commands it depends on."""
+
+import asyncio
+from pathlib import Path
+
+from lms_desktop.client.courses import course, drafts, extensions
+from lms_desktop.client.recovery import restorer
+from lms_desktop.client.session import Session
+from lms_desktop.protocol.local import ItemState, OutboxItem
+from lms_desktop.school.courses.assignments import Assignment, get_assignment
+from lms_desktop.school.courses.materials import Material, Solutions, list_materials
+from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode, list_stored_tutor_settings
+from tests.e2e.lab import DAY_MS, WAIT_S, Classroom, eventually, submit_file, temporary_classroom
+from tests.e2e.recovery.test_orphans import wait_for_lost_changes
+from tests.support.orphans import abandoned_history, session_at
+
+
+async def essay(staff: Session) -> Assignment:
+    return Assignment("Essay", "Write.", None, await staff.now_ms() + DAY_MS, staff.zone, 2000)
+
+
+async def submit_essay(classroom: Classroom, assignment: int) -> OutboxItem:
+    path = classroom.school.folder / "essay.txt"
+    path.write_text("my essay")
+    return await submit_file(classroom.students[0], assignment, path)
+
+
+async def assert_resubmitted(classroom: Classroom, item: OutboxItem) -> None:
+    student = classroom.students[0]
+    (current,) = (other for other in await student.outbox() if other.key == item.key)
+    assert (await student.wait_for_state(current, until=ItemState.ACCEPTED, timeout_s=WAIT_S)).code == 0
+
+
+def test_a_scheduled_test_returns_with_its_work_solutions_and_tutor_setting(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with temporary_classroom(tmp_path) as classroom:
+            staff = classroom.instructor
+            async with abandoned_history(classroom):
+                content = await essay(staff)
+                first = (await drafts.save_draft(staff, course=classroom.course, content=content)).record_id
+                await staff.send(
+                    TutorConfigure(classroom.course, first, None, TutorMode.OFF, None, None, None, ""),
+                    label="",
+                )
+                (draft,) = await drafts.list_drafts(staff, course=classroom.course)
+                now = await staff.now_ms()
+                test = (
+                    await drafts.save_draft(
+                        staff, course=classroom.course, content=content, publish_at=now, draft=draft
+                    )
+                ).record_id
+                copied = (
+                    await drafts.copy_as_draft(
+                        staff, course=classroom.course, content=content, publish_at=now
+                    )
+                ).record_id
+                await eventually(lambda: staff.query(get_assignment, copied))
+                items = [await submit_essay(classroom, assignment) for assignment in (test, copied)]
+                await extensions.grant_extension(
+                    staff,
+                    assignment=copied,
+                    students=[items[0].author],
+                    due_ms=content.due + DAY_MS,
+                    reason="Ill",
+                )
+                answers = Material("Answered", text="42", solutions=Solutions(copied))
+                await drafts.publish(staff, course=classroom.course, content=answers)
+                (draft,) = await drafts.list_drafts(staff, course=classroom.course)
+                await drafts.publish(staff, course=classroom.course, content=answers, draft=draft)
+
+            own = await wait_for_lost_changes(staff, 7)
+            assert own[1].summary == "Tutor settings were changed."
+            assert await restorer.restore_changes(staff, [own[5]]), "solutions need their assignment"
+            assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
+            for item in items:
+                await assert_resubmitted(classroom, item)
+            (setting,) = await staff.query(list_stored_tutor_settings, classroom.course)
+            assert (setting.assignment, setting.mode) == (test, TutorMode.OFF)
+            (material,) = await staff.query(list_materials, classroom.course, staff.person.number)
+            assert material.content.solutions == Solutions(
+                (await course.get_assignment(staff, copied)).stable_id
+            )
+
+    asyncio.run(scenario())
+
+
+def test_work_waits_for_the_reopening_of_its_assignment(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with temporary_classroom(tmp_path) as classroom:
+            staff = classroom.instructor
+            other = (
+                await course.add_assignment(staff, course=classroom.course, content=await essay(staff))
+            ).record_id
+            await extensions.close_assignment(staff, assignment=classroom.assignment)
+            async with abandoned_history(classroom):
+                await extensions.close_assignment(staff, assignment=classroom.assignment, closed=False)
+                item, later = (
+                    await submit_essay(classroom, classroom.assignment),
+                    await submit_essay(classroom, other),
+                )
+            await assert_resubmitted(classroom, later)
+            assert await restorer.restore_changes(staff, await wait_for_lost_changes(staff, 1)) == {}
+            await assert_resubmitted(classroom, item)
+
+    asyncio.run(scenario())
+
+
+def test_an_assignment_that_fails_to_restore_keeps_its_id_for_the_next_attempt(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with temporary_classroom(tmp_path) as classroom:
+            staff = await session_at(classroom.school, classroom.school.nodes[0])
+            async with abandoned_history(classroom):
+                first, _second = [
+                    await course.add_assignment(staff, course=classroom.course, content=await essay(staff))
+                    for _ in range(2)
+                ]
+                item = await submit_essay(classroom, first.record_id)
+            own = await wait_for_lost_changes(staff, 2)
+            await restorer.restore_changes(staff, own[1:])
+            assert await restorer.restore_changes(staff, own) == {}
+            await assert_resubmitted(classroom, item)
+
+    asyncio.run(scenario())

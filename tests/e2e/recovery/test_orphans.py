@@ -1,0 +1,265 @@
+"""Staff review and restore the commands that a recovery left out."""
+
+import asyncio
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.client.courses import announcements, course, drafts
+from lms_desktop.client.courses.overrides import load_overrides
+from lms_desktop.client.encryption import GradeContent, PostContent, QuestionContent
+from lms_desktop.client.grading import comment_bank, grades, returned_files
+from lms_desktop.client.grading.grade_history import load_grade_history
+from lms_desktop.client.machines import disaster_recovery
+from lms_desktop.client.people import people
+from lms_desktop.client.recovery import changes, restorer
+from lms_desktop.client.session import Session
+from lms_desktop.demo.school import STUDENTS, DemoSchool, wait_for_voters
+from lms_desktop.school.audit.audit import (
+    AuditFilter,
+    Purge,
+    list_audit_entries,
+    list_name_entries,
+)
+from lms_desktop.school.courses.announcements import Announcement
+from lms_desktop.school.courses.courses import CourseEnrol, CourseUnenrol, list_members
+from lms_desktop.school.courses.drafts import DraftSave
+from lms_desktop.school.courses.materials import list_materials
+from lms_desktop.school.discussions.discussions import list_posts, list_student_threads
+from lms_desktop.school.grading.grades import GradeDraft
+from lms_desktop.school.limits import MAX_NUMBER
+from lms_desktop.school.rules import COMMAND_SPECS
+from lms_desktop.school.schema import Trait
+from tests.e2e.lab import WAIT_S, eventually, has_blob, read_single_file, temporary_classroom
+from tests.support.orphans import (
+    ESSAY,
+    MARKED,
+    RECOVERED,
+    OrphanedIds,
+    grading_row,
+    session_at,
+    write_sample_changes,
+)
+from tests.support.templates import Templates
+
+Recovered = tuple[DemoSchool, OrphanedIds]
+ORPHANS = 18
+MANUAL = [CourseUnenrol, CourseEnrol, GradeDraft]
+
+
+@pytest.fixture
+def recovered(templates: Templates) -> Iterator[Recovered]:
+    with templates.copy(RECOVERED) as copy:
+        yield copy
+
+
+async def wait_for_lost_changes(staff: Session, count: int = ORPHANS) -> list[changes.LostChange]:
+    async def complete() -> bool:
+        return await changes.count_lost_changes(staff) == count
+
+    await eventually(complete)
+    return (await changes.load_lost_changes(staff)).own
+
+
+async def restore_question(school: DemoSchool) -> None:
+    student = await session_at(school, school.nodes[-1], STUDENTS[0].username)
+    assert await restorer.restore_changes(student, await wait_for_lost_changes(student, 1)) == {}
+
+
+async def assert_restored(school: DemoSchool, staff: Session, lost: OrphanedIds) -> None:
+    """Check the whole day of `write_sample_changes`; `staff` is signed in on the last node."""
+    student = await session_at(school, school.nodes[-1], STUDENTS[0].username)
+    news = [row.content for row in await announcements.list_announcements(student, lost.course)]
+    assert [item.text for item in news if item.title == "Trip"] == ["Tuesday"]
+    (notes,) = await student.query(list_materials, lost.course, student.person.number)
+    assert notes.content.files is not None
+    assert has_blob(school.nodes[-1], notes.content.files.manifest)
+    assert [override.content.extension_reason for override in (await load_overrides(student)).history] == [
+        "Ill"
+    ]
+
+    row = await grading_row(staff, lost.assignment)
+    assert len(row.versions) == 2
+    (current,) = (version for version in row.versions if version.submission == row.submission)
+    assert await read_single_file(await grades.open_submission(staff, version=current)) == ESSAY
+    (grade,) = await load_grade_history(student, assignment=lost.assignment, student=row.student)
+    assert (grade.value.points, grade.value.feedback) == (1750, "Well argued")
+    assert grade.value.returned is not None
+    assert (
+        await read_single_file(await returned_files.open_returned_files(student, grade.value.returned))
+        == MARKED
+    )
+
+    (question,) = await student.query(list_student_threads, student.person.number)
+    assert (await staff.decryptor.decrypt_as_staff(question, QuestionContent)).text == "May I talk to you?"
+    (reply,) = await student.query(list_posts, question.question)
+    assert student.decryptor.decrypt_as_student(reply, PostContent).text == "Come at noon."
+
+    (comment,) = await comment_bank.list_comments(staff, course=lost.new_course)
+    assert comment.text == "Bene"
+    (exam,) = await drafts.list_drafts(staff, course=lost.new_course)
+    assert exam.row.scheduled_at is not None
+    saves = await staff.query(
+        list_audit_entries, AuditFilter(kinds=(DraftSave.KIND, DraftSave.KIND)), MAX_NUMBER, 9
+    )
+    assert [save.count for save in saves] == [1, 0], "the superseded schedule never took effect"
+
+    assert STUDENTS[1].name in {member.name for member in await staff.query(list_members, lost.course)}
+    assert [type(change.command) for change in await wait_for_lost_changes(staff, len(MANUAL))] == MANUAL
+
+
+def test_one_confirmation_restores_everything_once(recovered: Recovered) -> None:
+    school, lost = recovered
+
+    async def scenario() -> None:
+        staff = await session_at(school, school.nodes[0])
+        own = await wait_for_lost_changes(staff)
+        assert GradeContent(1750, "Well argued") in [change.plaintext for change in own]
+        assert not await announcements.list_announcements(staff, lost.course), "nothing is replayed unasked"
+        await restore_question(school)
+        for _ in range(2):
+            assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
+        await assert_restored(school, staff, lost)
+
+    asyncio.run(scenario())
+
+
+def test_restore_resumes_after_a_rejection_and_a_node_restart(recovered: Recovered) -> None:
+    school, lost = recovered
+
+    async def scenario() -> None:
+        staff = await session_at(school, school.nodes[0])
+        own = await wait_for_lost_changes(staff)
+        await course.archive_course(staff, course=lost.course)
+        assert len(await restorer.restore_changes(staff, own[:2])) == 2
+        await course.archive_course(staff, course=lost.course, archived=False)
+        assert await restorer.restore_changes(staff, own[:1]) == {}
+        await restore_question(school)
+        school.nodes[0].stop()
+        await school.nodes[0].restart()
+        await wait_for_voters(school.nodes)
+        assert (
+            await restorer.restore_changes(
+                staff, await wait_for_lost_changes(staff, ORPHANS - 1), resubmission_s=WAIT_S
+            )
+            == {}
+        )
+        await assert_restored(school, staff, lost)
+
+    asyncio.run(scenario())
+
+
+def test_grade_is_not_restored_to_a_reused_student_id(recovered: Recovered) -> None:
+    school, lost = recovered
+
+    async def scenario() -> None:
+        machine = school.nodes[0]
+        staff, admin = (
+            await session_at(school, machine),
+            await session_at(school, machine, school.people[0].username),
+        )
+        other = await school.first_sign_in(machine, await people.add_person(admin, person=STUDENTS[2]))
+        await course.enrol(staff, course=lost.course, students=(other.person.number,))
+        grade = (await wait_for_lost_changes(staff))[-1]
+        assert isinstance(grade.command, GradeDraft)
+        assert grade.command.student == other.person.number
+        assert grade.plaintext == GradeContent(300, "Welcome")
+        await restorer.restore_changes(staff, [grade])
+        assert (await grading_row(staff, lost.old_assignment, STUDENTS[2].name)).grade is None
+        assert all(change.manual_reason for change in await wait_for_lost_changes(admin, 1))
+
+    asyncio.run(scenario())
+
+
+def test_erasing_a_student_removes_the_lost_changes_about_them(recovered: Recovered) -> None:
+    school, _ = recovered
+
+    async def scenario() -> None:
+        machine = school.nodes[0]
+        staff, admin = (
+            await session_at(school, machine),
+            await session_at(school, machine, school.people[0].username),
+        )
+        student = (await session_at(school, machine, STUDENTS[0].username)).person.number
+        await wait_for_lost_changes(staff)
+        entries = tuple(row.position for row in await admin.query(list_name_entries, student))
+        await admin.send(Purge(entries, "Left", student), label="")
+        shown = str(
+            [(change.summary, change.plaintext) for change in (await changes.load_lost_changes(staff)).own]
+        )
+        assert not [secret for secret in (STUDENTS[0].name, "Well argued", "Ill") if secret in shown]
+
+    asyncio.run(scenario())
+
+
+def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
+    never_restored = {
+        kind.command.__name__
+        for kind in COMMAND_SPECS.values()
+        if not kind.command.TRAITS & (Trait.RESTORABLE | Trait.BOOKKEEPING)
+    }
+    assert never_restored == {
+        *("WrappedKeysSet", "PersonAdd", "PersonInvite", "InvitationAccept", "PersonSetActive"),
+        *("CohortSave", "CohortDelete", "CohortLink"),
+        *("PersonSetRole", "PersonRename", "TokenAdd", "TokenRevoke", "GuestTokenAdd", "MachineJoin"),
+        *(
+            "MachineUpdate",
+            "MachineAddress",
+            "CourseSetStaff",
+            "CourseEnrol",
+            "CourseUnenrol",
+            "CourseSetGroup",
+        ),
+        *("SittingStart", "SittingEnd", "AttemptStart", "AttemptExtend"),  # They take effect as they commit.
+        *("Purge", "Submission", "SubmissionWithdraw", "GradeSeen"),
+    }
+
+
+@pytest.mark.slow
+def test_work_on_reimaged_storage_nodes_is_restored_from_a_node_that_never_saw_it(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with temporary_classroom(tmp_path, ("A", "B", "C"), students=2) as classroom:
+            school = classroom.school
+            a, b, c = school.nodes
+            for machine in school.nodes:
+                machine.stop()
+            images = [shutil.copytree(machine.data, machine.folder / "image") for machine in (a, b)]
+            await asyncio.gather(*(machine.restart() for machine in school.nodes))
+            await wait_for_voters(school.nodes)
+            staff = await session_at(school, c)
+            await announcements.publish(staff, course=classroom.course, content=Announcement("Only on C", ""))
+            await eventually(lambda: announcements.list_announcements(classroom.instructor, classroom.course))
+            for machine in school.nodes:
+                machine.stop()
+            for machine, image in zip((a, b), images, strict=True):
+                shutil.rmtree(machine.data)
+                image.rename(machine.data)
+                await machine.restart()
+            await wait_for_voters((a, b))
+            lost = await write_sample_changes(classroom)
+            await c.restart()
+
+            async def rollback_detected() -> bool:
+                forgotten = (await c.status()).majority_rollback
+                return forgotten is not None and forgotten.is_local
+
+            await eventually(rollback_detected)
+            waiting = Announcement("Never committed", "")
+            assert (await announcements.publish(staff, course=classroom.course, content=waiting)).is_pending
+            admin = await session_at(school, c, school.people[0].username)
+            await disaster_recovery.recover_school(
+                admin, plan=await disaster_recovery.plan_recovery(admin), typed_name=admin.school
+            )
+            own = await wait_for_lost_changes(staff, ORPHANS + 1)
+            await restore_question(school)
+            assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
+            await assert_restored(school, staff, lost)
+            titles = {
+                row.content.title for row in await announcements.list_announcements(staff, classroom.course)
+            }
+            assert titles == {"Only on C", "Never committed", "Trip"}
+            await wait_for_lost_changes(classroom.instructor, len(MANUAL))
+
+    asyncio.run(scenario())

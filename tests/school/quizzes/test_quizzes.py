@@ -1,0 +1,128 @@
+"""The rules of sittings, attempts and collected submissions."""
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.courses.assignments import AssignmentClose
+from lms_desktop.school.courses.drafts import DraftSave
+from lms_desktop.school.courses.materials import material_manifests
+from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.quizzes.quizzes import (
+    LOST_START_WINDOW_MS,
+    AttemptStart,
+    SittingEnd,
+    SittingStart,
+    current_quiz_manifests,
+    list_attempts,
+    list_running_exams,
+)
+from lms_desktop.school.submissions.submission_status import list_assignment_statuses
+from lms_desktop.school.submissions.submissions import (
+    Submission,
+    SubmissionWithdraw,
+    list_submission_versions,
+)
+from tests.school.world import ADMIN, MACHINE_A, Classroom, fake_encrypted_item, seed
+
+
+@pytest.fixture
+def exam(classroom: Classroom) -> int:
+    """An exam with two attempts that Ann may start."""
+    settings = QuizSettings(attempts=2, minutes=30, exam_mode=True)
+    quiz = classroom.world.add_quiz(classroom.instructor, classroom.course, settings)
+    classroom.world.accept(classroom.instructor, SittingStart(quiz, (classroom.ann,)))
+    return quiz
+
+
+def start(quiz: int, number: int = 1) -> AttemptStart:
+    return AttemptStart(quiz, number, fake_encrypted_item(student=1))
+
+
+def finish(classroom: Classroom, quiz: int, attempt: int, **fields: int) -> Submission:
+    return replace(classroom.world.make_submission(quiz), attempt=attempt, **fields)
+
+
+def test_attempts_need_a_sitting_and_run_one_at_a_time(classroom: Classroom, exam: int) -> None:
+    world, ann = classroom.world, classroom.ann
+    assert world.reject(classroom.bo, start(exam)) is Outcome.NOT_IN_SITTING
+    attempt = world.accept(ann, start(exam))
+    assert {world.reject(ann, start(exam, number)) for number in (1, 2)} == {Outcome.ATTEMPT_IN_PROGRESS}
+    assert list_running_exams(world.db, ann)
+    world.accept(classroom.instructor, SittingEnd(exam, (ann,)))
+    assert not list_running_exams(world.db, ann)
+    world.accept(ann, finish(classroom, exam, attempt))
+    assert world.reject(ann, start(exam, 2)) is Outcome.NOT_IN_SITTING
+
+
+def test_closing_stops_new_attempts_but_not_open_ones(classroom: Classroom, exam: int) -> None:
+    world, ann = classroom.world, classroom.ann
+    attempt = world.accept(ann, start(exam))
+    world.accept(classroom.instructor, AssignmentClose(exam, True))
+    world.accept(ann, finish(classroom, exam, attempt))
+    assert world.reject(ann, start(exam, 2)) is Outcome.ASSIGNMENT_CLOSED
+
+
+def test_student_cannot_replace_or_withdraw_a_submitted_attempt(classroom: Classroom, exam: int) -> None:
+    world, ann = classroom.world, classroom.ann
+    attempt = world.accept(ann, start(exam))
+    first = world.accept(ann, finish(classroom, exam, attempt))
+    world.accept(ann, finish(classroom, exam, attempt, replaces=first))
+    assert [row.submission for row in list_attempts(world.db, exam)] == [first]
+    assert world.reject(ann, SubmissionWithdraw(first)) is Outcome.NOT_FOR_QUIZZES
+    assert world.reject(ann, world.make_submission(exam, first)) is Outcome.NOT_FOR_QUIZZES
+
+
+def test_only_the_students_staff_can_collect(classroom: Classroom, exam: int) -> None:
+    world, ann = classroom.world, classroom.ann
+    attempt = world.accept(ann, start(exam))
+    collected = finish(classroom, exam, attempt, collected_from=ann)
+    assert world.reject(MACHINE_A, collected) is Outcome.WRONG_AUTHOR
+    for author in (ann, classroom.bo, classroom.other_instructor, ADMIN):
+        assert world.reject(author, collected) is Outcome.NOT_STAFF
+    assert world.reject(classroom.bo, finish(classroom, exam, attempt)) is Outcome.NO_OPEN_ATTEMPT
+    world.accept(classroom.instructor, collected)
+
+
+def test_submission_survives_a_recovery_that_lost_its_start(classroom: Classroom, exam: int) -> None:
+    world, ann = classroom.world, classroom.ann
+    assert world.reject(ann, finish(classroom, exam, 101)) is Outcome.NO_OPEN_ATTEMPT
+    world.start_epoch()
+    submissions = [world.accept(ann, finish(classroom, exam, attempt)) for attempt in (101, 102)]
+    assert [row.submission for row in list_attempts(world.db, exam)] == submissions
+    assert world.reject(ann, finish(classroom, exam, 103)) is Outcome.NO_ATTEMPTS_LEFT
+
+
+def test_questions_are_distributed_and_backed_up_until_erased(classroom: Classroom, exam: int) -> None:
+    world, published_at = classroom.world, classroom.world.index - 1
+    unpublish = DraftSave(classroom.course, exam, fake_encrypted_item())
+    assert world.reject(classroom.instructor, unpublish) is Outcome.QUIZ_PUBLISHED
+    assert material_manifests(world.db) == current_quiz_manifests(world.db, world.now) == [seed("questions")]
+    world.accept(ADMIN, Purge((published_at,), "Wrong course"))
+    assert material_manifests(world.db) == current_quiz_manifests(world.db, world.now) == []
+
+
+def test_a_recovery_does_not_let_students_skip_the_start_for_ever(classroom: Classroom, exam: int) -> None:
+    world, ann = classroom.world, classroom.ann
+    world.start_epoch()
+    world.accept(classroom.instructor, AssignmentClose(exam, True))
+    assert world.reject(ann, finish(classroom, exam, 101)) is Outcome.ASSIGNMENT_CLOSED
+    world.accept(classroom.instructor, AssignmentClose(exam, False))
+    world.now += LOST_START_WINDOW_MS + DAY
+    assert world.reject(ann, finish(classroom, exam, 101)) is Outcome.NO_OPEN_ATTEMPT
+    world.accept(classroom.instructor, finish(classroom, exam, 101, collected_from=ann))
+
+
+@pytest.mark.parametrize("is_collected", [False, True])
+def test_collecting_after_the_due_date_does_not_make_an_attempt_late(
+    classroom: Classroom, exam: int, is_collected: bool
+) -> None:
+    world, ann, staff = classroom.world, classroom.ann, classroom.instructor
+    saved = finish(classroom, exam, world.accept(ann, start(exam)))
+    world.now += 100 * DAY
+    world.accept(staff if is_collected else ann, replace(saved, collected_from=ann if is_collected else None))
+    (version,) = list_submission_versions(world.db, exam, ann)
+    (status,) = [row for row in list_assignment_statuses(world.db, exam, staff) if row.student == ann]
+    assert version.is_late == bool(version.late_text) == status.is_late == (not is_collected)

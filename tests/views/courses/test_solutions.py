@@ -1,0 +1,86 @@
+"""An instructor writes solutions, and releases them on time or after a warning."""
+
+import pytest
+from PySide6.QtWidgets import QPushButton
+
+from lms_desktop.client.courses import course, drafts
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.views.courses.material_dialogs import PageDialog
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets.formatting import now_ms
+from tests.e2e.lab import DAY_MS
+from tests.views.courses.test_drafts import trigger_menu_item
+
+
+@pytest.mark.parametrize("is_early", [True, False])
+def test_solutions_are_private_until_they_are_released(open_app, is_early: bool) -> None:
+    omar = open_app("A").sign_in("omar")
+    session = omar.window.session
+    number = omar.run(course.create_course(session, Course("Sums", "S-1", ""))).record_id
+    sheet = Assignment("Sheet 3", "", None, now_ms() + (DAY_MS if is_early else -DAY_MS), session.zone, 100)
+    omar.run(course.add_assignment(session, course=number, content=sheet))
+    omar.window.shell.navigate(Route("course", number, "Sums"))
+    omar.settle()
+    warning = "Students have until" if is_early else "all extensions have passed"
+
+    dialog = PageDialog(omar.page, omar.page.context, number, None, omar.page.refresh)
+    dialog.open()
+    omar.type("page_dialog.title", "Answered")
+    omar.type("page_dialog.text", "42")
+    omar.wait_until(lambda: dialog.solutions.assignment.count() == 2)
+    dialog.solutions.assignment.setCurrentIndex(1)
+    omar.wait_until(lambda: dialog.submit_button.text() == "Save &privately")
+    save_as_draft = dialog.findChild(QPushButton, "page_dialog.save_draft")
+    for choice in (0, 1):
+        dialog.solutions.assignment.setCurrentIndex(choice)
+        assert save_as_draft.isHidden() is bool(choice)
+    omar.press("page_dialog.schedule")
+    assert warning in omar.visible_text(omar.dialog("schedule_dialog"))
+    omar.dialog("schedule_dialog").reject()
+    omar.press("page_dialog.ok")
+    omar.wait_until_closed("page_dialog")
+    (draft,) = omar.page.details.drafts
+    assert omar.page.details.materials == ()
+
+    omar.page.tabs.setCurrentWidget(omar.page.materials)
+    omar.wait_for_text("Solutions for “Sheet 3”")
+    if is_early:
+        trigger_menu_item(omar, f"course.draft.{draft.number}.more", "Release solutions ...")
+    else:
+        row = omar.find(f"course.draft.{draft.number}")
+        omar.wait_until(lambda: row.height() >= row.minimumSizeHint().height())
+        omar.press(f"course.draft.{draft.number}.release")
+    assert warning in omar.visible_text(omar.dialog("course.release_ask"))
+    omar.press("course.release_ask.ok")
+    omar.wait_until_closed("course.release_ask")
+    (material,) = omar.page.details.materials
+    assert material.content.solutions.opened is not is_early
+
+
+def test_marking_a_scheduled_page_as_solutions_warns_about_its_release(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    session = omar.window.session
+    number = omar.run(course.create_course(session, Course("Sums", "S-1", ""))).record_id
+    sheet = Assignment("Sheet 3", "", None, now_ms() + 2 * DAY_MS, session.zone, 100)
+    omar.run(course.add_assignment(session, course=number, content=sheet))
+    omar.run(
+        drafts.save_draft(
+            session, course=number, content=Material("Key", text="42"), publish_at=now_ms() + DAY_MS
+        )
+    )
+    omar.window.shell.navigate(Route("course", number, "Sums"))
+    omar.settle()
+
+    dialog = PageDialog(omar.page, omar.page.context, number, omar.page.details.drafts[0], omar.page.refresh)
+    dialog.open()
+    omar.wait_until(lambda: dialog.solutions.assignment.count() == 2)
+    dialog.solutions.assignment.setCurrentIndex(1)
+    omar.press("page_dialog.save_draft")
+    assert "Students have until" in omar.visible_text(omar.dialog("schedule_dialog"))
+    omar.press("schedule_dialog.ok")
+    omar.wait_until_closed("page_dialog")
+    (draft,) = omar.page.details.drafts
+    assert draft.row.scheduled_at
+    assert draft.content.solutions

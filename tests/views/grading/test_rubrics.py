@@ -1,0 +1,224 @@
+"""Writing a rubric, grading with it and answering regrade requests, in real windows."""
+
+import asyncio
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+
+from lms_desktop.client.courses import drafts
+from lms_desktop.client.grading import rubrics
+from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.home.inbox import InboxKind, load_inbox
+from lms_desktop.demo.school import submit_file
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.views.grading.grading_status import grading_badge
+from lms_desktop.views.screen.page import Route
+from tests.support.rubrics import RUBRIC, SPELLING, STRONG, WEAK, apply_items
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+from tests.views.grading.test_grading_page import (
+    GradingScenario,
+    committed_rows,
+    grader,
+    intervals,
+    points,
+    scenario,
+    school,
+    wait_for_commit,
+)
+
+__all__ = ["grader", "intervals", "scenario", "school"]
+
+
+@pytest.fixture
+def omar(grader: Actor, scenario: GradingScenario) -> Actor:
+    """An instructor on the grading page of an assignment that has `RUBRIC`."""
+    room = scenario.classroom
+    grader.run(
+        rubrics.save_rubric(room.instructor, course=room.course, assignment=room.assignment, rubric=RUBRIC)
+    )
+    grader.settle()
+    return grader
+
+
+def press(actor: Actor, keys: str) -> None:
+    for key in keys.split():
+        actor.press_keys(key)
+
+
+def release(actor: Actor) -> None:
+    actor.press("grading.release")
+    actor.press("release.ok")
+    actor.wait_until_closed("release")
+
+
+def test_new_rubric_is_validated_autosaved_and_exported(grader: Actor, tmp_path: Path) -> None:
+    grader.press("grading.rubric")
+    grader.type("rubric.1.title", "Method")
+    grader.type("rubric.1.1.text", "Sound")
+    grader.press("rubric.ok")
+    grader.wait_for_text("Give each item a description and points")
+    grader.type("rubric.1.1.points", "7,5")
+    grader.wait_for_text("adds up to 7.5 points")
+    assert find_label_problems(grader.dialog("rubric")) == []
+    grader.dialog("rubric").close()
+    grader.press("grading.rubric")
+    grader.wait_for_text("unsaved changes were restored")
+    grader.press("rubric.export")
+    grader.choose_file(tmp_path / "rubric.csv")
+    grader.wait_until((tmp_path / "rubric.csv").exists)
+    grader.press("rubric.1.remove")
+    grader.press("rubric.import")
+    grader.choose_file(tmp_path / "rubric.csv")
+    grader.find("rubric.1.title")
+    grader.press("rubric.ok")
+    grader.wait_until_closed("rubric")
+    grader.press("grading.criterion.1.1")
+    assert grader.page.form.points.text() == "7.5"
+    press(grader, "G Tab")
+    assert grader.page.form.feedback.hasFocus()
+
+
+def test_rubric_written_for_a_draft_is_published_with_it(grader: Actor, scenario: GradingScenario) -> None:
+    session, course = scenario.classroom.instructor, scenario.classroom.course
+    content = Assignment("Essay", "", None, NO_DUE_DATE, session.zone, 500)
+    grader.run(drafts.save_draft(session, course=course, content=content))
+    (draft,) = grader.run(drafts.list_drafts(session, course=course))
+    grader.page.context.navigate(Route("course", course, "Course"))
+    menu = grader.find(f"course.draft.{draft.number}.more").menu()
+    next(action for action in menu.actions() if action.text() == "Ru&bric ...").trigger()
+    for field, text in {"title": "Method", "1.text": "Sound", "1.points": "5"}.items():
+        grader.type(f"rubric.1.{field}", text)
+    grader.press("rubric.ok")
+    grader.wait_until_closed("rubric")
+    published = grader.run(drafts.publish(session, course=course, content=content, draft=draft))
+    assert grader.run(load_rubric(session, course=course, assignment=published.record_id)).points == 500
+
+
+def test_keys_grade_and_an_edit_rescores_after_a_preview(omar: Actor, scenario: GradingScenario) -> None:
+    press(omar, "1 1 J")
+    wait_for_commit(omar, scenario, lambda rows: points(rows)[0] == 1850)
+    release(omar)
+    press(omar, "2 1 2")
+    wait_for_commit(omar, scenario, lambda rows: points(rows)[1] == 950)
+    omar.settle()
+    omar.press("grading.rubric")
+    omar.type("rubric.2.1.points", "0.5")
+    omar.wait_for_text("1 draft changes. 1 released grade changes")
+    assert [(line.before, line.after) for line in omar.find("rubric.effects").rows.rows] == [
+        (1850, 1950),
+        (950, 1050),
+    ]
+    omar.press("rubric.ok")
+    omar.wait_until_closed("rubric")
+    rows = committed_rows(omar, scenario)
+    assert (points(rows), rows[0].released_grade.points) == ([1950, 1050, None], 1850)
+    assert not any(row.is_rescored for row in rows)
+    assert omar.page.form.points.text() == "10.5"
+    press(omar, "Ctrl+Z")
+    wait_for_commit(omar, scenario, lambda rows: points(rows)[1] != 1050)
+
+
+def test_partly_graded_work_is_marked_and_names_the_applied_level(omar: Actor) -> None:
+    press(omar, "Return 2")
+    assert omar.find("grading.criterion.2").hasFocus()
+    assert RUBRIC.criteria[0].items[1].text in omar.visible_text(omar.page.form)
+    press(omar, "J")
+    omar.wait_until(lambda: grading_badge(omar.page.list.rows.rows[0])[0] == "Partly graded")
+
+
+def test_previous_work_disappears_while_the_next_is_decoded(grader: Actor) -> None:
+    page = grader.page
+    press(grader, "J")
+    grader.wait_until(lambda: page.file.path)
+    page.file.preload("other.txt", b"Someone else's")
+    with patch.object(page.file, "_load", lambda file: asyncio.Event().wait()):
+        page.move_selection(-1)
+        grader.wait_until(lambda: not page.file.path)
+    page.move_selection(1)
+
+
+def test_comment_bank_opens_over_the_middle_of_the_window(grader: Actor) -> None:
+    press(grader, "/")
+    assert grader.dialog("bank").x() > grader.window.x() + 20
+
+
+def test_names_stay_masked_after_a_submission(
+    grader: Actor, scenario: GradingScenario, tmp_path: Path
+) -> None:
+    room, page, work = scenario.classroom, grader.page, tmp_path / "work.txt"
+    names = " ".join(row.name for row in page.list.rows.rows)
+    grader.choose_menu_item("grading.more", "grading.more.hide_names")
+    grader.settle()
+    work.write_text("Second try")
+    grader.run(submit_file(room.students[0], room.assignment, work))
+    grader.wait_for_text("has resubmitted")
+    assert set(page.chooser.format_name(names).split()) == {"…"}
+
+
+def test_one_criterion_across_students_without_names(omar: Actor, scenario: GradingScenario) -> None:
+    omar.choose_menu_item("grading.more", "grading.more.hide_names")
+    omar.press("grading.one_criterion")
+    assert [row.name for row in omar.page.list.rows.rows] == ["Student 1", "Student 2", "Student 3"]
+    assert "Mia" not in omar.visible_text(omar.page)
+    omar.wait_until(lambda: "mia" not in omar.page.file.export_name.name.lower())
+    assert omar.page.chooser.format_name("Mia_essay.pdf") == "…_essay.pdf"
+    press(omar, "] 0 Z 2")
+    omar.wait_for_text("0 to grade")
+    wait_for_commit(omar, scenario, lambda rows: all(row.saved_grade for row in rows[:2]))
+    style = RUBRIC.criteria[1]
+    assert [row.saved_grade.rubric.score(style) for row in committed_rows(omar, scenario)[:2]] == [800, 500]
+
+
+@pytest.mark.parametrize(
+    ("name", "shown"),
+    [("ZOË-mlarsen2.docx", "…-…2.docx"), ("EssayLi/list.py", "…/list.py"), ("13001 py.py", "… ….py")],
+)
+def test_hidden_names_are_masked_in_file_names(name: str, shown: str) -> None:
+    assert rubrics.redact_file_name(frozenset({"zoe", "larsen", "li", "py", "13001"}), name) == shown
+
+
+def test_colleague_on_the_same_criterion_is_shown_and_feedback_is_kept(
+    omar: Actor, scenario: GradingScenario
+) -> None:
+    page = omar.page
+    page.on_changes = lambda changes: None  # the colleague's draft has not reached this window yet
+    omar.run(apply_items(scenario.colleague, committed_rows(omar, scenario)[0], WEAK, SPELLING))
+    press(omar, "1")
+    page.form.feedback.setPlainText("Mine.")
+    wait_for_commit(omar, scenario, lambda rows: rows[0].saved_grade.feedback == "Mine.")
+    del page.on_changes
+    page.refresh()
+    omar.wait_for_text("Graders chose differently")
+    press(omar, "[ 1")
+    wait_for_commit(omar, scenario, lambda rows: points(rows)[0] == 1850)
+
+
+def test_student_sees_the_rubric_and_gets_a_regrade(omar: Actor, scenario: GradingScenario, open_app) -> None:
+    mia = open_app("A").sign_in("mia")
+    mia.window.shell.navigate(Route("assignment", scenario.classroom.assignment))
+    press(omar, "2 1")
+    mia.wait_for_text(STRONG.text)
+    assert "Applied" not in mia.visible_text()
+    release(omar)
+    mia.wait_for_text("6.5 / 8")
+    assert "Regrade requests" not in mia.visible_text()
+    omar.choose_menu_item("grading.more", "grading.more.regrades")
+    omar.press("regrades.allowed")
+    omar.press("regrades.ok")
+    mia.press("grade.request_regrade")
+    mia.type("regrade_request.text", "See page 2.")
+    mia.press("regrade_request.ok")
+    omar.wait_for_text("Argument: See page 2.")
+    assert InboxKind.REGRADE in {item.kind for item in omar.run(load_inbox(omar.window.session))}
+    press(omar, "[ 1")
+    omar.press("grading.reply")
+    omar.wait_for_text("18.5 instead of 12.5")
+    omar.type("regrade_reply.text", "You are right.")
+    omar.press("regrade_reply.ok")
+    mia.wait_for_text("You are right.")
+    mia.wait_for_text("12 / 12")
+    assert any("was answered" in item.title for item in mia.run(load_inbox(mia.window.session)))
+    assert not committed_rows(omar, scenario)[0].has_regrade_request

@@ -1,0 +1,98 @@
+"""Importing rosters and managing classes in real windows."""
+
+from pathlib import Path
+
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.people.people import list_accounts
+from lms_desktop.school.courses.courses import list_members
+from lms_desktop.views.screen.page import Route
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+
+
+def open_course_people(actor: Actor) -> int:
+    course = actor.run(list_courses(actor.window.session))[0].course
+    actor.window.shell.navigate(Route("course", course))
+    actor.settle()
+    actor.page.tabs.setCurrentWidget(actor.page.people)
+    return course
+
+
+def open_roster(actor: Actor, path: Path, text: str) -> None:
+    path.write_text(text, "utf-8")
+    actor.press("nav.people")
+    actor.page.import_file(path)
+    actor.dialog("import")
+    actor.settle()
+
+
+def test_imported_class_is_enrolled_and_leavers_need_confirmation(open_app, tmp_path: Path) -> None:
+    ines, path = open_app("A").sign_in("ines"), tmp_path / "7b.csv"
+    session, roster = ines.window.session, "First name,Last name,Email,Gruppe\nNils,Holm,nils@x.org,7B\n"
+    open_roster(ines, path, roster + "Ada,Berg,,7B\n")
+    ines.wait_for_text("Choose a default role")
+    assert not ines.find("import.ok").isEnabled()
+    ines.find("import.default_role").setCurrentText("Student")
+    ines.find("import.classes").setCurrentText("Gruppe")
+    assert find_label_problems(ines.dialog("import")) == []
+    ines.press("import.ok")
+    for _ in range(2):
+        ines.press("invitations.cancel")
+
+    course = open_course_people(ines)
+    ines.press("course.classes")
+    ines.type("course_classes.search", "7b")
+    ines.find("course_classes.table").selectRow(0)
+    ines.press("course_classes.toggle")
+    ines.press("course_classes.ok")
+
+    def enrolled() -> set[str]:
+        return {row.username for row in ines.run(session.query(list_members, course))} & {"nils", "ada.berg"}
+
+    assert enrolled() == {"nils", "ada.berg"}
+
+    open_roster(ines, path, roster.replace("Gruppe", "Class"))
+    ines.wait_for_text("0 new, 0 changed, 1 unchanged, 1 departed")
+    assert not ines.find("import.ok").isEnabled()
+    ines.press("import.departed.all")
+    assert ines.find("import.ok").text() == "&Import and deactivate 1 person"
+    ines.press("import.ok")
+    ines.wait_until_closed("import")
+    assert enrolled() == {"nils"}
+    assert [row.username for row in ines.run(list_accounts(session)) if not row.active] == ["ada.berg"]
+
+
+def test_class_is_created_and_deleted_by_hand(open_app) -> None:
+    ines = open_app("A").sign_in("ines")
+    ines.press("nav.people")
+    ines.press("people.classes")
+    ines.press("classes.new")
+    ines.type("edit_class.title", "10a")
+    ines.type("edit_class.search", "zofia")
+    ines.press("edit_class.all")
+    ines.press("edit_class.ok")
+    ines.wait_for_text("A class with this name already exists.")
+    ines.type("edit_class.title", "Choir")
+    ines.press("edit_class.ok")
+    table = ines.find("classes.table")
+    table.selectRow(1)
+    assert (table.selected_row().title, len(table.selected_row().members)) == ("Choir", 1)
+    ines.press("classes.delete")
+    ines.press("classes.delete_ask.ok")
+    assert [row.title for row in table.rows.rows] == ["10A"]
+
+
+def test_instructor_enrols_students_from_a_roster(open_app, tmp_path: Path) -> None:
+    omar, path = open_app("A").sign_in("omar"), tmp_path / "class.csv"
+    course, session = open_course_people(omar), omar.window.session
+    student = next(row for row in omar.run(session.query(list_members, course)) if not row.staff)
+    omar.page.people.table.select(student.person)
+    omar.press("course.unenrol")
+    omar.press("course.unenrol_ask.ok")
+    path.write_text(f"Name,Email\n{student.name},a@x.org\nNils Holm,b@x.org\n", "utf-8")
+    omar.press("course.enrol")
+    omar.press("enrol_dialog.roster", settle=False)
+    omar.choose_file(path)
+    omar.wait_for_text("No active account: Nils Holm.")
+    omar.press("enrol_dialog.ok")
+    assert student.person in {row.person for row in omar.run(session.query(list_members, course))}

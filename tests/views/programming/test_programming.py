@@ -1,0 +1,340 @@
+"""Writing tests, running programs and autograding, in real windows."""
+
+import pytest
+from msgspec.structs import replace
+from PySide6.QtCore import Qt, QUrl
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QScrollArea
+
+from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
+from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
+from lms_desktop.client.audit import erasure
+from lms_desktop.client.courses import copy, drafts
+from lms_desktop.client.courses.staff import save_group, set_staff
+from lms_desktop.client.drafts import TextDraft
+from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
+from lms_desktop.client.grading.grades import load_grading_roster, save_grade_draft
+from lms_desktop.client.grading.points import format_points_with_unit
+from lms_desktop.client.grading.rubrics import save_criterion_scores, save_rubric
+from lms_desktop.client.programming.running import choose_script
+from lms_desktop.client.programming.suites import (
+    CRITERION_IDS,
+    check_suite,
+    fit_rubric,
+    load_suite,
+    prepare_rubric,
+    save_suite,
+)
+from lms_desktop.client.records import load_copyable_records, load_records
+from lms_desktop.client.tutor.tutor import question_draft_names
+from lms_desktop.demo.programming import SAMPLE_SUITE, STARTER, seed_programming
+from lms_desktop.demo.school import submit_file
+from lms_desktop.school.courses.assignments import Assignment, GradingType, list_assignments
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.programming.code_tests import StaffCodeTests, VisibleCodeTests
+from lms_desktop.views.screen.page import Route
+from tests.e2e.lab import eventually, has_blob
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+from tests.views.grading.test_grading_page import GradingScenario, grader, intervals, scenario, school
+
+__all__ = ["grader", "intervals", "scenario", "school"]
+
+TEN_POINTS = Assignment("Loops", "", None, NO_DUE_DATE, "UTC", 1_000)
+
+
+@pytest.fixture
+def assignment(scenario: GradingScenario, run) -> int:
+    room = scenario.classroom
+    return run(seed_programming(room.instructor, room.students, room.course, NO_DUE_DATE, submit_file))
+
+
+def open_page(actor: Actor, route: Route) -> None:
+    actor.page.context.navigate(route)
+    actor.settle()
+
+
+def autograde(grader: Actor, assignment: int) -> list[int | None]:
+    """Autograde, leave the dialog open and return everybody's points."""
+    open_page(grader, Route("grading", assignment))
+    grader.choose_menu_item("grading.more", "grading.more.autograde")
+    grader.wait_for_text("Submissions scored")
+    roster = grader.run(load_grading_roster(grader.page.session, assignment=assignment))
+    return [row.latest_grade and row.latest_grade.points for row in roster.rows if row.versions]
+
+
+def test_tests_are_autosaved_validated_and_added_to_the_rubric(grader: Actor, tmp_path) -> None:
+    grader.choose_menu_item("grading.more", "grading.more.tests")
+    grader.type("suite.text", "2")
+    grader.type("suite.expected", "4")
+    grader.press("suite.validate")
+    grader.wait_for_text("Add a model solution")
+    grader.choose_menu_item("suite.add", "suite.add.output")
+    grader.press("suite.remove")
+    assert find_label_problems(grader.dialog("suite")) == []
+    grader.dialog("suite").close()
+    grader.choose_menu_item("grading.more", "grading.more.tests")
+    grader.wait_for_text("unsaved changes were restored")
+    (tmp_path / "main.py").write_text("print(2 * int(input()))")
+    grader.choose_menu_item("suite.add", "suite.add.files")
+    grader.choose_file(tmp_path / "main.py")
+    grader.wait_for_text("File contents")
+    grader.press("suite.validate")
+    grader.wait_for_text("1 of 1 test passed")
+    grader.press("tests.cancel")
+    grader.press("suite.ok")
+    grader.wait_until_closed("suite")
+    grader.wait_for_text("Visible tests")
+    roster = grader.run(load_grading_roster(grader.page.session, assignment=grader.page.assignment_id))
+    assert roster.rubric.points == roster.row.content.points
+    autograde(grader, roster.row.assignment)
+
+
+def test_imported_tests_replace_the_blank_one_and_get_readable_names(grader: Actor, tmp_path) -> None:
+    grader.choose_menu_item("grading.more", "grading.more.tests")
+    (tmp_path / "list_test.py").write_text("class TestList:\n    def test_empty_list(self): pass")
+    grader.choose_menu_item("suite.add", "suite.add.files")
+    grader.choose_file(tmp_path / "list_test.py")
+    grader.wait_for_text("File contents")
+    grader.choose_menu_item("suite.add", "suite.add.solution")
+    grader.press("suite.validate")
+    grader.wait_for_text("1 of 1 test passed")
+    assert grader.dialog("tests").results.table.rows.index(0, 0).data() == "empty list"
+
+
+def test_one_point_is_singular() -> None:
+    assert [format_points_with_unit(points) for points in (100, 150)] == ["1 point", "1.5 points"]
+
+
+@pytest.mark.parametrize(("grading", "points"), [(GradingType.POINTS, 100), (GradingType.UNGRADED, 0)])
+def test_tests_of_a_draft_are_published_with_it(grader: Actor, scenario, grading, points: int) -> None:
+    room = scenario.classroom
+    session, course = room.instructor, room.course
+    content = Assignment("Loops", "", None, NO_DUE_DATE, session.zone, points, grading=grading)
+    grader.run(drafts.save_draft(session, course=course, content=content))
+    (draft,) = grader.run(drafts.list_drafts(session, course=course))
+    open_page(grader, Route("course", course, "Course"))
+    menu = grader.find(f"course.draft.{draft.number}.more").menu()
+    next(action for action in menu.actions() if action.text() == "P&ython tests ...").trigger()
+    grader.type("suite.expected", "Hello")
+    grader.press("suite.ok")
+    grader.wait_until_closed("suite")
+    published = grader.run(drafts.publish(session, course=course, content=content, draft=draft))
+    (case,) = grader.run(load_suite(room.students[0], course=course, assignment=published.record_id)).cases
+    assert (case.expected, case.points) == ("Hello", points)
+
+
+@pytest.mark.parametrize(
+    "case",
+    [
+        CodeTest(CaseKind.OUTPUT, "taken"),
+        CodeTest(CaseKind.UNIT, "main.py"),
+        CodeTest(CaseKind.SUPPORT, "main.py"),
+        CodeTest(CaseKind.SUPPORT, "../data"),
+        CodeTest(CaseKind.OUTPUT, "large", "x" * 600_000),
+    ],
+)
+def test_unusable_tests_are_rejected(case: CodeTest) -> None:
+    with pytest.raises(InvalidInputError):
+        check_suite(CodeTestSuite((CodeTest(CaseKind.OUTPUT, "taken"), case)))
+
+
+def test_students_get_only_visible_tests_and_copies_get_all(scenario, assignment: int, run) -> None:
+    room = scenario.classroom
+    mia, where = room.students[0], {"course": room.course, "assignment": assignment}
+    assert run(load_suite(mia, **where)).cases == SAMPLE_SUITE.cases[:3]
+    assert run(load_records(mia, StaffCodeTests, **where)) == []
+    with pytest.raises(CommandRejectedError):
+        run(save_suite(mia, CodeTestSuite(), TEN_POINTS, **where))
+    assert run(load_suite(scenario.colleague, **where)) == SAMPLE_SUITE
+    copied = {type(record.content) for record in run(load_copyable_records(room.instructor, **where))}
+    assert {StaffCodeTests, VisibleCodeTests} <= copied
+
+
+def test_autograding_fills_drafts_and_keeps_manual_scores(grader: Actor, assignment: int) -> None:
+    session = grader.page.session
+
+    def roster():
+        grader.settle()
+        return grader.run(load_grading_roster(session, assignment=assignment))
+
+    def points() -> list[int | None]:
+        return [row.latest_grade.points for row in roster().rows if row.versions]
+
+    before = roster()
+    scores = dict.fromkeys(CRITERION_IDS.values(), (50, ""))
+    grader.run(
+        save_criterion_scores(
+            session, assignment=assignment, row=before.rows[0], rubric=before.rubric, scores=scores
+        )
+    )
+    open_page(grader, Route("grading", assignment))
+    grader.choose_menu_item("grading.more", "grading.more.autograde")
+    grader.wait_for_text("Submissions scored: 1 of 3")
+    assert points() == [100, 1000, None]
+    grader.press("autograde.replace")
+    grader.wait_for_text("Submissions scored: 2 of 3")
+    assert points() == [600, 1000, None]
+    assert not any(row.released for row in roster().rows)
+
+
+def test_autograding_keeps_a_score_that_two_graders_dispute(grader: Actor, scenario, assignment) -> None:
+    session = grader.page.session
+    roster = grader.run(load_grading_roster(session, assignment=assignment))
+    where = {"assignment": assignment, "row": roster.rows[0], "rubric": roster.rubric}
+    for staff, points in ((session, 50), (scenario.colleague, 75)):
+        grader.run(save_criterion_scores(staff, scores={CRITERION_IDS[False]: (points, "")}, **where))
+    assert autograde(grader, assignment) == [None, 1_000, None]
+    assert grader.find("autograde.replace").isVisible()
+
+
+def test_run_takes_input_links_tracebacks_and_stops(grader: Actor, assignment: int) -> None:
+    open_page(grader, Route("grading", assignment))
+    grader.press("grading.run", settle=False)
+    for line in ("1 2", "two"):
+        grader.wait_for_text("waiting for input")
+        grader.type("run.input", line)
+        QTest.keyClick(grader.find("run.input"), Qt.Key.Key_Return)
+    grader.wait_for_text("stopped with an error")
+    output = grader.find("run.output")
+    assert output.toPlainText().startswith("Numbers: 1 2\nTarget: two\nTraceback")
+    assert 'href="frame:0"' in output.toHtml()
+    output.anchorClicked.emit(QUrl("frame:0"))
+    grader.settle()
+    assert "Target: " in grader.find("run.source.text").textCursor().selectedText()
+    grader.press("run.ok", settle=False)
+    grader.wait_for_text("waiting for input")
+    grader.press("run.stop", settle=False)
+    grader.wait_for_text("You stopped the program")
+
+
+def test_student_sees_a_diff_and_takes_it_to_the_tutor(open_app, scenario, assignment: int, run) -> None:
+    roster = run(load_grading_roster(scenario.classroom.instructor, assignment=assignment))
+    version = roster.rows[0].current_version
+    mia = open_app("A").sign_in("mia")
+    open_page(mia, Route("version", version.submission, "", version))
+    mia.press("code.test")
+    mia.wait_for_text("2 of 3 tests passed")
+    assert mia.find("tests.expected").toPlainText() == "  Searching 3 numbers\n≠ Index: 2\n"
+    assert mia.find("tests.actual").toPlainText() == "  Searching 3 numbers\n≠ Index: -1\n"
+    _question, draft = question_draft_names(scenario.classroom.course, assignment)
+    mia.page.session.drafts.save(draft, TextDraft("My plan"))
+    mia.press("tests.ask")
+    attached = mia.find("ask.attachment").toPlainText()
+    assert attached.startswith("My plan")
+    assert "def search" in attached
+    assert "Index: -1" in attached
+    assert attached.endswith("AssertionError: Last item")
+    assert "Last item" in mia.page.composer.toPlainText()
+
+
+def test_tests_are_copied_with_the_course_and_can_be_erased(scenario, assignment: int, run) -> None:
+    room = scenario.classroom
+    staff, original = room.instructor, {"course": room.course, "assignment": assignment}
+    (record,) = run(load_records(staff, StaffCodeTests, **original))
+    plan = run(copy.preview_copy(staff, course=room.course, days=365))
+    course, _result = run(copy.copy_course(staff, plan=plan, content=Course("Next", "N", "")))
+
+    def copied_suites() -> list[CodeTestSuite]:
+        rows = run(staff.query(list_assignments, course))
+        return [run(load_suite(staff, course=course, assignment=row.assignment)) for row in rows]
+
+    async def is_deleted() -> bool:
+        return not has_blob(room.school.nodes[0], record.content.blob.manifest)
+
+    run(erasure.erase(room.admin, entries=[record.row.position], reason="Leaked"))
+    assert run(load_records(staff, StaffCodeTests, **original)) == []
+    assert SAMPLE_SUITE in copied_suites()
+    content = run(erasure.find_personal_content(room.admin, person=staff.person.number))
+    run(erasure.erase(room.admin, entries=content.own + content.published, reason="Left"))
+    run(eventually(is_deleted))
+    assert run(load_suite(room.students[0], **original)).cases == ()
+
+
+@pytest.mark.parametrize(("style", "expected"), [(0, [333, 667]), (400, [200, 400]), (1_000, [100, 200])])
+def test_tests_share_the_points_that_other_criteria_leave(style: int, expected: list[int]) -> None:
+    suite = CodeTestSuite(tuple(CodeTest(CaseKind.OUTPUT, name, hidden=name != "a") for name in "abc"))
+    manual = Rubric((Criterion(1, "Style", CriterionKind.POINTS, style),))
+    rubric = fit_rubric(manual, suite, TEN_POINTS)
+    assert [criterion.points for criterion in rubric.criteria] == [style, *expected]
+    assert fit_rubric(rubric, suite, replace(TEN_POINTS, grading=GradingType.UNGRADED)) == manual
+
+
+@pytest.mark.parametrize(("maxima", "partial"), [((300, 700), 550), ((100, 100), 600)])
+def test_an_edited_rubric_is_kept_if_it_adds_up(grader: Actor, assignment: int, maxima, partial) -> None:
+    session = grader.page.session
+    roster = grader.run(load_grading_roster(session, assignment=assignment))
+    pairs = zip(roster.rubric.criteria, maxima, strict=True)
+    rubric = Rubric(tuple(replace(criterion, points=points) for criterion, points in pairs))
+    grader.run(save_rubric(session, course=roster.row.course, assignment=assignment, rubric=rubric))
+    assert autograde(grader, assignment) == [partial, 1_000, None]
+
+
+def test_an_assistant_autogrades_with_a_rubric_that_no_longer_adds_up(scenario, assignment, run) -> None:
+    room, assistant = scenario.classroom, scenario.colleague
+    omar, course = room.instructor, room.course
+    members = {"students": [room.students[0].person.number], "assistants": [assistant.person.number]}
+    run(set_staff(omar, course=course, people=[omar.person.number]))
+    run(save_group(omar, course=course, group=None, title="Monday", **members))
+    rubric = fit_rubric(Rubric(), SAMPLE_SUITE, replace(TEN_POINTS, points=500))
+    run(save_rubric(omar, course=course, assignment=assignment, rubric=rubric))
+    roster = run(load_grading_roster(assistant, assignment=assignment))
+    assert run(prepare_rubric(assistant, SAMPLE_SUITE, roster)) == rubric
+
+
+def test_an_overfull_rubric_is_reported_and_only_the_panes_scroll(grader, scenario, assignment) -> None:
+    rubric = Rubric((Criterion(1, "Style", CriterionKind.POINTS, 1_000),))
+    course = scenario.classroom.course
+    grader.run(save_rubric(grader.page.session, course=course, assignment=assignment, rubric=rubric))
+    grader.window.resize(1366, 700)
+    autograde(grader, assignment)
+    grader.wait_for_text("Correct the rubric")
+    grader.find("autograde.students").selectRow(2)
+    grader.settle()
+    assert grader.find("autograde.message").isVisible()
+    assert not grader.dialog("autograde").findChild(QScrollArea).verticalScrollBar().isVisible()
+
+
+@pytest.mark.slow
+def test_a_resubmission_replaces_only_an_automatic_grade(grader, scenario, assignment, tmp_path) -> None:
+    session = grader.page.session
+    autograde(grader, assignment)
+    grader.press("autograde.ok")
+    row = grader.run(load_grading_roster(session, assignment=assignment)).rows[0]
+    grader.run(save_grade_draft(session, assignment=assignment, row=row, points=900, feedback=""))
+    (tmp_path / "main.py").write_text(STARTER)
+    for student in scenario.classroom.students[:2]:
+        grader.run(submit_file(student, assignment, tmp_path / "main.py"))
+    open_page(grader, Route("course", scenario.classroom.course, "Course"))
+    assert autograde(grader, assignment) == [900, 400, None]
+    assert grader.run(load_grading_roster(session, assignment=assignment)).rows[0].is_outdated
+
+
+def test_editor_keeps_imports_intact_and_notices_a_colleagues_save(grader, scenario, tmp_path) -> None:
+    where = {"course": scenario.classroom.course, "assignment": scenario.classroom.assignment}
+    source = "price = '5\xa0€'\n"
+    grader.choose_menu_item("grading.more", "grading.more.tests")
+    grader.choose_menu_item("suite.add", "suite.add.unit")
+    assert [case.name for case in grader.find("suite.cases").cases] == ["test_1.py"]
+    for name in ("1_test.py", "data.py"):
+        (tmp_path / name).write_text(source, "utf-8")
+        grader.choose_menu_item("suite.add", "suite.add.files")
+        grader.choose_file(tmp_path / name)
+    grader.wait_for_text("Students must submit: data.py")
+    grader.find("suite.solution").click()
+    grader.find("suite.hidden").click()
+    grader.run(save_suite(grader.page.session, SAMPLE_SUITE, TEN_POINTS, **where))
+    grader.press("suite.ok")
+    grader.wait_for_text("Someone else changed these tests")
+    grader.press("suite.ok")
+    grader.wait_until_closed("suite")
+    assert grader.run(load_suite(grader.page.session, **where)).cases == (
+        CodeTest(CaseKind.UNIT, "test_1.py", source),
+        CodeTest(CaseKind.SUPPORT, "data.py", source, points=0),
+    )
+
+
+def test_run_prefers_the_program_to_backups_and_tests() -> None:
+    assert choose_script({"backup/main.py": b"", "a.py": b"", "main.py": b""}, "main.py") == "main.py"
+    assert choose_script({"test_words.py": b"", "words.py": b""}, "main.py") == "words.py"

@@ -1,0 +1,266 @@
+"""Running, grading, regrading and reviewing a quiz in real windows."""
+
+import asyncio
+from collections.abc import Callable
+from pathlib import Path
+from unittest.mock import AsyncMock
+
+import pytest
+from PySide6.QtCore import Qt
+from shiboken6 import isValid
+
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.errors import InvalidInputError, NodeRequestError
+from lms_desktop.client.grading.grade_history import load_grade_history
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.quizzes import collecting
+from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, start_attempt
+from lms_desktop.client.quizzes.review import load_own_review
+from lms_desktop.client.quizzes.submitting import upload_response_file
+from lms_desktop.client.session import Session
+from lms_desktop.demo.quizzes import seed_quizzes
+from lms_desktop.school.courses.assignments import list_assignments
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.quizzes.quizzes import QuizRow
+from lms_desktop.school.submissions.submission_status import list_grading_summaries
+from lms_desktop.views.quizzes.monitor.students import MonitorRow
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH
+from tests.support.exams import EXAM, open_exam
+from tests.support.quiz_items import sample_quiz
+from tests.views.actor import Actor
+from tests.views.school import open_session
+
+
+@pytest.fixture
+def omar(open_app: Callable[..., Actor]) -> Actor:
+    return open_app("A").sign_in("omar")
+
+
+@pytest.fixture
+def mia(school, run) -> Session:
+    return run(open_session(school, "mia"))
+
+
+def publish(omar: Actor, *kinds: str, settings: QuizSettings | None = None) -> QuizRow:
+    staff = omar.window.session
+    quiz = omar.run(
+        open_exam(staff, omar.run(list_courses(staff))[0].course, key=sample_quiz(*kinds, settings=settings))
+    )
+    omar.window.shell.navigate(Route("quiz", quiz.assignment))
+    omar.settle()
+    return quiz
+
+
+def answer(attempt: QuizAttempt, *values: str) -> QuizAttempt:
+    for prompt, value in zip(attempt.prompts, values, strict=False):
+        attempt.answer(Response(prompt.item, (value,)))
+    return attempt
+
+
+def mias_row(omar: Actor) -> MonitorRow:
+    return next(row for row in omar.page.students.table.rows.rows if row.grading.username == "mia")
+
+
+def confirm(omar: Actor, dialog: str) -> None:
+    omar.press(f"{dialog}.ok")
+    omar.wait_until_closed(dialog)
+
+
+def released_points(omar: Actor, mia: Session, quiz: QuizRow) -> int | None:
+    return omar.run(load_grade_history(mia, assignment=quiz.assignment, student=mia.person.number))[
+        0
+    ].value.points
+
+
+def test_exam_is_started_extended_ended_and_collected(omar: Actor, mia: Session) -> None:
+    quiz = publish(omar, "short_answer", "essay", settings=EXAM)
+    table = omar.page.students.table
+    table.select(mia.person.number)
+    omar.press("monitor.extra_time")
+    omar.find("extra_time.percent").setValue(50)
+    confirm(omar, "extra_time")
+    omar.press("monitor.start")
+    confirm(omar, "start_exam")
+    assert [row.status[0] for row in table.rows.rows] == ["Not started", "Not admitted", "Not admitted"]
+    attempt = answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisbon")
+    attempt.set_away(True)
+    omar.run(attempt.tick())
+    omar.press("monitor.add_time")
+    confirm(omar, "add_time")
+    row = mias_row(omar)
+    assert (row.status[0], row.computer, row.progress) == ("Left the window", "A", "1 / 2")
+    assert row.live.deadline - row.live.row.started == 50 * 60_000
+    omar.run(attempt.close())
+    omar.press("monitor.end")
+    confirm(omar, "end_exam")
+    omar.wait_until(lambda: (mias_row(omar).status[0], mias_row(omar).points) == ("Collected", "2"))
+
+
+def test_leaving_the_page_while_it_scores_reports_no_error(
+    omar: Actor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    publish(omar, "short_answer")
+    page, passes, page_deleted = omar.page, [], asyncio.Event()
+
+    async def score(*_args: object, **_options: object) -> None:
+        passes.append(asyncio.current_task())
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await page_deleted.wait()
+
+    monkeypatch.setattr(QuizScorer, "score", score)
+    page.refresh()
+    omar.wait_until(lambda: passes)
+    omar.window.shell.navigate(Route("settings"))
+    omar.wait_until(lambda: not isValid(page))
+    page_deleted.set()
+    omar.wait_until(passes[0].done)
+    assert passes[0].cancelled()
+
+
+def test_essay_and_upload_are_graded_released_and_reviewed(
+    omar: Actor, mia: Session, open_app: Callable[..., Actor], tmp_path: Path
+) -> None:
+    quiz = publish(omar, "short_answer", "essay", "file_upload")
+    attempt = answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisbon", "The tilt")
+    (drawing := tmp_path / "cell.txt").write_text("a cell")
+    upload = attempt.prompts[2].item
+    attempt.answer(Response(upload, files=(omar.run(upload_response_file(mia, quiz, drawing, ())),)))
+    omar.run(attempt.submit())
+    omar.wait_until(lambda: mias_row(omar).points == "To grade")
+    omar.settle()
+    assert mias_row(omar).grading.needs_grading
+    omar.press("monitor.grade")
+    omar.wait_for_text("1 to grade  ·  0 to release")
+    omar.press(f"item.{upload}.file.1.open")
+    assert not omar.dialog("upload_preview").error_banner.text()
+    confirm(omar, "upload_preview")
+    omar.type("grading.mark.2.points", "3")
+    omar.type("grading.mark.2.comment", "Say more")
+    omar.wait_for_text("exceeds the maximum")
+    omar.type("grading.mark.2.points", "1.5")
+    omar.type("grading.mark.3.points", "1")
+    omar.press("grading.release")
+    omar.wait_for_text("some students still have attempts left")
+    with pytest.raises(InvalidInputError, match="not available yet"):
+        omar.run(load_own_review(mia, quiz))
+    confirm(omar, "release")
+    assert released_points(omar, mia, quiz) == 450
+    student = open_app("B").sign_in("mia")
+    student.window.shell.navigate(Route("assignment", quiz.assignment))
+    student.find("quiz.review")
+    assert "Rubric" not in student.visible_text()
+    assert "No written feedback" not in student.visible_text()
+    student.press("quiz.review")
+    for text in ("4.5 of 6 points", "Partly correct: 1.5 / 2", "Say more"):
+        assert text in student.visible_text()
+
+
+def test_corrected_key_is_previewed_and_keeps_an_adjustment(omar: Actor, mia: Session) -> None:
+    quiz = publish(omar, "short_answer", "true_false", "numeric")
+    omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisboa").submit())
+    omar.wait_until(lambda: mias_row(omar).grading.saved_grade)
+    omar.press("monitor.grade")
+    omar.type("grading.points", "0.5")
+    omar.press("grading.release")
+    confirm(omar, "release")
+    omar.press("grading.quiz")
+    omar.page.tabs.setCurrentIndex(1)
+    assert omar.find("analysis.chart.0").bars[0][:2] == ("Lisboa", 1)
+    omar.press("analysis.correct")
+    omar.type("item_dialog.answers.1.text", "Lisboa")
+    for choice, points in (("cancel", "0.5"), ("ok", "2.5")):
+        omar.press("item_dialog.ok", settle=False)
+        assert [(line.before, line.after) for line in omar.find("key_change.lines").rows.rows] == [(50, 250)]
+        omar.press(f"key_change.{choice}")
+        assert mias_row(omar).points == points
+    omar.page.questions.table.selectRow(1)
+    omar.press("analysis.withdraw")
+    confirm(omar, "withdraw_question")
+    assert released_points(omar, mia, quiz) == 50
+    assert omar.run(load_own_review(mia, quiz)).responses[0].points == 0
+    omar.press("monitor.release")
+    confirm(omar, "release")
+    assert released_points(omar, mia, quiz) == 450
+    assert [scored.points for scored in omar.run(load_own_review(mia, quiz)).responses] == [200, 200, 0]
+
+
+def test_staff_choose_between_forked_versions_and_marks_follow(omar: Actor, mia: Session) -> None:
+    quiz = publish(omar, "short_answer", "essay")
+    first, second = (
+        omar.run(start_attempt(mia, quiz.assignment)),
+        omar.run(resume_attempt(mia, quiz.assignment)),
+    )
+    omar.run(answer(first, "Lisbon", "The tilt").save())
+    omar.run(answer(second, "Porto", "The tilt").submit())
+    omar.wait_until(lambda: "Several versions" in mias_row(omar).notes)
+    omar.settle()
+    omar.press("monitor.grade")
+    omar.type("grading.mark.2.points", "1")
+    versions = omar.find("grading.attempt")
+    versions.setCurrentIndex(1)
+    versions.activated.emit(1)
+    omar.wait_for_text("Received:")
+    omar.press("grading.use_version")
+    omar.wait_until(lambda: omar.page.form.points.text() == "3")
+
+
+def test_highest_attempt_gives_the_grade(omar: Actor, mia: Session) -> None:
+    quiz = publish(omar, "short_answer", settings=QuizSettings(attempts=2))
+    for city in ("Lisbon", "Porto"):
+        item = omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), city).submit())
+        omar.run(mia.wait_for_outcome(item, ""))
+    omar.press("monitor.release")
+    confirm(omar, "release")
+    assert (released_points(omar, mia, quiz), omar.run(load_own_review(mia, quiz)).number) == (200, 1)
+    assert not mias_row(omar).grading.is_outdated
+
+
+def test_practice_attempt_is_collected_by_hand_and_never_graded(omar: Actor, mia: Session) -> None:
+    quiz = publish(omar, "short_answer", "essay", settings=QuizSettings(practice=True))
+    omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisbon", "The tilt").close())
+    omar.press("monitor.collect")
+    confirm(omar, "collect")
+    row = mias_row(omar)
+    assert (row.points, row.grading.saved_grade) == ("2", None)
+    staff = omar.window.session
+    summaries = omar.run(staff.query(list_grading_summaries, staff.person.number))
+    assert not any(summary.to_grade for summary in summaries if summary.assignment == quiz.assignment)
+
+
+def test_release_warns_about_answers_that_cannot_be_rescored(
+    omar: Actor, mia: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    quiz = publish(omar, "short_answer")
+    attempt = answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisbon")
+    omar.run(attempt.submit())
+    omar.wait_until(lambda: mias_row(omar).grading.saved_grade)
+    unreachable = AsyncMock(side_effect=NodeRequestError("unavailable", "No computer has it."))
+    monkeypatch.setattr(collecting, "read_submitted_answers", unreachable)
+    omar.press("monitor.release")
+    omar.wait_for_text("their grades may be out of date")
+
+
+def test_demo_has_a_practice_quiz_and_its_titles_fit_my_submissions(
+    school, run, mia: Session, open_app
+) -> None:
+    staff, *students = [run(open_session(school, name)) for name in ("omar", "yusuf", "zofia")]
+    course = next(row.course for row in run(list_courses(staff)) if "Algorithms" in row.content.title)
+    run(seed_quizzes(staff, students, course, NO_DUE_DATE))
+    (row,) = [row for row in run(mia.query(list_assignments, course)) if "Practice:" in row.content.title]
+    assert run(start_attempt(mia, row.assignment)).paper.answer_key is not None
+    yusuf = open_app("A").sign_in("yusuf")
+    yusuf.window.resize(1366, 768)
+    yusuf.press("nav.my_submissions")
+    table = yusuf.page.table
+    width, flags = (
+        table.columnWidth(0) - CELL_EXTRA_WIDTH,
+        Qt.TextFlag.TextWordWrap if table.wordWrap() else 0,
+    )
+    needed = table.fontMetrics().boundingRect(0, 0, width, 0, flags, table.rows.rows[0].name)
+    assert needed.width() <= width
+    assert needed.height() <= table.rowHeight(0)

@@ -1,0 +1,180 @@
+"""Taking quizzes and exams in a real window."""
+
+import contextlib
+import itertools
+from collections.abc import Callable
+
+import pytest
+from PySide6.QtWidgets import QComboBox, QPushButton
+
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.latest_values import ValueWriter, put_value
+from lms_desktop.client.quizzes import proctoring
+from lms_desktop.client.quizzes.collecting import load_attempt_histories
+from lms_desktop.client.session import Session
+from lms_desktop.school.quizzes.quizzes import QuizRow
+from lms_desktop.views.screen.page import Route
+from tests.e2e.lab import eventually
+from tests.support.exams import EXAM, open_exam
+from tests.support.quiz_items import sample_quiz
+from tests.views.actor import Actor
+from tests.views.school import open_session
+
+
+@pytest.fixture
+def mia(open_app: Callable[..., Actor]) -> Actor:
+    return open_app("A").sign_in("mia")
+
+
+def begin(mia: Actor, settings: QuizSettings = EXAM, first: str = "short_answer") -> tuple[Session, QuizRow]:
+    """Publish a quiz and start it by its button. Return the instructor's session and the quiz."""
+    run, student = mia.run, mia.window.session
+    staff, course = run(open_session(mia.school, "omar")), run(list_courses(student))[0].course
+    quiz = run(open_exam(staff, course, key=sample_quiz(first, "essay", settings=settings)))
+    mia.window.shell.navigate(Route("assignment", quiz.assignment))
+    if settings.exam_mode:
+        mia.wait_for_text("Wait for your instructor to start this exam")
+        mia.wait_for_text("cannot block other programs or devices")
+        run(proctoring.start_sitting(staff, quiz, [student.person.number]))
+    mia.press("quiz.start")
+    mia.wait_for_text("Question 1 of 2")
+    return staff, quiz
+
+
+def answer_field(actor: Actor) -> str:
+    attempt = actor.page.view.attempt
+    return f"item.{attempt.prompts[attempt.page].item}.answer"
+
+
+def wait_until_saved(actor: Actor) -> None:
+    indicator = actor.find("attempt.saved")
+    actor.wait_until(lambda: indicator.text() == "Saved")
+
+
+def submit(actor: Actor) -> None:
+    actor.press("attempt.submit")
+    actor.wait_for_text("1 question is unanswered")
+    (confirm,) = [
+        key for key in actor.dialog("submit_attempt").findChildren(QPushButton) if key.text() == "&Submit"
+    ]
+    confirm.click()
+    actor.wait_for_text("Quiz submitted")
+    actor.settle()
+
+
+def test_exam_is_taken_by_keyboard_and_ends_with_a_receipt(mia: Actor) -> None:
+    staff, quiz = begin(mia)
+    mia.type(answer_field(mia), "Lisbon")
+    mia.press_keys("Ctrl+M")
+    mia.press_keys("Ctrl+PgDown")
+    assert mia.find("attempt.question.0").accessibleName() == "Question 1 of 2, flagged, answered"
+    assert mia.find(answer_field(mia)).parentWidget().isAncestorOf(mia.window.focusWidget())
+    assert not mia.page.findChild(QPushButton, "attempt.check").isVisible()
+    submit(mia)
+    assert not mia.window.isFullScreen()
+    mia.press("attempt.done")
+    mia.find("receipt.save")
+    (history,) = mia.run(load_attempt_histories(staff, quiz))
+    assert [response.value() for response in history.submitted.save.answers.responses] == ["Lisbon"]
+
+
+def test_exam_mode_applies_in_every_window_and_keeps_safety_help(
+    mia: Actor, open_app: Callable[..., Actor]
+) -> None:
+    staff, quiz = begin(mia)
+    mia.type(answer_field(mia), "Lis")
+    wait_until_saved(mia)
+    other = open_app("B").sign_in("mia")
+    assert other.find(answer_field(other)).text() == "Lis"
+    mia.wait_for_text("You opened this quiz on another computer")
+    for actor in (mia, other):
+        for name in ("ask", "course"):
+            actor.window.shell.navigate(Route(name, quiz.course))
+        assert actor.page.objectName() == "page.attempt"
+        assert actor.window.isFullScreen()
+        assert actor.window.shell.sidebar.isHidden()
+    other.press("attempt.help")
+    other.find("attempt.safety.tell")
+    other.window.showNormal()
+
+    async def is_reported() -> bool:
+        (live,) = await proctoring.load_live_attempts(staff, quiz)
+        return live.presence is not None and live.presence.is_away and live.presence.window_exits > 0
+
+    mia.run(eventually(is_reported))
+    mia.run(proctoring.end_sitting(staff, quiz, [mia.window.session.person.number]))
+    other.wait_for_text("Quiz submitted")
+    other.wait_for_text("Your instructor ended this quiz")
+
+
+def test_last_keystrokes_survive_locking(mia: Actor) -> None:
+    begin(mia)
+    assert mia.page.prevents_idle_lock
+    mia.type(answer_field(mia), "Lisbon")
+    mia.lock()
+    mia.unlock("mia")
+    assert mia.find(answer_field(mia)).text() == "Lisbon"
+
+
+def test_practice_quiz_gives_instant_feedback_and_fits_a_small_window(mia: Actor) -> None:
+    begin(mia, QuizSettings(practice=True))
+    mia.window.resize(683, 384)  # 1366 x 768 at 200%
+    mia.type(answer_field(mia), "Lisbon")
+    mia.press("attempt.check")
+    mia.wait_for_text("Correct: 2 / 2")
+    assert mia.page.width() <= mia.window.width()
+    submit(mia)
+    mia.wait_for_text("You scored 2 of 4")  # The blank essay earns nothing.
+    done = mia.find("attempt.done")
+    mia.wait_until(lambda: done.text() == "Review answers")
+    mia.press("attempt.done")
+    mia.wait_for_text("Attempt 1: 2 of 4 points")
+    mia.wait_for_text("Correct: 2 / 2")
+
+
+def test_focus_starts_in_the_answer_and_tab_leads_to_next(mia: Actor) -> None:
+    begin(mia)
+    field = mia.find(answer_field(mia))
+    mia.wait_until(lambda: mia.window.focusWidget() is field)
+    mia.press_keys("Tab")
+    assert mia.window.focusWidget().objectName() == "attempt.next"
+
+
+def test_partly_answered_question_is_pointed_out(mia: Actor) -> None:
+    begin(mia, first="matching")
+    first, *others = mia.page.findChildren(QComboBox)
+    overview = mia.find("attempt.question.0")
+    for box in (first, *others):
+        box.setCurrentIndex(1)
+    assert overview.accessibleName() == "Question 1 of 2, answered"
+    first.setCurrentIndex(0)
+    assert overview.accessibleName() == "Question 1 of 2, partly answered"
+    mia.press("attempt.submit")
+    mia.wait_for_text("1 question is partly answered")
+
+
+def test_full_store_is_shown_and_the_attempt_can_still_be_submitted(mia: Actor) -> None:
+    async def fill(session: Session) -> None:
+        for size in (700_000, 50_000, 5_000):
+            with contextlib.suppress(NodeRequestError):
+                for subject in itertools.count(size):
+                    writer = ValueWriter(session=session, topic="test", subject=subject, ttl_s=600)
+                    await put_value(session, await writer.sign(bytes(size)))
+
+    staff, quiz = begin(mia)
+    mia.run(fill(mia.window.session))
+    mia.press("attempt.next")
+    mia.find(answer_field(mia)).setPlainText("tilt " * 3_000)
+    mia.wait_for_text("no space left for autosaves")
+    assert mia.find("attempt.saved").text() == "Not saved"
+    submit(mia)
+    (history,) = mia.run(load_attempt_histories(staff, quiz))
+    assert history.submitted.save.answers.responses[0].value() == "tilt " * 3_000
+
+
+def test_added_time_is_announced(mia: Actor) -> None:
+    staff, quiz = begin(mia)
+    mia.run(proctoring.add_time(staff, quiz, [mia.window.session.person.number], 5))
+    mia.wait_for_text("Your instructor gave you 5 more minutes")

@@ -1,0 +1,369 @@
+"""Form input, selected files and external edits survive navigation and never look submitted."""
+
+from __future__ import annotations
+
+import ast
+import asyncio
+import os
+import re
+import zipfile
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QPoint, QRect, Qt
+from PySide6.QtGui import QCloseEvent
+from PySide6.QtTest import QTest
+
+from lms_desktop import views
+from lms_desktop.client import signin
+from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.errors import InvalidInputError, NodeUnreachableError
+from lms_desktop.client.node_client import ConnectionChanged
+from lms_desktop.client.submissions import working_copies
+from lms_desktop.demo.school import due_in_days
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
+from lms_desktop.views.courses.dialogs import StaffDialog
+from lms_desktop.views.courses.material_dialogs import MaterialFilesDialog, PageDialog
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell import desktop_activity
+from lms_desktop.views.widgets.dialogs import Dialog
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+from tests.views.school import get_demo_person, open_session
+
+OpenApp = Callable[[str], Actor]
+
+WITHOUT_AUTOSAVE = {
+    **dict.fromkeys(("CommentBankDialog", "DiagnosticsDialog", "PaletteDialog"), "a search box"),
+    "_CohortListDialog": "a search box",
+    "CrashDialog": "read-only",
+    "LostChangesDialog": "read-only",
+    "PlacementDialog": "a question about the files just dropped",
+    "DisasterRecoveryDialog": "a confirmation, which must be typed each time",
+    "DuplicateFilesDialog": "chooses what to view",
+    "GradeStatisticsDialog": "chooses what to view",
+    "InvitationsDialog": "print options",
+    "ModelsDialog": "a search field",
+    "RunDialog": "input for a running program",
+    "_EraseDialog": "its subclasses save the reason",
+}
+
+
+class CloseButtonClick(QCloseEvent):
+    def spontaneous(self) -> bool:
+        return True
+
+
+def write(path: Path, text: str = "content") -> Path:
+    path.parent.mkdir(exist_ok=True)
+    path.write_text(text)
+    return path
+
+
+def publish(actor: Actor, paths: Sequence[Path] = ()) -> int:
+    async def add() -> int:
+        machine, passphrase = actor.school.node("A"), get_demo_person(actor.school, "omar").passphrase
+        omar = await signin.sign_in(
+            machine.link, username="omar", passphrase=passphrase, user_data=machine.user_data
+        )
+        course = (await courses_api.list_courses(omar))[0].course
+        content = Assignment("Planets", "Name three.", None, due_in_days(5, "17:00"), omar.zone, 1000)
+        sent = await courses_api.add_assignment(omar, course=course, content=content, paths=paths)
+        omar.sign_out()
+        return sent.record_id
+
+    return actor.run(add())
+
+
+def navigate(actor: Actor, name: str, key: int = 0) -> None:
+    actor.window.shell.navigate(Route(name, key))
+    actor.settle()
+
+
+def open_material(actor: Actor, folder: Path) -> None:
+    """Open planets.txt as a working copy that belongs to no workspace."""
+    omar, paths = actor.run(open_session(actor.school, "omar")), [write(folder / "planets.txt")]
+    course = actor.run(courses_api.list_courses(omar))[0].course
+    sent = actor.run(courses_api.add_material(omar, course=course, content=Material("Sheet"), paths=paths))
+    omar.sign_out()
+    navigate(actor, "material", sent.record_id)
+    actor.press("reader.outside")
+
+
+def sign_out(actor: Actor, reminder: str = "") -> None:
+    actor.window.sign_out()
+    if reminder:
+        assert reminder in actor.visible_text(actor.dialog("reminder"))
+        assert find_label_problems(actor.dialog("reminder")) == []
+        actor.press("reminder.ok", settle=False)
+    actor.wait_until(lambda: actor.window.session is None)
+
+
+def open_form(actor: Actor, kind: type[Dialog], *arguments: object) -> Dialog:
+    course = actor.run(courses_api.list_courses(actor.window.session))[0].course
+    dialog = kind(actor.page, actor.page.context, course, *arguments, lambda: None)
+    dialog.open()
+    actor.settle()
+    actor.wait_until(lambda: not dialog.tasks.running)
+    return dialog
+
+
+def escape(dialog: Dialog) -> None:
+    QTest.keyClick(dialog, Qt.Key.Key_Escape)
+
+
+def test_every_dialog_with_input_fields_autosaves() -> None:
+    fields = (
+        r"\b(Q(LineEdit|PlainTextEdit|SpinBox|CheckBox)|(line|text)_edit|PeoplePicker|Drop\w+|DueDateEdit)\("
+    )
+    sources = {
+        node.name: (ast.unparse(node), ast.unparse(node.bases[0]))
+        for path in Path(views.__file__).parent.rglob("*.py")
+        for node in ast.parse(path.read_text("utf-8")).body
+        if isinstance(node, ast.ClassDef) and node.bases and ast.unparse(node.bases[0]).endswith("Dialog")
+    }
+    saving = {
+        name for name, (source, _base) in sources.items() if re.search(r"(Form|Text)Autosave\(", source)
+    }
+    unsaved = {
+        name
+        for name, (source, base) in sources.items()
+        if re.search(fields, source) and not {name, base} & saving
+    }
+    assert unsaved == set(WITHOUT_AUTOSAVE)
+
+
+def test_assignment_form_survives_every_exit_until_discarded(open_app: OpenApp, tmp_path: Path) -> None:
+    omar = open_app("A").sign_in("omar")
+    dialog, sheet = open_form(omar, AssignmentDialog, None), write(tmp_path / "sheet.txt")
+    assert dialog.cancel_button.text() == "Cancel"
+    dialog.files.set_paths((sheet,))
+    for exit_method in ("escape", "close", "navigate", "lock", "sign out", "quit"):
+        dialog.text.setPlainText(exit_method)
+        match exit_method:
+            case "escape":
+                escape(dialog)
+            case "close":
+                dialog.close()
+            case "navigate":
+                navigate(omar, "courses")
+            case "lock":
+                omar.lock()
+                omar.unlock("omar")
+            case "sign out":
+                sign_out(omar)
+                omar.sign_in("omar")
+            case "quit":
+                omar.close()
+                omar = open_app("A").sign_in("omar")
+        dialog = open_form(omar, AssignmentDialog, None)
+        assert (dialog.text.toPlainText(), dialog.files.paths) == (exit_method, (sheet,))
+    assert dialog.cancel_button.text() == "Discard"
+    dialog.cancel_button.click()
+    dialog = open_form(omar, AssignmentDialog, None)
+    assert (dialog.text.toPlainText(), dialog.files.paths) == ("", ())
+
+
+def test_lists_and_files_are_restored_but_secrets_are_not(open_app: OpenApp, tmp_path: Path) -> None:
+    omar = open_app("A").sign_in("omar")
+    page = open_form(omar, PageDialog, None)
+    page.text.setPlainText("42")
+    page.solutions.assignment.setCurrentIndex(1)
+    escape(page)
+    page = open_form(omar, PageDialog, None)
+    assert (page.text.toPlainText(), page.solutions.assignment.currentIndex()) == ("42", 1)
+    page.cancel_button.click()
+
+    staff = open_form(omar, StaffDialog)
+    before = staff.choices.selected_people()
+    staff.choices.select_all.click()
+    chosen = staff.choices.selected_people()
+    staff.recovery_key.setText("SECRET")
+    escape(staff)
+    staff = open_form(omar, StaffDialog)
+    assert staff.choices.selected_people() == chosen != before
+    assert staff.recovery_key.text() == ""
+    staff.cancel_button.click()
+
+    files = open_form(omar, MaterialFilesDialog, None)
+    files.add_paths([write(tmp_path / "notes.txt")])
+    omar.type("material_dialog.title.1", "Week 1")
+    escape(files)
+    open_form(omar, MaterialFilesDialog, None)
+    assert omar.find("material_dialog.title.1").text() == "Week 1"
+    omar.press("material_dialog.cancel")
+
+
+def test_chosen_files_stay_and_are_marked_until_submitted(open_app: OpenApp, tmp_path: Path) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    zofia.window.resize(1366, 680)  # a 768-pixel screen without task bar and title bar
+    assignment = publish(zofia)
+    navigate(zofia, "assignment", assignment)
+    zofia.press("submission.text")
+    zofia.type("text_entry.text", "Mars")
+    zofia.press("text_entry.ok")
+    zofia.find("submission.submit")
+    zofia.page.submit_panel.add_files([write(tmp_path / f"{number}.txt") for number in range(9)])
+    navigate(zofia, "my_submissions")  # while they are being checked
+    navigate(zofia, "assignment", assignment)
+    zofia.wait_for_text("10 files")
+    zofia.settle()
+    submit = zofia.find("submission.submit")
+    assert submit.visibleRegion().boundingRect() == QRect(QPoint(), submit.size())
+    zofia.type("submission.note", "Sorry")
+    navigate(zofia, "my_submissions")
+    assert zofia.window.shell.status.text().strip() == "Not submitted yet"
+    zofia.window.closeEvent(CloseButtonClick())
+    zofia.press("reminder.cancel")
+    zofia.wait_for_text("10 files")
+    private = zofia.window.session.private_dir
+    sign_out(zofia, "Not submitted yet: Planets")
+    assert not list(private.rglob("*.pdf"))
+    zofia.sign_in("zofia")
+    navigate(zofia, "assignment", assignment)
+    zofia.wait_for_text("10 files")
+    assert zofia.find("submission.note").toPlainText() == "Sorry"
+    zofia.press("submission.submit")
+    zofia.wait_for_text("RECEIPT")
+    zofia.settle()
+    assert "Not submitted" not in zofia.visible_text() + zofia.window.shell.status.text()
+    sign_out(zofia)
+
+
+def test_edits_are_encrypted_offered_and_submitted(
+    open_app: OpenApp, tmp_path: Path, opened: list[Path]
+) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia)
+    open_material(zofia, tmp_path)
+    (sheet,) = opened
+    lock = write(sheet.with_name(".~lock.planets.txt#"))
+    sign_out(zofia, "Still open in another program: planets.txt")
+    zofia.close()
+    os.utime(write(sheet, "Mars"), (1_700_000_000, 1_700_000_000))
+    lock.unlink()
+    zofia = open_app("A")
+    zofia.wait_until(lambda: not sheet.exists())
+    zofia.sign_in("zofia")
+    assert find_label_problems(zofia.dialog("edited")) == []
+    zofia.press("edited.open")
+    zofia.wait_until(lambda: len(opened) == 2)
+    assert opened[1].read_text() == "Mars"
+    zofia.press("edited.ok")
+    navigate(zofia, "assignment", assignment)
+    zofia.find("submission.edited").menu().actions()[0].trigger()
+    zofia.press("submission.submit")
+    zofia.wait_for_text("RECEIPT")
+    sign_out(zofia)
+    assert not sheet.exists()
+    zofia.sign_in("zofia").choose_menu_item("header.person", "header.edited")
+    zofia.press("edited.delete")
+    assert sheet.exists()
+    zofia.press("delete_edited.ok")
+    zofia.wait_until(lambda: not sheet.exists())
+
+
+def test_status_and_reminder_say_how_to_submit_edits(
+    open_app: OpenApp, tmp_path: Path, opened: list[Path]
+) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    open_material(zofia, tmp_path)
+    write(opened[0].with_name(".~lock.planets.txt#"))
+    write(opened[0], "Mars")
+    zofia.wait_until(lambda: "1 edited file" in zofia.window.shell.status.text())
+    zofia.press("header.status")
+    assert "Add edited file" in zofia.visible_text(zofia.dialog("edited"))
+    zofia.press("edited.ok")
+    sign_out(zofia, "Saving a file does not submit it")
+
+
+@pytest.mark.parametrize("zipped", [False, True])
+def test_opened_file_has_its_siblings(
+    open_app: OpenApp, tmp_path: Path, opened: list[Path], zipped: bool
+) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    with zipfile.ZipFile(tmp_path / "site.zip", "w") as archive:
+        for name in ("site/index.html", "site/style/look.css"):
+            archive.write(write(tmp_path / name, name), name)
+    navigate(zofia, "attachments", publish(zofia, [tmp_path / ("site.zip" if zipped else "site")]))
+    if zipped:
+        listing = zofia.page.file.view
+        listing.itemActivated.emit(listing.topLevelItem(0).child(0), 0)
+        zofia.settle()
+    zofia.press("reader.outside")
+    assert (opened[0].parent / "style" / "look.css").read_text() == "site/style/look.css"
+
+
+@pytest.mark.parametrize(
+    ("username", "desktop_idle", "saves", "step_s", "locks"),
+    [
+        pytest.param("zofia", 1, False, 5, False, id="active student"),
+        pytest.param("zofia", 9999, False, 5, True, id="absent student"),
+        pytest.param("zofia", None, True, 5, False, id="only saves are known"),
+        pytest.param("zofia", 1, False, 3000, True, id="woken from sleep"),
+        pytest.param("omar", 1, True, 5, True, id="staff"),
+    ],
+)
+def test_activity_outside_postpones_only_a_students_lock(
+    open_app: OpenApp,
+    monkeypatch: pytest.MonkeyPatch,
+    username: str,
+    desktop_idle: int | None,
+    saves: bool,
+    step_s: int,
+    locks: bool,
+) -> None:
+    actor = open_app("A").sign_in(username)
+    window = actor.window
+    if saves:
+        working_copies.add_file(working_copies.create(window.session, b""), "sheet.txt", b"")
+        actor.wait_until(lambda: window.copy_watcher.poll() or window.copy_watcher.last_save)
+    monkeypatch.setattr(desktop_activity, "idle_seconds", lambda: desktop_idle)
+    for countdown in (window._sign_out_timer, window._idle_timer):
+        countdown.restart()
+        expired = False
+        for _check in range(400):
+            actor.clock_s += step_s
+            expired |= countdown.check_expired()
+        assert expired == locks
+        countdown.stop()
+    actor.wait_until(lambda: window.session.locked == locks)
+
+
+def test_grading_form_shows_sync_state_and_clears_fixed_error(open_app: OpenApp) -> None:
+    omar = open_app("A").sign_in("omar")
+    navigate(omar, "grading", publish(omar))
+    omar.type("grading.points", "9999")
+    omar.page.move_selection(1)
+    assert omar.window.toasts.visible_toasts()
+    omar.page.move_selection(-1)
+    omar.type("grading.points", "7")
+    assert not omar.window.toasts.visible_toasts()
+    assert "Draft saved on this computer" in omar.visible_text()
+    omar.page.on_leave()  # sends the draft
+    assert "Draft saved on this computer" in omar.visible_text()
+    omar.wait_for_text("Draft synced")
+
+
+def test_errors_are_dismissed_when_resolved(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    shell = zofia.window.shell
+
+    async def fail(error: Exception) -> None:
+        raise error
+
+    for error, resolve in (
+        (NodeUnreachableError("No answer."), lambda: shell._on_event(ConnectionChanged(True))),
+        (
+            InvalidInputError("Damaged."),
+            lambda: zofia.run(zofia.page.tasks.start(asyncio.sleep(0), key="open")),
+        ),
+        (InvalidInputError("Damaged."), lambda: navigate(zofia, "my_submissions")),
+    ):
+        zofia.run(zofia.page.tasks.start(fail(error), key="open"))
+        assert zofia.window.toasts.visible_toasts()
+        resolve()
+        assert not zofia.window.toasts.visible_toasts()

@@ -1,0 +1,146 @@
+"""Keyboard focus is preserved when dialogs close and lists are rebuilt."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from PySide6.QtCore import Qt
+from PySide6.QtGui import QGuiApplication
+from PySide6.QtTest import QTest
+
+from lms_desktop.client.courses import course as courses_api
+from lms_desktop.resources import resource
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.views.screen.page import Route
+from tests.views.actor import Actor
+from tests.views.courses.test_course_management import new_course, trigger_menu_item, wait_for_loaded_dialog
+
+MATERIAL = resource("courses", "reefs.pdf")
+
+
+@pytest.fixture
+def omar(open_app) -> Actor:
+    return open_app("C").sign_in("omar")
+
+
+def press_with_keyboard(actor: Actor, name: str) -> Any:
+    """Focus a button and press Enter."""
+    widget = actor.find(name)
+    actor.wait_until(widget.isEnabled)
+    widget.setFocus()
+    QTest.keyClick(widget, Qt.Key.Key_Return)
+    return widget
+
+
+def focused_name(actor: Actor) -> str:
+    """Return the object name of the focused widget once the window has settled."""
+    actor.settle()
+    actor.window.activateWindow()
+    actor.wait_until(actor.window.isActiveWindow)
+    focused = actor.window.focusWidget()
+    return focused.objectName() if focused is not None else ""
+
+
+def test_focus_advances_through_course_setup(omar: Actor) -> None:
+    course_id = omar.run(
+        courses_api.create_course(omar.window.session, Course("By hand", "HAND", ""))
+    ).record_id
+    omar.window.shell.navigate(Route("course", course_id))
+    omar.settle()
+    press_with_keyboard(omar, "course.setup.material")
+    press_with_keyboard(omar, "material_dialog.file.choose")
+    omar.choose_file(MATERIAL)
+    press_with_keyboard(omar, "material_dialog.ok")
+    omar.wait_until_closed("material_dialog")
+    assert focused_name(omar) == "course.setup.assignment", "focus must move to the next step"
+    press_with_keyboard(omar, "course.setup.assignment")
+    omar.type("assignment_dialog.title", "Candles")
+    press_with_keyboard(omar, "assignment_dialog.ok")
+    omar.wait_until_closed("assignment_dialog")
+    assert focused_name(omar) == "course.setup.enrol"
+    QGuiApplication.clipboard().setText("mia\nzofia\nyusuf")
+    press_with_keyboard(omar, "course.setup.enrol")
+    omar.wait_until(omar.find("enrol_dialog.list").count)
+    press_with_keyboard(omar, "enrol_dialog.paste")
+    press_with_keyboard(omar, "enrol_dialog.ok")
+    omar.wait_until_closed("enrol_dialog")
+    assert focused_name(omar) == "course.tab_bar", "focus must move below the completed checklist"
+
+    omar.page.tabs.setCurrentWidget(omar.page.people)
+    omar.page.people.table.select(
+        next(item.person for item in omar.page.details.members if item.username == "mia")
+    )
+    press_with_keyboard(omar, "course.unenrol")
+    press_with_keyboard(omar, "course.unenrol_ask.ok")
+    omar.wait_until_closed("course.unenrol_ask")
+    assert focused_name(omar) == "course.people", "focus must move from the disabled button to the list"
+
+    omar.page.tabs.setCurrentWidget(omar.page.assignments)
+    press_with_keyboard(omar, "course.add_assignment")
+    omar.type("assignment_dialog.title", "Flames")
+    press_with_keyboard(omar, "assignment_dialog.ok")
+    omar.wait_until_closed("assignment_dialog")
+    assert focused_name(omar) == "course.add_assignment"
+
+
+def test_focus_survives_remote_list_change_even_behind_dialog(omar: Actor, open_app) -> None:
+    course_id = new_course(omar, "Far away")
+    session, page = omar.window.session, omar.page
+    other: Actor = open_app("A").sign_in("omar")
+
+    def add(title: str) -> int:
+        due = page.details.assignments[0].content.due
+        work = courses_api.add_assignment(
+            other.window.session,
+            course=course_id,
+            content=Assignment(title, "", None, due, other.window.session.zone, 1000),
+        )
+        number = other.run(work).record_id
+        omar.wait_until(lambda: number in [item.assignment for item in page.details.assignments])
+        return number
+
+    row = f"course.assignment.{page.details.assignments[0].assignment}"
+    omar.find(row).setFocus()
+    second = add("Second")
+    assert focused_name(omar) == row
+    omar.find(f"course.assignment.{second}.more").setFocus()
+    trigger_menu_item(omar, f"course.assignment.{second}.more", "Change due date")
+    wait_for_loaded_dialog(omar, "due_dialog")
+    omar.run(courses_api.archive_course(session, course=course_id))  # Archiving rebuilds the rows.
+    omar.wait_until(lambda: page.details.row.archived)
+    omar.dialog("due_dialog").reject()
+    assert focused_name(omar) == f"course.assignment.{second}.more"
+
+
+def test_removed_row_passes_focus_to_next_row(omar: Actor, open_app) -> None:
+    course_id = new_course(omar, "Fewer")
+    session = omar.window.session
+    due = omar.page.details.assignments[0].content.due
+    second, last = (
+        omar.run(
+            courses_api.add_assignment(
+                session,
+                course=course_id,
+                content=Assignment(title, "", None, due + offset_ms, session.zone, 1000),
+            )
+        ).record_id
+        for title, offset_ms in (("Second", 60_000), ("Last", 120_000))
+    )
+    mia: Actor = open_app("B").sign_in("mia")
+    mia.window.shell.navigate(Route("course", course_id, "Fewer"))
+    mia.settle()
+    for archived, expected in ((second, f"course.assignment.{last}"), (last, "")):
+        mia.wait_until(
+            lambda archived=archived: archived in [item.assignment for item in mia.page.details.assignments]
+        )
+        mia.find(f"course.assignment.{archived}").setFocus()
+        omar.run(courses_api.archive_assignment(session, assignment=archived))
+        mia.wait_until(
+            lambda archived=archived: (
+                archived not in [item.assignment for item in mia.page.details.assignments]
+            )
+        )
+        focused = focused_name(mia)
+        assert focused == expected or (not expected and focused.startswith("course.assignment."))

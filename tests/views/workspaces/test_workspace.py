@@ -1,0 +1,174 @@
+"""The workspace panel, the live class view and projector mode."""
+
+import os
+import tempfile
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+from tests.views.screen.test_unsaved_work import OpenApp, navigate, publish, sign_out, write
+
+
+def start_working(actor: Actor, assignment: int) -> Path:
+    navigate(actor, "assignment", assignment)
+    actor.press("workspace.open")
+    actor.wait_until(lambda: not actor.page.tasks.is_running("workspace"))
+    return actor.page.workspace_panel.workspace.folder.path
+
+
+def test_work_follows_the_student_and_is_submitted_in_one_click(
+    open_app: OpenApp, tmp_path: Path, opened: list[Path]
+) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia, [write(tmp_path / "main.py")])
+    folder = start_working(zofia, assignment)
+    assert opened == [folder]
+    assert "can collect these files" in zofia.visible_text()
+    write(folder / "main.py", "print(1)")
+    sign_out(zofia)
+    assert list(folder.iterdir()) == []
+    zofia = open_app("B").sign_in("zofia")
+    navigate(zofia, "assignment", assignment)
+    zofia.press("workspace.submit")
+    zofia.wait_for_text("RECEIPT")
+    assert zofia.run(zofia.page.workspace_panel.read_files()) == {"main.py": b"print(1)"}
+    zofia.choose_menu_item("workspace.more", "workspace.history")
+    table = zofia.dialog("workspace_history").table
+    zofia.wait_until(lambda: table.rows.index(0, 1).data() == "main.py")
+    table.selectRow(1)
+    zofia.press("workspace_history.ok")
+    zofia.wait_until_closed("workspace_history")
+    assert zofia.run(zofia.page.workspace_panel.read_files()) == {"main.py": b"content"}
+
+
+def test_student_is_told_about_changes_since_submitting(open_app: OpenApp, opened: list[Path]) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    program = write(start_working(zofia, publish(zofia)) / "main.py")
+    zofia.press("workspace.submit")
+    zofia.wait_for_text("RECEIPT")
+    assert "Changed since" not in zofia.visible_text()
+    write(program, "print(2)")
+    zofia.wait_for_text("Changed since you submitted: main.py.")
+    zofia.press("workspace.submit")
+    zofia.wait_for_text("Version 2")
+    zofia.wait_until(lambda: "Changed since" not in zofia.visible_text())
+
+
+@pytest.mark.parametrize(("attached", "name"), [("task/a.zip", "one.txt"), ("task", "task/a/one.txt")])
+def test_zip_member_opens_from_the_workspace_even_after_it_was_deleted(
+    open_app: OpenApp, tmp_path: Path, opened: list[Path], attached: str, name: str
+) -> None:
+    with zipfile.ZipFile(write(tmp_path / "task" / "a.zip"), "w") as archive:
+        archive.writestr("one.txt", "1")
+        archive.writestr("two.txt", "2")
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia, [tmp_path / attached])
+    path = start_working(zofia, assignment) / name
+    navigate(zofia, "attachments", assignment)
+    listing = zofia.page.file.view
+    listing.itemActivated.emit(listing.topLevelItem(0), 0)
+    zofia.settle()
+
+    def open_member() -> str:
+        opened.clear()
+        zofia.press("reader.outside")
+        zofia.wait_until(lambda: opened)
+        assert opened == [path]
+        return path.read_text()
+
+    assert (open_member(), path.with_name("two.txt").read_text()) == ("1", "2")
+    write(path, "edited")
+    assert open_member() == "edited"
+    path.unlink()
+    assert open_member() == "1"
+
+
+def test_attachment_that_is_saved_after_sign_out_is_encrypted_and_then_synced(
+    open_app: OpenApp, tmp_path: Path, opened: list[Path]
+) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia, [write(tmp_path / "planets.txt")])
+    navigate(zofia, "attachments", assignment)
+    zofia.press("reader.outside")
+    zofia.wait_until(lambda: opened)
+    (sheet,) = opened
+    lock = write(sheet.with_name(".~lock.planets.txt#"))
+    sign_out(zofia, "Still open in another program: planets.txt")
+    zofia.close()
+    os.utime(write(sheet, "Mars"), (1_700_000_000, 1_700_000_000))
+    lock.unlink()
+    zofia = open_app("A")
+    zofia.wait_until(lambda: not sheet.exists())
+    zofia.sign_in("zofia").wait_until(lambda: not zofia.window.tasks.is_running("unfinished"))
+    assert (start_working(open_app("B").sign_in("zofia"), assignment) / sheet.name).read_text() == "Mars"
+
+
+def test_student_is_warned_about_every_save_that_is_not_synced(open_app: OpenApp, opened: list[Path]) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    folder = start_working(zofia, publish(zofia))
+    zofia.lock()
+    write(folder / "late.py")
+    os.truncate(write(folder / "film.mp4"), 21_000_000)
+    zofia.window.copy_watcher.poll()
+    zofia.wait_for_text("does not sync while the app is locked")
+    zofia.unlock("zofia")
+    zofia.wait_for_text("Not synced: film.mp4.")
+    zofia.press("workspace.details")
+    statuses = dict(zofia.dialog("workspace_files").table.rows.rows)
+    assert statuses == {"film.mp4": "Over the assignment's size limit.", "late.py": "Synced"}
+    zofia.press("workspace_files.ok")
+    zofia.window.sign_out()
+    advice = zofia.visible_text(zofia.dialog("reminder"))
+    assert "Edited on this computer only: film.mp4." in advice
+    assert "size limit" in advice
+    assert "Add edited file" not in advice
+    zofia.press("reminder.ok", settle=False)
+    zofia.wait_until(lambda: zofia.window.session is None)
+
+
+def test_staff_follow_the_class_and_collect_with_names_hidden(open_app: OpenApp, opened: list[Path]) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia)
+    folder = start_working(zofia, assignment)
+    zofia.press("workspace.hand")
+    zofia.page.workspace_panel.report_tests(2, 5)
+    write(folder / "main.py")
+    zofia.wait_for_text("last saved")
+    omar = open_app("B").sign_in("omar")
+    navigate(omar, "grading", assignment)
+    omar.press("grading.live")
+    omar.wait_for_text("1 started  ·  0 submitted  ·  1 waiting for help")
+    model = omar.page.table.rows
+
+    def first_row() -> str:
+        return " ".join(model.index(0, column).data() for column in range(model.columnCount()))
+
+    omar.wait_until(lambda: "Zofia" in first_row() and "A Started 2 / 5" in first_row())
+    omar.press_keys("F9")
+    assert not any(text in first_row() for text in ("Zofia", "2 / 5"))
+    omar.press("live.lower")
+    omar.wait_for_text("0 waiting for help")
+    omar.press("live.collect")
+    dialog = omar.dialog("collect")
+    omar.wait_until(dialog.submit_button.isEnabled)
+    assert (find_label_problems(dialog), dialog.table.rows.index(0, 0).data()) == ([], "Hidden")
+    omar.press("collect.ok")
+    omar.wait_for_text("1 submitted")
+    zofia.wait_for_text("Collected by staff")
+    assert zofia.page._collected_banner.isVisible()  # The history is below the fold.
+    assert "Not submitted" not in zofia.visible_text()
+    omar.press("live.grade")
+    omar.wait_for_text("Hidden for the projector")
+    omar.window.toggle_projector()
+    omar.wait_for_text("Collected by staff, as saved today")
+
+
+def test_starting_the_app_removes_the_plaintext_of_an_interrupted_run(
+    open_app: OpenApp, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    (abandoned := tmp_path / "lms-sandbox-99999999-hidden-tests").mkdir()
+    open_app("A").wait_until(lambda: not abandoned.exists())
