@@ -131,6 +131,9 @@ def main(arguments: list[str]) -> int:
         status = prepare(arguments)
         if status is not None:
             return status
+        import strings
+
+        strings.compile_catalogues()
         if options.command == "deb":
             import deb
 

@@ -8,6 +8,7 @@ Exits with 1 if a language is incomplete. Translators edit `messages.po` between
 
 import argparse
 import io
+import os
 import re
 import string
 import sys
@@ -22,7 +23,6 @@ from babel.messages.pofile import read_po, write_po
 
 ROOT = Path(__file__).resolve().parent.parent
 TRANSLATIONS = ROOT / "resources" / "translations"
-TEMPLATE = TRANSLATIONS / "messages.pot"
 KEYWORDS = {"_": None, "N_": None, "translatable": None, "ngettext": (1, 2)}
 
 UNDATED = datetime(1970, 1, 1, tzinfo=UTC)
@@ -31,10 +31,8 @@ HEADERS = re.compile(r'"(Project|POT-Creation|PO-Revision|Last-Translator|Langua
 
 
 def extracted() -> Catalog:
-    """Return a template with every marked string and the files that use it."""
-    catalog = Catalog(
-        header_comment="# Translation template for LMS Desktop.", creation_date=UNDATED, fuzzy=False
-    )
+    """Return a template with every marked string."""
+    catalog = Catalog(creation_date=UNDATED, fuzzy=False)
     messages = extract_from_dir(
         ROOT / "lms_desktop",
         method_map=[("**.py", "python")],
@@ -42,24 +40,28 @@ def extracted() -> Catalog:
         comment_tags=("Translators:",),
         strip_comment_tags=True,
     )
-    for file, _line, message, comments, _context in messages:
-        catalog.add(message, locations=[(f"lms_desktop/{file}", 0)], auto_comments=comments)
+    for _file, _line, message, comments, _context in messages:
+        catalog.add(message, auto_comments=comments)
     return catalog
 
 
 def text_of(catalog: Catalog) -> str:
-    """Serialise a catalogue in PO format, sorted and without dates or line numbers."""
+    """Serialise a catalogue in PO format, sorted and without dates or source locations."""
     file = io.BytesIO()
-    write_po(file, catalog, width=100, sort_output=True, ignore_obsolete=True, include_lineno=False)
+    write_po(file, catalog, width=100, sort_output=True, ignore_obsolete=True, no_location=True)
     lines = file.getvalue().decode().splitlines(keepends=True)
     return "".join(line for line in lines if not HEADERS.match(line))
 
 
-def compiled(catalog: Catalog) -> bytes:
-    """Serialise a catalogue in MO format."""
-    file = io.BytesIO()
-    write_mo(file, catalog)
-    return file.getvalue()
+def compile_catalogues() -> None:
+    """Compile each PO file that is newer than its MO file. MO files are not committed."""
+    for path in languages():
+        compiled = path.with_suffix(".mo")
+        if not compiled.exists() or compiled.stat().st_mtime_ns <= path.stat().st_mtime_ns:
+            partial = path.with_suffix(f".{os.getpid()}.mo")
+            with partial.open("wb") as file:
+                write_mo(file, read(path))
+            partial.replace(compiled)
 
 
 def languages() -> Iterator[Path]:
@@ -77,31 +79,26 @@ def read(path: Path) -> Catalog:
 
 
 def update() -> None:
-    """Regenerate the template, then merge and compile every catalogue."""
+    """Merge the marked strings into every catalogue, and compile it."""
     template = extracted()
-    TEMPLATE.write_text(text_of(template), "utf-8")
     for path in languages():
         catalog = read(path)
         catalog.update(template, no_fuzzy_matching=True)
         path.write_text(text_of(catalog), "utf-8")
-        path.with_suffix(".mo").write_bytes(compiled(read(path)))
+    compile_catalogues()
 
 
 def problems() -> Iterator[str]:
     """Yield a message for each stale file and each missing or invalid translation."""
     template = extracted()
-    hint = "Run: python packaging/strings.py"
-    if not TEMPLATE.exists() or TEMPLATE.read_text("utf-8") != text_of(template):
-        yield f"{TEMPLATE.name} is out of date. {hint}"
     for path in languages():
         catalog = read(path)
         tag = str(catalog.locale)
         for message in template:
             if message.id:
                 yield from _problems(tag, message, catalog.get(message.id))
-        compiled_path = path.with_suffix(".mo")
-        if not compiled_path.exists() or compiled_path.read_bytes() != compiled(catalog):
-            yield f"{tag}: {compiled_path.name} is not compiled from {path.name}. {hint}"
+        if any(message.id and message.id not in template for message in catalog):
+            yield f"{tag}: {path.name} has unused strings. Run: python packaging/strings.py"
 
 
 def _problems(tag: str, source: Message, translated: Message | None) -> Iterator[str]:

@@ -8,6 +8,7 @@ import subprocess
 import sys
 
 import pytest
+import strings
 import zmq
 from hypothesis import HealthCheck, settings
 
@@ -63,6 +64,10 @@ def pytest_configure(config: pytest.Config) -> None:
         suppress_health_check=[HealthCheck.too_slow],
     )
     settings.load_profile("lms")
+
+
+def pytest_sessionstart() -> None:
+    strings.compile_catalogues()
 
 
 @pytest.fixture(scope="session")

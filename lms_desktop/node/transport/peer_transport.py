@@ -443,7 +443,7 @@ class PeerTransport:
         self._header_cache.clear()
 
     def on_message(self, message_type: type[M], handler: Callable[[Sender, M], None]) -> None:
-        """Register the handler for a one-way message type. It raises `InvalidDataError` on malformed input."""
+        """Register the handler for a one-way message type. It raises `InvalidDataError` on bad input."""
         self._message_handlers[message_type] = handler
 
     def on_request(
