@@ -3,6 +3,7 @@
 from typing import Annotated, Final
 
 from msgspec import Meta
+from msgspec.structs import replace
 
 from lms_desktop.wire import Count, Number, Record
 
@@ -82,6 +83,10 @@ class GradingScheme(Record):
     def rule_for(self, item: int) -> GradeItemRule:
         """Return an item's rule, or the default one."""
         return next((rule for rule in self.rules if rule.item == item), GradeItemRule(item))
+
+    def with_rule(self, rule: GradeItemRule) -> "GradingScheme":
+        """Return the scheme with one item's rule added or replaced."""
+        return replace(self, rules=(*(other for other in self.rules if other.item != rule.item), rule))
 
     def scale_label(self, percent: int | None) -> str:
         """Return the highest grade on the scale that `percent` reaches, or "" if there is none."""

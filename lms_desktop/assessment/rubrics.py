@@ -10,7 +10,9 @@ from enum import IntEnum
 from typing import Annotated
 
 from msgspec import Meta
+from msgspec.structs import replace
 
+from lms_desktop.assessment.scaling import UNSCALED, PointScale
 from lms_desktop.wire import Record, encode
 
 MAX_CRITERIA = 30
@@ -23,6 +25,7 @@ MAX_ID = (1 << 32) - 1
 _SCORE_BYTES = 40 + 5 * MAX_ITEMS
 _CLOCK_ENTRY_BYTES = 16
 _TOTALS_BYTES = 32
+_ATTEMPT_BYTES = 19
 
 RubricId = Annotated[int, Meta(ge=1, le=MAX_ID)]
 RubricText = Annotated[str, Meta(max_length=MAX_TEXT_LENGTH)]
@@ -60,13 +63,14 @@ class Criterion(Record):
 
 
 class Rubric(Record):
-    """The criteria of an assignment."""
+    """The criteria of an assignment. ``factor`` converts their total to points after a rescale."""
 
     criteria: Annotated[tuple[Criterion, ...], Meta(max_length=MAX_CRITERIA)] = ()
+    factor: PointScale = UNSCALED
 
     @property
     def points(self) -> int:
-        """The highest possible total."""
+        """The highest possible total, before `factor` is applied."""
         return sum(criterion.points for criterion in self.criteria)
 
     def preserves_scores_of(self, earlier: "Rubric") -> bool:
@@ -78,7 +82,11 @@ class Rubric(Record):
         def items(rubric: Rubric) -> set[tuple[int, int, int]]:
             return {(owner.id, item.id, item.points) for owner in rubric.criteria for item in owner.items}
 
-        return criteria(self) == criteria(earlier) and items(self) >= items(earlier)
+        return (
+            self.factor == earlier.factor
+            and criteria(self) == criteria(earlier)
+            and items(self) >= items(earlier)
+        )
 
 
 class RubricSelection(Record):
@@ -146,18 +154,31 @@ def set_score(scores: Scores, criterion: int, grader: int, selection: RubricSele
     return merge_scores((*scores, CriterionScore(criterion, grader, selection, tuple(sorted(clock.items())))))
 
 
+class AttemptScore(Record):
+    """An attempt's points, and when it was ``submitted`` (Unix ms), or None if it cannot be late."""
+
+    submitted: int | None
+    points: int | None
+
+
+AttemptScores = Annotated[tuple[AttemptScore, ...], Meta(max_length=1_000)]
+
+
 class RubricAssessment(Record):
     """One student's scores, with the rubric as it was when they were totalled.
 
     Attributes:
         adjustment: Points that a grader added to the total by hand. It survives rescoring.
         points: The adjusted total, or None while a criterion is ungraded.
+        attempts: For a quiz, the attempt that was totalled, then any that count instead if late deductions
+            make them better.
     """
 
     rubric: Rubric
     scores: Scores = ()
     adjustment: int = 0
     points: int | None = None
+    attempts: AttemptScores = ()
 
     def selections(self, criterion: Criterion) -> list[RubricSelection]:
         """Return the distinct selections for a criterion. There are several if graders disagree."""
@@ -176,9 +197,9 @@ class RubricAssessment(Record):
 
     @property
     def total(self) -> int | None:
-        """The sum over the criteria, or None unless all have points."""
+        """The scaled sum over the criteria, or None unless all have points."""
         points = [self.score(criterion) for criterion in self.rubric.criteria]
-        return None if None in points else sum(filter(None, points))
+        return None if None in points else self.rubric.factor.apply(sum(filter(None, points)))
 
     @property
     def is_disputed(self) -> bool:
@@ -190,7 +211,22 @@ class RubricAssessment(Record):
         """An upper bound on the encoded size, in bytes, that does not depend on the items or points."""
         comments = sum(len(score.selection.comment.encode()) for score in self.scores if score.selection)
         scores = sum(_SCORE_BYTES + _CLOCK_ENTRY_BYTES * len(score.clock) for score in self.scores)
-        return len(encode(self.rubric)) + _TOTALS_BYTES + scores + comments
+        return (
+            len(encode(self.rubric)) + _TOTALS_BYTES + scores + comments + _ATTEMPT_BYTES * len(self.attempts)
+        )
+
+    def rescaled(self, factor: PointScale) -> "RubricAssessment":
+        """Multiply the points and the adjustment. The criteria keep their own points."""
+        scaled = replace(
+            self,
+            rubric=replace(self.rubric, factor=self.rubric.factor * factor),
+            adjustment=factor.apply(self.adjustment),
+            points=self.points and factor.apply(self.points),
+        )
+        if self.adjustment and self.points == (self.total or 0) + self.adjustment:
+            # Parts that are rounded separately might not add up.
+            return replace(scaled, adjustment=(scaled.points or 0) - (scaled.total or 0))
+        return scaled
 
 
 def rescore(
@@ -215,11 +251,12 @@ def rescore(
     scores = merge_scores((*before.scores, *scores)) if scores else before.scores
     if scores == before.scores and rubric.preserves_scores_of(before.rubric):
         rubric = before.rubric
-    total = RubricAssessment(rubric, scores).total
+    after = replace(before, rubric=rubric, scores=scores, adjustment=adjustment, points=None)
+    total = after.total
     if total is None:
-        return RubricAssessment(rubric, scores, adjustment), points if before.points is None else None
+        return after, points if before.points is None else None
     points = _clamp(total + adjustment, maximum)
-    return RubricAssessment(rubric, scores, adjustment, points), points
+    return replace(after, points=points), points
 
 
 def _clamp(points: int, maximum: int) -> int:

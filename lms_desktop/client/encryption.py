@@ -11,6 +11,7 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from lms_desktop.assessment.rubrics import RubricAssessment, Scores
+from lms_desktop.assessment.scaling import UNSCALED, PointScale
 from lms_desktop.client.errors import CannotDecryptError, ContentErasedError, OutdatedKeyError
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _
@@ -102,7 +103,11 @@ class FeedbackFiles(Record):
 
 
 class GradeContent(ItemPlaintext):
-    """The plaintext of a grade. `points` is in hundredths, or None if no score has been entered."""
+    """The plaintext of a grade. `points` is in hundredths, or None if no score has been entered.
+
+    `scale` is the assignment's scale when the grade was stored. Only stored grades have one: writers set it,
+    and readers call `at_scale`.
+    """
 
     TYPE = GRADE
 
@@ -110,6 +115,19 @@ class GradeContent(ItemPlaintext):
     feedback: str = ""
     returned: FeedbackFiles | None = None
     rubric: RubricAssessment | None = None
+    scale: PointScale = UNSCALED
+
+    def at_scale(self, scale: PointScale) -> "GradeContent":
+        """Convert a stored grade to the points of an assignment that now has `scale`."""
+        if scale == self.scale:
+            return replace(self, scale=UNSCALED)
+        factor = scale / self.scale
+        return replace(
+            self,
+            points=self.points and factor.apply(self.points),
+            rubric=self.rubric and self.rubric.rescaled(factor),
+            scale=UNSCALED,
+        )
 
     @property
     def is_blank(self) -> bool:

@@ -63,6 +63,13 @@ def end_of_minute(due: int) -> int:
     return (due // MINUTE + 1) * MINUTE
 
 
+def days_late(due: int, submitted: int | None) -> int:
+    """Count the started days between a due date and a submission's cluster time, if it has one."""
+    if submitted is None or not has_passed(due, submitted):
+        return 0
+    return (submitted - end_of_minute(due)) // DAY + 1
+
+
 def accepts_submissions(deadline: Deadline, *, closed: bool, now: int) -> bool:
     """Return whether a student may submit. A closed assignment requires an unexpired extension."""
     return not closed or (deadline.reason is DeadlineSource.EXTENSION and not has_passed(deadline.due, now))

@@ -22,7 +22,7 @@ from lms_desktop.school.rules import (
     require_unused_id,
 )
 from lms_desktop.school.schema import Database, encode_compact, without_content
-from lms_desktop.wire import Record, decode
+from lms_desktop.wire import Record, decode, encode
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_revisions (
@@ -35,6 +35,7 @@ CREATE TABLE IF NOT EXISTS school_revisions (
     due INTEGER,
     zone TEXT,
     points INTEGER,
+    scale BLOB,
     grading INTEGER,
     max_bytes INTEGER,
     manifest BLOB,
@@ -55,11 +56,13 @@ C = TypeVar("C")
 
 def _columns(content: Record) -> dict[str, Any]:
     files, solutions = getattr(content, "files", None), getattr(content, "solutions", None)
+    scale = getattr(content, "scale", None)
     denormalised = {name: getattr(content, name, None) for name in _DENORMALISED_FIELDS}
     return {
         "content": encode_compact(content),
         "manifest": None if files is None else files.manifest,
         "solves": None if solutions is None or solutions.opened else solutions.assignment,
+        "scale": None if scale is None else encode(scale),
         **denormalised,
     }
 

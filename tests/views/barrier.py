@@ -84,6 +84,8 @@ def _pending_in_window(window: AppWindow) -> str:
         return "a page to load"
     if any(cover.isVisible() for cover in shell.findChildren(QWidget, "catch_up.cover")):
         return "the node to catch up"
+    if any(dialog.isVisible() for dialog in window.findChildren(Dialog, "grade_changes")):
+        return ""  # the task that opened it waits for the user
     for owner in (window, shell, shell.page):
         if owner.tasks.running:
             return f"a task of {type(owner).__name__}"

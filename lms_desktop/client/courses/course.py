@@ -21,7 +21,7 @@ from lms_desktop.client.courses.drafts import (
 )
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.solutions import get_last_deadlines, withhold
-from lms_desktop.client.courses.versions import get_stored_files, send_edit
+from lms_desktop.client.courses.versions import get_stored_files, list_revisions, send_edit
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress, StoredFiles
@@ -39,6 +39,7 @@ from lms_desktop.school.courses.assignments import (
     AssignmentArchive,
     AssignmentEdit,
     AssignmentRow,
+    GradingType,
     list_assignments,
 )
 from lms_desktop.school.courses.courses import (
@@ -357,13 +358,20 @@ async def add_assignment(
 
 
 async def edit_assignment(
-    session: Session, *, assignment: int, replaces: int, content: Assignment, paths: Sequence[Path] = ()
+    session: Session,
+    *,
+    assignment: int,
+    replaces: int,
+    content: Assignment,
+    paths: Sequence[Path] = (),
+    rescale: bool = True,
 ) -> WriteResult:
     """Save a new revision of an assignment.
 
     Args:
         replaces: The revision that the edit is based on.
         paths: If not empty, these files replace the attachments.
+        rescale: See `with_scale`.
 
     Raises:
         EditConflictError: Someone else edited the assignment first.
@@ -372,7 +380,19 @@ async def edit_assignment(
     """
     if paths:
         content = replace(content, files=await upload_unencrypted(session, await validate_files(paths)))
+    if revisions := await list_revisions(session, Assignment, assignment):
+        base = next((row for row in revisions if row.revision == replaces), revisions[0])
+        content = with_scale(base.content, content, rescale=rescale)
     return await send_edit(session, partial(AssignmentEdit, assignment), assignment, replaces, content)
+
+
+def with_scale(old: Assignment, new: Assignment, *, rescale: bool) -> Assignment:
+    """Return `new` such that grades keep their percentages if `rescale` is set, or else their points.
+
+    Complete work always stays complete.
+    """
+    rescale = rescale or new.grading is GradingType.COMPLETION
+    return replace(new, scale=old.scale.rescaled(old.points, new.points) if rescale else old.scale)
 
 
 async def archive_assignment(session: Session, *, assignment: int, archived: bool = True) -> WriteResult:

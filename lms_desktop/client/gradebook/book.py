@@ -4,7 +4,10 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from lms_desktop.assessment.grading_scheme import HUNDRED_PERCENT, GradeItemRule, GradingScheme
-from lms_desktop.assessment.totals import CourseTotal
+from lms_desktop.assessment.scaling import UNSCALED, PointScale
+from lms_desktop.assessment.totals import CourseTotal, GradeEntry, compute_total
+from lms_desktop.client.submissions.scores import Score
+from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import AssignmentRow, GradingType, RequiredFile
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE
@@ -14,12 +17,21 @@ MAX_OVERRIDE = 2 * HUNDRED_PERCENT
 
 @dataclass(frozen=True, slots=True)
 class GradeItem:
-    """A gradebook column: an assignment, a manual column or the final override."""
+    """A gradebook column: an assignment, a manual column or the final override.
+
+    Archived and deleted columns count for nothing, and are loaded only for previews and histories.
+    """
 
     title: str
     points: int
     rule: GradeItemRule
     assignment: AssignmentRow | None = None
+    scale: PointScale = UNSCALED
+    archived: bool = False
+
+    @property
+    def is_visible(self) -> bool:
+        return not self.archived and self.grading is not GradingType.UNGRADED
 
     @property
     def id(self) -> int:
@@ -36,12 +48,13 @@ class GradeItem:
 
 
 class GradeMark(NamedTuple):
-    """One version of a grade. `days_late` refers to the submission that was graded."""
+    """One version of a grade. `calculate_line` derives `points` and `days_late` from `score`."""
 
     points: int | None = None
     exempt: bool = False
     days_late: int = 0
     unreadable: bool = False
+    score: Score | None = None
 
 
 class GradebookCell(NamedTuple):
@@ -52,6 +65,7 @@ class GradebookCell(NamedTuple):
         record: The ID of `latest`.
         missing: Overdue and not submitted.
         missing_files: Required files that the submission lacks.
+        extended: The end of the student's extension, in Unix ms.
     """
 
     latest: GradeMark = GradeMark()
@@ -63,6 +77,7 @@ class GradebookCell(NamedTuple):
     late: bool = False
     missing: bool = False
     missing_files: tuple[RequiredFile, ...] = ()
+    extended: int | None = None
 
 
 class GradebookLine(NamedTuple):
@@ -120,3 +135,51 @@ class Gradebook:
         """Return whether the user may change grades in this column."""
         course = self.course
         return not course.archived and (course.is_staff if item.is_override else course.teaches)
+
+
+def is_missing(cell: GradebookCell, due: int, now: int) -> bool:
+    """Return whether work with the effective due date `due` is missing at `now` (Unix ms)."""
+    return not cell.submitted and not cell.released.exempt and deadlines.has_passed(due, now)
+
+
+def calculate_line(book: Gradebook, line: GradebookLine, now: int) -> GradebookLine:
+    """Derive a line's points, lateness and, if it has all its cells, total at `now` (Unix ms).
+
+    The gradebook, previews and histories all use this, so they agree.
+    """
+    cells = tuple(
+        _calculate_cell(book.scheme, item, cell, now)
+        for item, cell in zip(book.columns, line.cells, strict=False)
+    )
+    if len(cells) < len(book.columns):
+        return line._replace(cells=cells)
+    marks = [
+        (cell.latest if book.include_drafts else cell.released) if item.is_visible else GradeMark(exempt=True)
+        for item, cell in zip(book.columns, cells, strict=True)
+    ]
+    entries = [
+        GradeEntry(item.rule, item.points, mark.points, mark.exempt, cell.missing, mark.days_late)
+        for item, cell, mark in zip(book.items, cells, marks, strict=False)
+    ]
+    return line._replace(
+        cells=cells,
+        total=compute_total(book.scheme, entries),
+        override=marks[-1].points,
+        unreadable=any(mark.unreadable and not mark.exempt for mark in marks),
+    )
+
+
+def _calculate_cell(scheme: GradingScheme, item: GradeItem, cell: GradebookCell, now: int) -> GradebookCell:
+    due = deadlines.NO_DUE_DATE
+    if item.assignment is not None:
+        due = deadlines.effective_deadline(item.assignment.content.due, cell.extended).due
+
+    def calculate(mark: GradeMark) -> GradeMark:
+        points, days = (
+            mark.score.counted(item.scale, item.points, due, scheme.late) if mark.score else (None, 0)
+        )
+        return GradeMark(points, mark.exempt, days, mark.unreadable, mark.score)
+
+    released = calculate(cell.released)
+    latest = released if cell.latest == cell.released else calculate(cell.latest)
+    return cell._replace(latest=latest, released=released, missing=is_missing(cell, due, now))

@@ -166,7 +166,7 @@ async def _save_manual_grade(session: Session, course: int, edit: CellEdit) -> N
     current = {row.slot: row for row in rows}.get(edit.item.id)
     if current is not None and current.item != edit.before.record and current.author != session.person.number:
         raise _changed_by(current.author_name)
-    content = manual_grade_type(edit.item.id)(edit.mark.points, edit.mark.exempt)
+    content = manual_grade_type(edit.item.id)(edit.mark.points, edit.mark.exempt, edit.item.scale)
     replaces = current.item if current else None
     await save_record(
         session, content, course=course, student=edit.student, slot=edit.item.id, replaces=replaces
@@ -192,7 +192,7 @@ async def _save_assignment_grade(session: Session, row: GradingRow | None, edit:
             session,
             assignment=row.assignment,
             row=row,
-            points=edit.mark.points,
+            points=edit.mark.points and (row.scale / edit.item.scale).apply(edit.mark.points),
             feedback=grade.feedback,
             returned=grade.returned,
         )

@@ -10,7 +10,7 @@ from typing import NamedTuple, Self
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
 from lms_desktop.assessment.rubrics import Scores
-from lms_desktop.assessment.totals import GradeEntry, compute_total
+from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.file_requirements import find_missing_files
 from lms_desktop.client.courses.overrides import load_accommodations
@@ -23,14 +23,15 @@ from lms_desktop.client.gradebook.book import (
     GradebookLine,
     GradeItem,
     GradeMark,
+    calculate_line,
 )
 from lms_desktop.client.grading.grades import load_file_lists
-from lms_desktop.client.grading.rubric_scores import load_concurrent_scores, rescore_grade
+from lms_desktop.client.grading.rubric_scores import load_concurrent_scores, rescore_grade, rubric_at_scale
 from lms_desktop.client.records import LoadedRecord, load_records
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions.scores import Score
 from lms_desktop.i18n import _
-from lms_desktop.school import deadlines
-from lms_desktop.school.courses.assignments import AssignmentRow, GradingType, RequiredFile, list_assignments
+from lms_desktop.school.courses.assignments import AssignmentRow, RequiredFile, list_assignments
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.gradebook.gradebook import (
@@ -58,18 +59,20 @@ Cells = dict[tuple[int, int], GradebookCell]
 
 
 class _Scoring(NamedTuple):
-    """The arguments of `rescore_grade`, with the rubric's record ID in place of the rubric."""
+    """What an assignment grade's scores depend on. `rubric` is a record ID, or 0 not to rescore."""
 
+    scale: PointScale
+    submitted: int | None
     maximum: int
     rubric: int
     concurrent: Scores
 
 
 class _Marks(NamedTuple):
-    """A grade as it is stored, and its points as the grading page shows them."""
+    """A grade as it is stored, and its score as the grading page shows it."""
 
     stored: GradeMark
-    rescored: int | None = None
+    rescored: Score | None = None
     content_hash: int = 0
 
 
@@ -92,6 +95,8 @@ class GradebookLoader:
         accommodations: Accommodations,
         marks: MarkCache,
         rubrics: Sequence[LoadedRecord[AssignmentRubric]],
+        *,
+        complete: bool,
     ) -> None:
         self.book = book
         self.due_dates: set[int] = set()
@@ -100,9 +105,8 @@ class GradebookLoader:
         self._accommodations = accommodations
         self._marks = marks
         self._rubric_ids = {record.row.assignment: record.row.item for record in rubrics}  # by stable ID
-        self._rubrics = {
-            record.row.item: record.content.rubric for record in rubrics if record.content.rubric.criteria
-        }
+        self._rubrics = {record.row.item: record.content for record in rubrics}
+        self._complete = complete
 
     @classmethod
     async def open(
@@ -113,12 +117,14 @@ class GradebookLoader:
         student: int = 0,
         include_drafts: bool = False,
         previous: Self | None = None,
+        complete: bool = False,
     ) -> Self:
         """Load a course's columns, scheme and roster.
 
         Args:
             student: If not 0, the only student to list. Students always get only themselves.
             previous: An earlier loader, whose decrypted grades are reused.
+            complete: Also load what counts only under other settings: hidden columns and submission times.
 
         Raises:
             InvalidInputError: The course does not exist.
@@ -129,15 +135,28 @@ class GradebookLoader:
         saved = await load_records(session, CourseScheme, course=course)
         scheme = saved[0].content.scheme if saved else GradingScheme()
         columns = [
-            GradeItem(row.content.title, row.content.points, scheme.rule_for(row.stable_id), row)
+            GradeItem(
+                row.content.title,
+                row.content.points,
+                scheme.rule_for(row.stable_id),
+                row,
+                row.content.scale,
+                row.archived,
+            )
             for row in await session.query(list_assignments, course)
-            if not row.archived and row.content.grading is not GradingType.UNGRADED
         ]
         manual = await load_records(session, ManualColumn, course=course)
         columns += [
-            GradeItem(record.content.title, record.content.points, scheme.rule_for(record.row.slot))
+            GradeItem(
+                record.content.title,
+                record.content.points,
+                scheme.rule_for(record.row.slot),
+                scale=record.content.scale,
+                archived=record.content.deleted,
+            )
             for record in sorted(manual, key=lambda record: record.row.slot)
         ]
+        columns = [item for item in columns if complete or item.is_visible]
         columns.append(GradeItem(_("Final override"), MAX_OVERRIDE, GradeItemRule(FINAL_OVERRIDE, None)))
         only = viewer if session.person.role is Role.STUDENT else student
         roster = await session.query(list_gradebook_students, course, viewer, only)
@@ -148,7 +167,7 @@ class GradebookLoader:
         marks = previous._marks if previous and len(previous._marks) < MAX_CACHED_MARKS else {}
         is_student = session.person.role is Role.STUDENT
         rubrics = [] if is_student else await load_records(session, AssignmentRubric, course=course)
-        return cls(session, book, await load_accommodations(session), marks, rubrics)
+        return cls(session, book, await load_accommodations(session), marks, rubrics, complete=complete)
 
     @property
     def batch_size(self) -> int:
@@ -164,30 +183,29 @@ class GradebookLoader:
             columns: Load only this many leading columns, and skip totals and the check for missing files.
         """
         items, students = self.book.columns[:columns], tuple(line.student for line in lines)
-        cells = await self._load_assignment_cells(students, items, check_files=columns is None)
+        cells = await self._load_assignment_cells(
+            students, items, check_files=columns is None and not self._complete
+        )
         if items[-1].assignment is None:
             cells |= await self._load_manual_cells(students)
         loaded = [
             line._replace(cells=tuple(cells.get((line.student, item.id), _EMPTY_CELL) for item in items))
             for line in lines
         ]
+        now = await self._session.now_ms()
+        loaded = [calculate_line(self.book, line, now) for line in loaded]
         if columns is not None:
-            return loaded
+            return [line._replace(total=None) for line in loaded]
         counts = await self._session.query(list_read_counts, self.book.course.course, students)
         read = {row.student: row.read for row in counts}
-        return [self._with_total(line._replace(read=read.get(line.student, 0))) for line in loaded]
+        return [line._replace(read=read.get(line.student, 0)) for line in loaded]
 
-    def _with_total(self, line: GradebookLine) -> GradebookLine:
-        marks = [cell.latest if self.book.include_drafts else cell.released for cell in line.cells]
-        entries = [
-            GradeEntry(item.rule, item.points, mark.points, mark.exempt, cell.missing, mark.days_late)
-            for item, cell, mark in zip(self.book.items, line.cells, marks, strict=False)
-        ]
-        return line._replace(
-            total=compute_total(self.book.scheme, entries),
-            override=marks[-1].points,
-            unreadable=any(mark.unreadable and not mark.exempt for mark in marks),
-        )
+    async def load_all(self) -> Gradebook:
+        """Return `book` with all its cells and totals."""
+        lines: list[GradebookLine] = []
+        while batch := self.book.lines[len(lines) : len(lines) + self.batch_size]:
+            lines += await self.load_lines(batch)
+        return replace(self.book, lines=tuple(lines))
 
     async def _load_assignment_cells(
         self, students: tuple[int, ...], items: Sequence[GradeItem], *, check_files: bool
@@ -200,25 +218,24 @@ class GradebookLoader:
         )
         ids = {grade for status in statuses for grade in (status.grade, status.released) if grade}
         grades = {row.grade: row for row in await session.query(list_grades_by_id, tuple(ids))}
-        marks = await self._decrypt(grades, GradeContent, await self._load_scoring(statuses, assignments))
-        times = await self._load_submission_times(grades)
+        marks = await self._decrypt(
+            grades, GradeContent, await self._load_scoring(statuses, assignments, grades)
+        )
         files = await self._find_missing_files(statuses, assignments) if check_files else {}
-        now = await session.now_ms()
         self.due_dates.update(status.due for status in statuses if status.is_outstanding)
 
         def mark_of(grade: int | None, status: SubmissionStatusRow, *, rescored: bool = False) -> GradeMark:
             if grade is None:
                 return GradeMark(exempt=status.exempt)
-            days_late = _days_late(status, times.get(grades[grade].submission or 0))
             stored = marks[grade].stored
-            points = marks[grade].rescored if rescored else stored.points
-            return GradeMark(points, status.exempt, days_late, stored.unreadable)
+            score = marks[grade].rescored if rescored else stored.score
+            return GradeMark(exempt=status.exempt, unreadable=stored.unreadable, score=score)
 
         def is_draft(status: SubmissionStatusRow) -> bool:
             if status.grade is None or status.released is None:
                 return status.has_draft_grade
             latest, released = marks[status.grade], marks[status.released]
-            return (latest.rescored, latest.content_hash) != (released.stored.points, released.content_hash)
+            return latest.rescored != latest.stored.score or latest.content_hash != released.content_hash
 
         return {
             (status.student, assignments[status.assignment].stable_id): GradebookCell(
@@ -229,32 +246,40 @@ class GradebookLoader:
                 submitted=status.submission is not None,
                 needs_grading=status.needs_grading,
                 late=status.is_late,
-                missing=status.is_outstanding and deadlines.has_passed(status.due, now),
+                extended=status.extended,
                 missing_files=files.get(status.submission or 0, ()),
             )
             for status in statuses
         }
 
     async def _load_scoring(
-        self, statuses: Sequence[SubmissionStatusRow], assignments: Mapping[int, AssignmentRow]
+        self,
+        statuses: Sequence[SubmissionStatusRow],
+        assignments: Mapping[int, AssignmentRow],
+        grades: Mapping[int, GradeRow],
     ) -> dict[int, _Scoring]:
-        """Return how to rescore each latest grade, whose stored points may predate a rubric edit or merge."""
+        """Return how to score each grade. The points of a latest one may predate a rubric edit or merge."""
         rubrics = {
             key: rubric for key, row in assignments.items() if (rubric := self._rubric_ids.get(row.stable_id))
         }
-        if not rubrics:
-            return {}
-        scores = await load_concurrent_scores(self._session, rubrics, {status.student for status in statuses})
+        students = {status.student for status in statuses}
+        scores = await load_concurrent_scores(self._session, rubrics, students) if rubrics else {}
+        times = await self._load_submission_times(grades)
         return {
-            status.grade: _Scoring(
-                status.points, rubrics[status.assignment], scores.get((status.assignment, status.student), ())
+            grade: _Scoring(
+                status.scale,
+                times.get(grades[grade].submission or 0),
+                status.points,
+                rubrics.get(status.assignment, 0) if grade == status.grade else 0,
+                scores.get((status.assignment, status.student), ()),
             )
             for status in statuses
-            if status.grade and status.assignment in rubrics
+            for grade in {status.grade, status.released}
+            if grade
         }
 
     async def _load_submission_times(self, grades: Mapping[int, GradeRow]) -> dict[int, int]:
-        if not self.book.scheme.late.per_day:
+        if not (self._complete or self.book.scheme.late.per_day):
             return {}
         graded = tuple(row.submission for row in grades.values() if row.submission)
         return {
@@ -293,21 +318,24 @@ class GradebookLoader:
             results = await decryptor.decrypt_all_as_staff(encrypted, kind)
         for key, result in zip(new, results, strict=True):
             match result:
-                case GradeContent(points=points):
-                    self._marks[key] = _Marks(GradeMark(points), self._rescore(result, key[2]), hash(result))
-                case ManualGrade(points=points, exempt=exempt):
-                    self._marks[key] = _Marks(GradeMark(points, exempt))
+                case GradeContent():
+                    self._marks[key] = self._score(result, scoring[key[0]])
+                case ManualGrade():
+                    self._marks[key] = _Marks(manual_mark(result))
                 case ContentErasedError():
                     self._marks[key] = _Marks(GradeMark())
         unreadable = _Marks(GradeMark(unreadable=True))  # not cached: the key may arrive later
         return {number: self._marks.get(key, unreadable) for number, key in keys.items()}
 
-    def _rescore(self, grade: GradeContent, scoring: _Scoring | None) -> int | None:
-        if scoring is None:
-            return grade.points
-        return rescore_grade(
-            grade, scoring.maximum, self._rubrics.get(scoring.rubric), scoring.concurrent
-        ).points
+    def _score(self, stored: GradeContent, scoring: _Scoring) -> _Marks:
+        score = rescored = Score.of(stored, stored.scale, scoring.submitted)
+        grade = stored.at_scale(scoring.scale)
+        if scoring.rubric:
+            rubric = rubric_at_scale(self._rubrics[scoring.rubric], scoring.scale)
+            current = rescore_grade(grade, scoring.maximum, rubric, scoring.concurrent)
+            if current.points != grade.points:
+                rescored = Score.of(current, scoring.scale, scoring.submitted)
+        return _Marks(GradeMark(score=score), rescored, hash(grade))
 
     async def _find_missing_files(
         self, statuses: Sequence[SubmissionStatusRow], assignments: Mapping[int, AssignmentRow]
@@ -327,11 +355,11 @@ class GradebookLoader:
         return {number: find_missing_files(required[number], files) for number, files in lists.items()}
 
 
-def _days_late(status: SubmissionStatusRow, submitted: int | None) -> int:
-    """Count started days in cluster time, because the clock of a student's computer is untrusted."""
-    if submitted is None or not deadlines.has_passed(status.due, submitted):
-        return 0
-    return (submitted - deadlines.end_of_minute(status.due)) // deadlines.DAY + 1
+def manual_mark(grade: ManualGrade) -> GradeMark:
+    """Return the mark of a stored manual grade, for `calculate_line`."""
+    return GradeMark(
+        exempt=grade.exempt, score=None if grade.points is None else Score(grade.points, grade.scale)
+    )
 
 
 async def load_gradebook(
@@ -339,7 +367,4 @@ async def load_gradebook(
 ) -> Gradebook:
     """Load a gradebook with all its cells and totals. See `GradebookLoader.open`."""
     loader = await GradebookLoader.open(session, course, student=student, include_drafts=include_drafts)
-    lines: list[GradebookLine] = []
-    while batch := loader.book.lines[len(lines) : len(lines) + loader.batch_size]:
-        lines += await loader.load_lines(batch)
-    return replace(loader.book, lines=tuple(lines))
+    return await loader.load_all()

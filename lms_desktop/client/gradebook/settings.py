@@ -5,6 +5,8 @@ import secrets
 import time
 from collections.abc import Sequence
 
+from msgspec.structs import replace
+
 from lms_desktop.assessment.grading_scheme import (
     HUNDRED_PERCENT,
     MAX_LABEL_LENGTH,
@@ -14,10 +16,10 @@ from lms_desktop.assessment.grading_scheme import (
 )
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
-from lms_desktop.client.records import delete_records, load_records, save_record
+from lms_desktop.client.records import load_record, load_records, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _
-from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn, ManualGrade
+from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
 
 SCALE_PRESETS = {
     N_("A to F"): "A 90\nB 80\nC 70\nD 60\nF 0",
@@ -92,17 +94,23 @@ async def save_scheme(session: Session, *, course: int, scheme: GradingScheme, r
 
 
 async def save_manual_column(
-    session: Session, *, course: int, column: ManualColumn, item: int | None = None
+    session: Session, *, course: int, column: ManualColumn, item: int | None = None, rescale: bool = True
 ) -> int:
-    """Change the manual column `item`, or add one, and return its ID."""
+    """Change the manual column `item`, or add one, and return its ID.
+
+    If the points possible change, grades keep their percentages if `rescale` is set, or else their points.
+    """
+    if item and (saved := await load_record(session, ManualColumn, course=course, slot=item)):
+        old = saved.content
+        column = replace(
+            column, scale=old.scale.rescaled(old.points, column.points) if rescale else old.scale
+        )
     item = item or int(time.time() * 1000) << 16 | secrets.randbits(16)  # IDs sort by creation time
     await save_record(session, column, course=course, slot=item)
     return item
 
 
 async def delete_manual_column(session: Session, *, course: int, item: int) -> None:
-    """Delete a manual column and its grades."""
-    columns = await load_records(session, ManualColumn, course=course, slot=item)
-    grades = await load_records(session, ManualGrade, course=course, slot=item)
-    await delete_records(session, [record.row for record in columns])
-    await delete_records(session, [record.row for record in grades])
+    """Remove a manual column from the gradebook. Its grades remain only in the students' histories."""
+    if saved := await load_record(session, ManualColumn, course=course, slot=item):
+        await save_record(session, replace(saved.content, deleted=True), course=course, slot=item)

@@ -45,8 +45,11 @@ async def load_grade_history(session: Session, *, assignment: int, student: int)
     is_own = session.person.number == student
     query = list_released_grade_history if is_own else list_grade_history
     rows = await session.query(query, assignment, student)
+    scale = (await get_assignment(session, assignment)).content.scale
     values = (
-        [decrypt_own_grade(session, row) for row in rows] if is_own else await decrypt_grades(session, rows)
+        [decrypt_own_grade(session, row).at_scale(scale) for row in rows]
+        if is_own
+        else await decrypt_grades(session, rows)
     )
     return tuple(map(HistoryEntry, rows, values))
 
@@ -124,8 +127,14 @@ async def _superseded_local_draft(
         or await load_draft_if_newer(session, **key, grade=current.grade, uncommitted=uncommitted) is not None
     ):
         return None
-    return None if draft.content in await decrypt_grades(session, own) else draft.content  # Already sent.
+    content = draft.content.at_scale((await get_assignment(session, current.assignment)).content.scale)
+    return None if content in await decrypt_grades(session, own) else content  # Already sent.
 
 
 async def decrypt_grades(session: Session, grades: Sequence[GradeRow]) -> list[GradeContent]:
-    return list(map(grade_or_blank, await session.decryptor.decrypt_all_as_staff(grades, GradeContent)))
+    """Decrypt grades of one assignment, at its current scale. Unreadable ones are blank."""
+    if not grades:
+        return []
+    scale = (await get_assignment(session, grades[0].assignment)).content.scale
+    decrypted = await session.decryptor.decrypt_all_as_staff(grades, GradeContent)
+    return [grade_or_blank(grade).at_scale(scale) for grade in decrypted]

@@ -249,7 +249,10 @@ async def load_grading_roster(
         for key, result in zip(grades, decrypted, strict=True)
         if isinstance(result, CannotDecryptError)
     }
-    contents = dict(zip(grades, map(grade_or_blank, decrypted), strict=True))
+    scale = statuses[0].scale if statuses else row.content.scale
+    contents = {
+        key: grade_or_blank(result).at_scale(scale) for key, result in zip(grades, decrypted, strict=True)
+    }
     members = {member.person for member in await _members_with_keys(session, row.course, only)}
     uncommitted = await session.uncommitted_ids()
     rows = []
@@ -287,7 +290,9 @@ async def load_grading_roster(
         saved = stored and rescore_grade(
             stored, status.points, rubric, concurrent.get((assignment, status.student), ())
         )
-        local = local and rescore_grade(local, status.points, rubric, saved.scores if saved else ())
+        local = local and rescore_grade(
+            local.at_scale(scale), status.points, rubric, saved.scores if saved else ()
+        )
         student = GradingRow(
             **asdict(status),
             versions=tuple(versions.get(status.student, ())),
@@ -394,7 +399,7 @@ async def save_grade_content(
         if not is_same or row.is_outdated or row.decryption_error:
             return await _send_draft(session, assignment, row, content, replaces, local_draft)
         local_draft = await load_local_draft(session, assignment=assignment, student=row.student)
-        if local_draft is not None and local_draft.content == content:
+        if local_draft is not None and local_draft.content.at_scale(row.scale) == content:
             await discard_local_draft(session, assignment=assignment, student=row.student)
         return None
 
@@ -463,7 +468,7 @@ async def _send_draft(
             replaces,
             row.submission,
             encrypt_item(
-                content,
+                replace(content, scale=row.scale),
                 command_id.context(GRADE, course, assignment),
                 staff=staff,
                 student=None,
@@ -601,7 +606,10 @@ async def _send_regrade(
             replaces,
             row.submission,
             encrypt_item(
-                content, command_id.context(GRADE, course, assignment), staff=staff, student=student
+                replace(content, scale=row.scale),
+                command_id.context(GRADE, course, assignment),
+                staff=staff,
+                student=student,
             ),
         ),
         label=label,
@@ -615,12 +623,9 @@ async def _validate_grade(
 ) -> tuple[int, Recipient]:
     """Validate a grade, and return the course ID and the staff key to encrypt it to."""
     record = await get_assignment(session, assignment)
-    check_points(content.points, record.content.points)
-    if record.content.grading is GradingType.COMPLETION and content.points not in (
-        None,
-        0,
-        record.content.points,
-    ):
+    points = replace(content, scale=row.scale).at_scale(record.content.scale).points
+    check_points(points, record.content.points)
+    if record.content.grading is GradingType.COMPLETION and points not in (None, 0, record.content.points):
         raise InvalidInputError(
             _("This assignment is graded as complete or incomplete."),
             location=row.name,
@@ -665,7 +670,11 @@ async def _record_sent_grade(
     session.last_writes[GRADE, assignment, row.student] = sent.record_id
     if unchanged and sent.is_pending:
         await save_local_draft(
-            session, assignment=assignment, student=row.student, content=content, base_grade=row.grade
+            session,
+            assignment=assignment,
+            student=row.student,
+            content=replace(content, scale=row.scale),
+            base_grade=row.grade,
         )
     elif unchanged:
         await discard_local_draft(session, assignment=assignment, student=row.student)

@@ -28,7 +28,7 @@ async def check_grading_change(session: Session, row: AssignmentRow, content: As
         for grade in (student.latest_grade, student.released_grade)
         if grade
     }
-    if scores - {None, 0, content.points}:
+    if scores - {None, 0, old.points if content.points else 0}:
         raise InvalidInputError(
             _("Some students already have points that do not fit this grading."),
             hint=_("Clear their points first, or grade with points."),

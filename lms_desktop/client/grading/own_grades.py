@@ -5,7 +5,7 @@ from msgspec.structs import asdict
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.session import Session
-from lms_desktop.client.submissions.decryption import decrypt_own_grade
+from lms_desktop.client.submissions.scores import load_own_grade
 from lms_desktop.school.grading.grades import list_student_grades
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
@@ -26,9 +26,13 @@ async def load_own_grades(session: Session) -> tuple[StudentGradeEntry, ...]:
         CannotDecryptError: A grade cannot be decrypted.
     """
     viewer = session.person.number
-    rows = await session.query(list_student_grades, viewer)
-    released = {row.grade: decrypt_own_grade(session, row) for row in rows}
+    rows = {row.grade: row for row in await session.query(list_student_grades, viewer)}
     statuses = await session.query(list_student_statuses, viewer, await load_accommodations(session))
+    released = {
+        status.released: await load_own_grade(session, rows[status.released], status)
+        for status in statuses
+        if status.released in rows
+    }
     return tuple(
         StudentGradeEntry(**asdict(status), content=released.get(status.released or 0, GradeContent()))
         for status in statuses

@@ -5,17 +5,39 @@ from collections.abc import Iterable
 from msgspec.structs import replace
 
 from lms_desktop.assessment.rubrics import Rubric, RubricAssessment, Scores, rescore
+from lms_desktop.assessment.scaling import PointScale
+from lms_desktop.client.courses.drafts import list_drafts
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
+from lms_desktop.school.courses.assignments import Assignment, list_assignments
 from lms_desktop.school.grading.grades import list_conflicting_grades
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 
 
 async def load_rubric(session: Session, *, course: int, assignment: int) -> Rubric | None:
-    """Return an assignment's rubric, or None if it has none."""
-    records = await load_records(session, AssignmentRubric, course=course, assignment=assignment)
-    return next((record.content.rubric for record in records if record.content.rubric.criteria), None)
+    """Return an assignment's rubric at its current scale, or None if it has none."""
+    for record in await load_records(session, AssignmentRubric, course=course, assignment=assignment):
+        content = await find_assignment(session, course, assignment)
+        return rubric_at_scale(record.content, (content or record.content).scale)
+    return None
+
+
+def rubric_at_scale(stored: AssignmentRubric, scale: PointScale) -> Rubric | None:
+    """Convert a stored rubric to an assignment's current scale. Returns None if it was removed."""
+    rubric = stored.rubric
+    return replace(rubric, factor=rubric.factor * (scale / stored.scale)) if rubric.criteria else None
+
+
+async def find_assignment(session: Session, course: int, number: int) -> Assignment | None:
+    """Return the content of an assignment or draft, given its current or stable ID."""
+    for row in await session.query(list_assignments, course):
+        if number in (row.assignment, row.stable_id):
+            return row.content
+    for draft in await list_drafts(session, course=course):
+        if number in (draft.number, draft.row.stable_id) and isinstance(draft.content, Assignment):
+            return draft.content
+    return None
 
 
 async def load_concurrent_scores(

@@ -18,10 +18,11 @@ from lms_desktop.assessment.rubrics import (
     RubricSelection,
     set_score,
 )
+from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow, save_grade_content
-from lms_desktop.client.grading.rubric_scores import rescore_grade
+from lms_desktop.client.grading.rubric_scores import find_assignment, load_rubric, rescore_grade
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
@@ -52,7 +53,18 @@ async def save_rubric(session: Session, *, course: int, assignment: int, rubric:
         CommandRejectedError: The user is not an instructor of the course.
     """
     check_rubric(rubric)
-    return await save_record(session, AssignmentRubric(rubric), course=course, assignment=assignment)
+    record = AssignmentRubric(rubric)
+    if content := await find_assignment(session, course, assignment):
+        current = await load_rubric(session, course=course, assignment=assignment)
+        record = AssignmentRubric(inherit_factor(rubric, current, content.points), content.scale)
+    return await save_record(session, record, course=course, assignment=assignment)
+
+
+def inherit_factor(edited: Rubric, current: Rubric | None, maximum: int) -> Rubric:
+    """Keep scaling the rubric of a rescaled assignment, unless it was edited to add up to `maximum`."""
+    if current is None or current.points != edited.points == maximum:
+        return replace(edited, factor=UNSCALED)
+    return replace(edited, factor=current.factor)
 
 
 @dataclass(frozen=True, slots=True)

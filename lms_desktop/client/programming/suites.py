@@ -2,6 +2,8 @@
 
 import re
 
+from msgspec.structs import replace
+
 from lms_desktop.assessment.code_tests import MAX_SUITE_BYTES, MAX_TESTS, CaseKind, CodeTestSuite
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
 from lms_desktop.client.errors import InvalidInputError
@@ -85,7 +87,8 @@ def fit_rubric(rubric: Rubric, suite: CodeTestSuite, content: Assignment) -> Rub
     cases = [case for case in suite.cases if case.is_scored and content.grading is GradingType.POINTS]
     total = sum(case.points for case in cases)
     taken = sum(other.points for other in rubric.criteria if other.id not in CRITERION_IDS.values())
-    available = content.points - taken if total and content.points > taken else total
+    maximum = rubric.factor.unapply(content.points)
+    available = maximum - taken if total and maximum > taken else total
     visible = total and round(available * sum(case.points for case in cases if not case.hidden) / total)
     for number, default_title, points in (
         (CRITERION_IDS[False], _("Visible tests"), visible),
@@ -96,7 +99,7 @@ def fit_rubric(rubric: Rubric, suite: CodeTestSuite, content: Assignment) -> Rub
             criteria[number] = Criterion(number, title, CriterionKind.POINTS, points)
         else:
             criteria.pop(number, None)
-    return Rubric(tuple(criteria.values()))
+    return replace(rubric, criteria=tuple(criteria.values()))
 
 
 async def prepare_rubric(session: Session, suite: CodeTestSuite, roster: GradingRoster) -> Rubric:

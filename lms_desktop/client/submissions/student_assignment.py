@@ -9,8 +9,9 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session, WriteResult
-from lms_desktop.client.submissions.decryption import decrypt_own_grade, find_conflicting_version
+from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.due_dates import StudentDeadline
+from lms_desktop.client.submissions.scores import load_own_grade
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import deadlines
@@ -171,7 +172,7 @@ async def load_released_grade(session: Session, status: SubmissionStatusRow) -> 
             has_earlier_grade = any(grade.submission == row.submission for grade in history[position + 1 :])
             return ReleasedGrade(
                 row,
-                decrypt_own_grade(session, row),
+                await load_own_grade(session, row, status),
                 status.points,
                 row.correction or has_earlier_grade,
                 await _annotated_versions(session, status),

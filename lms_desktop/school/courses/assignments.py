@@ -7,6 +7,7 @@ from typing import Annotated, NamedTuple
 from msgspec import Meta
 
 from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.assessment.scaling import UNSCALED, PointScale
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import (
@@ -96,6 +97,7 @@ class Assignment(Record):
         required_files_only: The app accepts no other files.
         max_bytes: Maximum size of one submission.
         section: The stable ID of the section that lists it. An unknown or removed section counts as none.
+        scale: The product of all rescales of its grades.
     """
 
     title: Title
@@ -112,6 +114,7 @@ class Assignment(Record):
     grading: GradingType = GradingType.POINTS
     submission_type: SubmissionType = SubmissionType.FILES
     section: Number | None = None
+    scale: PointScale = UNSCALED
 
 
 class QuizDefinition(Record):

@@ -3,6 +3,7 @@
 from typing import Final
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
+from lms_desktop.assessment.scaling import UNSCALED, PointScale
 from lms_desktop.i18n import N_
 from lms_desktop.school.courses.courses import can_view_student_sql
 from lms_desktop.school.encrypted_items import ITEM_COLUMNS, join_item
@@ -13,7 +14,7 @@ from lms_desktop.school.rules import CommandContext, require
 from lms_desktop.school.schema import Database, Numbers, Points, Title
 from lms_desktop.school.submissions.submission_status import SUBMITTED_SQL
 
-MAX_MANUAL_COLUMNS: Final = 200
+MAX_MANUAL_COLUMNS: Final = 500
 FINAL_OVERRIDE: Final = 0
 """The slot of a `FinalOverride`."""
 
@@ -27,6 +28,7 @@ class CourseScheme(RecordContent):
         changes=Changes.GRADES,
         writers=Writers.INSTRUCTORS,
         readers=Readers.EVERYONE,
+        versions=100,
         copied=True,
     )
 
@@ -34,7 +36,10 @@ class CourseScheme(RecordContent):
 
 
 class ManualColumn(RecordContent):
-    """A grade item without submissions, such as participation. Its slot is its ID."""
+    """A grade item without submissions, such as participation. Its slot is its ID.
+
+    A deleted column is kept, because it explains students' earlier totals.
+    """
 
     TYPE = "manual-column"
     POLICY = RecordPolicy(
@@ -42,16 +47,19 @@ class ManualColumn(RecordContent):
         changes=Changes.GRADES,
         writers=Writers.INSTRUCTORS,
         readers=Readers.EVERYONE,
+        versions=20,
         copied=True,
         max_slots=MAX_MANUAL_COLUMNS,
     )
 
     title: Title
     points: Points
+    scale: PointScale = UNSCALED
+    deleted: bool = False
 
 
 class ManualGrade(RecordContent):
-    """A student's grade in the manual column with the same slot."""
+    """A student's grade in the manual column with the same slot, and that column's scale at the time."""
 
     TYPE = "manual-grade"
     POLICY = RecordPolicy(
@@ -65,6 +73,7 @@ class ManualGrade(RecordContent):
 
     points: Points | None = None
     exempt: bool = False
+    scale: PointScale = UNSCALED
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:

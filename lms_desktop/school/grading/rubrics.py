@@ -1,6 +1,7 @@
 """The rubric of an assignment. Students' scores are inside their encrypted grades."""
 
 from lms_desktop.assessment.rubrics import Rubric
+from lms_desktop.assessment.scaling import UNSCALED, PointScale
 from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy
@@ -13,3 +14,5 @@ class AssignmentRubric(RecordContent):
     POLICY = RecordPolicy(N_("Rubric"), Changes.GRADES, readers=Readers.EVERYONE, max_slots=1, copied=True)
 
     rubric: Rubric
+    scale: PointScale = UNSCALED
+    """The assignment's scale when this was saved."""

@@ -7,6 +7,7 @@ Extensions and exemptions are encrypted, so queries take the `Accommodations` th
 from dataclasses import dataclass
 from typing import Any
 
+from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import AssignmentRow, GradingType
 from lms_desktop.school.courses.courses import CourseRow, can_view_student_sql, teaches_student_sql
@@ -82,6 +83,7 @@ class SubmissionStatusRow(Row):
     assignment: int
     title: str
     points: int
+    scale: PointScale
     is_inactive: bool
     student: int
     name: str
@@ -148,6 +150,7 @@ def initial_status(row: AssignmentRow, course: CourseRow) -> SubmissionStatusRow
         assignment=row.assignment,
         title=row.content.title,
         points=row.content.points,
+        scale=row.content.scale,
         is_inactive=row.archived or course.archived,
         student=0,
         name="",
@@ -182,7 +185,7 @@ SUBMITTED_SQL = (
 )
 """The time that decides lateness. For a collected attempt, it is when the autosave was received."""
 _STATUSES = f"""{ACCOMMODATIONS_CTE}
-SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.grading,
+SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.scale, r.grading,
     a.archived OR k.archived OR NOT e.active AS is_inactive, p.person AS student, p.name, p.username,
     r.due, u.until AS extended, t.submission,
     {SUBMITTED_SQL} AS submitted, s.queued_at, {{grade}} AS graded_submission, t.released,

@@ -361,6 +361,11 @@ class SubmissionRow(EncryptedRow):
     attempt: int | None = None
 
     @property
+    def penalty_time(self) -> int | None:
+        """The time that decides a late penalty. Work that staff collected has none."""
+        return self.timestamp if self.author == self.student else None
+
+    @property
     def is_collected(self) -> bool:
         """Whether staff submitted it from the student's saved work."""
         return self.author != self.student

@@ -14,8 +14,8 @@ from lms_desktop.client.grading.grades import GradingRow, ReleaseLine
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import GradingType
+from lms_desktop.views.grade_changes.history import history_card
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.submissions.grades import history_card
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, hbox, label, vbox
 from lms_desktop.views.widgets.dialogs import Dialog

@@ -26,7 +26,7 @@ MAX_UNDO = 200
 
 @dataclass(frozen=True, slots=True)
 class UndoEntry:
-    """A student's grade before a local change."""
+    """A student's grade before a local change, with the scale at that time."""
 
     student: int
     before: GradeContent
@@ -77,15 +77,19 @@ class GradeAutosaver:
     def record_edit(self, row: GradingRow, content: GradeContent) -> None:
         """Save an edit locally and restart the idle timer."""
         is_flushing = bool(self._unflushed)
-        self._unflushed[row.student] = content, row.grade
-        self._edits[row.student] = content
+        self._unflushed[row.student] = replace(content, scale=row.scale), row.grade
+        self._edits[row.student] = replace(content, scale=row.scale)
         if not is_flushing:
             self._context.run_in_background(self._flush())
         self._idle_timer.start()
 
+    def _edit(self, row: GradingRow) -> GradeContent | None:
+        edit = self._edits.get(row.student)
+        return edit and edit.at_scale(row.scale)
+
     def with_local_edits(self, row: GradingRow) -> GradingRow:
         """Return the row with any edits made since the roster was loaded."""
-        content = self._edits.get(row.student)
+        content = self._edit(row)
         if content is None or (row.latest_grade is not None and grade_content(row) == content):
             return row
         return replace(row, local_draft=content)
@@ -97,7 +101,7 @@ class GradeAutosaver:
         """
         for row in rows:
             known = (grade_content(row), None if is_stale else self._acknowledged.get(row.student))
-            if self._edits.get(row.student) in known:
+            if self._edit(row) in known:
                 self._edits.pop(row.student, None)
         if not is_stale:
             self._acknowledged.clear()
@@ -107,7 +111,7 @@ class GradeAutosaver:
         self._idle_timer.stop()
         before = grade_content(row, saved_only=True)
         if before != content and not undoing:
-            self._undo_stack.append(UndoEntry(row.student, before))
+            self._undo_stack.append(UndoEntry(row.student, replace(before, scale=row.scale)))
         self._context.run_in_background(self.save(row, content))
 
     async def save(self, row: GradingRow, content: GradeContent) -> None:

@@ -270,6 +270,7 @@ class GradingForm(QWidget):
         self._note.hide()
         self.show_conflict(None)
         is_new_student = self._row is None or self._row.student != student.student
+        self._row = student
         self.update_row(student)
         if is_new_student:
             self.rubric.start_student(
@@ -278,6 +279,8 @@ class GradingForm(QWidget):
 
     def update_row(self, student: GradingRow) -> None:
         """Update the student's status and merge colleagues' rubric scores, keeping what was typed."""
+        if (old := self._row) and old.student == student.student and old.scale != student.scale:
+            self._set_fields(replace(self.value(), scale=old.scale).at_scale(student.scale))
         self._row, self._maximum = student, student.points
         self._name.setText(student.name)
         self._maximum_label.setText(_("of {points}").format(points=format_points(student.points)))

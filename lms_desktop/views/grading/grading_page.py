@@ -464,7 +464,7 @@ class GradingPage(Page):
         self.list.select(step.student)
         if self._row is not None and self._row.student == step.student:
             self._undoing = True
-            self.form.fill(step.before)
+            self.form.fill(step.before.at_scale(self._row.scale))
             self.messages.info(_("Undid the last change to {name}'s grade").format(name=self._row.name))
 
     def _check_for_conflict(self, student: GradingRow) -> None:

@@ -12,7 +12,7 @@ from lms_desktop.client.gradebook.explanation import format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grade_history import HistoryEntry, load_grade_history
-from lms_desktop.client.grading.points import format_grade, format_points, format_points_with_unit
+from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.home import dashboard as dashboard_api
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
@@ -24,19 +24,18 @@ from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submission_status import ProgressRow
+from lms_desktop.views.grade_changes.history import history_card
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.assignment_page import grade_card
 from lms_desktop.views.submissions.rubric_card import rubric_card
 from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
 from lms_desktop.views.viewer.file_actions import FileActions
-from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import (
     Card,
     EmptyState,
     ScrollPage,
     button,
     clear_layout,
-    divider,
     hbox,
     label,
     list_row,
@@ -44,7 +43,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.tables import Column, Table
 
 MAX_TOTALS_HEIGHT = 220
@@ -228,36 +227,6 @@ class GradesPage(Page):
         if len(history) > 1:
             self._detail.addWidget(history_card(history, self.context.zone))
         self._detail.addLayout(hbox(open_button, None))
-
-
-def history_card(history: tuple[HistoryEntry, ...], zone: str) -> Card:
-    """Build a card that lists a grade's revisions, with times in the IANA time zone `zone`."""
-    card = Card(label(_("History"), "section"), gap=8)
-    for index, entry in enumerate(history):
-        if index:
-            card.body.addWidget(divider())
-        grade, feedback = entry.row, entry.value.feedback
-        kind = _("regraded") if grade.correction else _("released") if grade.released else _("draft")
-        if grade.conflicting:
-            kind = _("conflicting edit, not applied")
-        card.body.addLayout(
-            vbox(
-                hbox(
-                    label(
-                        _("Feedback")
-                        if entry.value.points is None
-                        else format_points_with_unit(entry.value.points),
-                        "strong",
-                    ),
-                    None,
-                    label(f"{format_datetime(grade.timestamp, zone, now_ms())}", "small"),
-                ),
-                label(_("{kind}, by {by}").format(kind=kind, by=grade.author_name), "small"),
-                *([RichTextLabel("grade.history.feedback", _("Feedback"), feedback)] if feedback else []),
-                gap=3,
-            )
-        )
-    return card
 
 
 def progress_card(progress: Sequence[ProgressRow]) -> Card:

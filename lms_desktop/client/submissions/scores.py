@@ -1,0 +1,73 @@
+"""The points that a grade is worth, given the current maximum, due date and late policy."""
+
+from typing import NamedTuple, Self
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
+from lms_desktop.assessment.rubrics import AttemptScore
+from lms_desktop.assessment.scaling import PointScale
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.records import load_record
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.decryption import decrypt_own_grade
+from lms_desktop.school.deadlines import days_late
+from lms_desktop.school.gradebook.gradebook import CourseScheme
+from lms_desktop.school.grading.grades import GradeRow
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
+
+
+class Score(NamedTuple):
+    """A grade's points, in hundredths at `scale`, for work `submitted` at a time (Unix ms).
+
+    `others` are the quiz attempts that count instead if they are better after their own late deduction.
+    """
+
+    points: int
+    scale: PointScale
+    submitted: int | None = None
+    others: tuple[AttemptScore, ...] = ()
+
+    @classmethod
+    def of(cls, grade: GradeContent, scale: PointScale, submitted: int | None) -> Self | None:
+        """Return a grade's score, or None if it has no points. A quiz grade has its own times."""
+        if grade.points is None:
+            return None
+        if (assessment := grade.rubric) is None or not assessment.attempts:
+            return cls(grade.points, scale, submitted)
+        first, *rest = assessment.attempts
+        factor, adjustment = assessment.rubric.factor, assessment.adjustment
+        others = (
+            replace(other, points=max(0, factor.apply(other.points) + adjustment))
+            for other in rest
+            if other.points is not None
+        )
+        return cls(grade.points, scale, first.submitted, tuple(others))
+
+    def counted(self, scale: PointScale, possible: int, due: int, late: LatePolicy) -> tuple[int, int]:
+        """Return the best attempt's points at `scale`, before its deduction, and its days late."""
+        factor = scale / self.scale
+        first = factor.apply(self.points), days_late(due, self.submitted)
+        if not self.others:
+            return first
+        others = (
+            (min(factor.apply(other.points or 0), max(possible, first[0])), days_late(due, other.submitted))
+            for other in self.others
+        )
+        return max(first, *others, key=lambda pair: pair[0] - late.penalty(pair[0], possible, pair[1]))
+
+
+async def load_scheme(session: Session, course: int) -> GradingScheme:
+    """Return a course's grading scheme, or the default. Raises like `load_record`."""
+    record = await load_record(session, CourseScheme, course=course)
+    return record.content.scheme if record else GradingScheme()
+
+
+async def load_own_grade(session: Session, row: GradeRow, status: SubmissionStatusRow) -> GradeContent:
+    """Like `decrypt_own_grade`, with the points that the gradebook shows."""
+    stored = decrypt_own_grade(session, row)
+    grade, score = stored.at_scale(status.scale), Score.of(stored, stored.scale, None)
+    if score is None or not score.others:
+        return grade
+    late = (await load_scheme(session, status.course)).late
+    return replace(grade, points=score.counted(status.scale, status.points, status.due, late)[0])

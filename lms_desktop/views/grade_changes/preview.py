@@ -1,0 +1,148 @@
+"""The preview that precedes every change to released grades or totals.
+
+A form awaits one of the `confirm_` functions before it writes. They return at once if nobody is affected. If
+the user declines, they cancel the calling task, which leaves the form open with its input.
+"""
+
+import asyncio
+from collections.abc import Callable, Sequence
+
+from PySide6.QtWidgets import QRadioButton, QWidget
+from shiboken6 import isValid
+
+from lms_desktop.client.gradebook.changes import (
+    Edit,
+    GradeChange,
+    find_changes,
+    has_points,
+    load_baseline,
+    preview_changes,
+)
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, clear_layout, label, named, vbox
+from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.tables import Column, Table
+
+
+class ChangesTable(QWidget):
+    """Lists who is affected, before and after. It is hidden while nobody is."""
+
+    def __init__(self, name: str, max_rows: int = 8) -> None:
+        super().__init__()
+        self._name, self._max_rows, self._box = name, max_rows, vbox()
+        self.setLayout(self._box)
+        self.hide()
+
+    def show_changes(self, changes: Sequence[GradeChange]) -> None:
+        """Replace the rows. Columns that would be empty are left out."""
+        clear_layout(self._box)
+        has_grades = any(change.before or change.total_before for change in changes)
+        columns: list[Column[GradeChange]] = [
+            Column(_("Student"), lambda change: change.name, strong=True),
+            Column(_("Title") if has_grades else _("Course"), lambda change: change.title, 160),
+            Column(_("Before"), lambda change: change.before, 100, muted=True),
+            Column(_("After") if has_grades else _("Change"), lambda change: change.after, 100),
+            Column(_("Total before"), lambda change: change.total_before, 110, muted=True),
+            Column(_("Total after"), lambda change: change.total_after, 110),
+        ]
+        if changes:
+            used = [column for column in columns if any(map(column.text, changes))]
+            table = Table(self._name, _("Grades that change"), used, identity=id)
+            table.set_rows(changes)
+            table.fit_to_rows(self._max_rows)
+            self._box.addWidget(table)
+        self.setVisible(bool(changes))
+
+    async def preview(self, context: PageContext, course: int, *edits: Edit, student: int = 0) -> None:
+        """Show the result of `preview_changes`."""
+        self.show_changes(await preview_changes(context.session, course, *edits, student=student))
+
+
+class GradeChangesDialog(Dialog):
+    """Asks whether to make the listed changes. `options` are shown above them."""
+
+    def __init__(self, parent: QWidget, context: PageContext, note: str, *options: QWidget) -> None:
+        title = _("Review grade changes")
+        super().__init__(
+            parent, "grade_changes", title, _("&Apply changes"), context.messages, risk="visible", width=860
+        )
+        self._summary, self._table = Banner(), ChangesTable("grade_changes.table")
+        if note:
+            self.add(label(note, wrap=True))
+        self.add(*options, self._summary, self._table)
+
+    def show_changes(self, changes: Sequence[GradeChange]) -> None:
+        """List the changes and count their students."""
+        count = len({change.student for change in changes})
+        text = ngettext("This affects {n} student.", "This affects {n} students.", count).format(n=count)
+        self._summary.set_message(text if count else _("No released grade changes."), "accent")
+        self._table.show_changes(changes)
+
+    async def ask(self) -> None:
+        """Open the dialog and return once it is accepted. Raises `asyncio.CancelledError` otherwise."""
+        answer: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self.accepted.connect(lambda: None if answer.done() else answer.set_result(None))
+        self.rejected.connect(lambda: answer.cancel())
+        self.destroyed.connect(lambda: answer.cancel())
+        self.open()
+        try:
+            await answer
+        finally:
+            if isValid(self):
+                self.close()
+
+
+async def confirm_changes(
+    parent: QWidget, context: PageContext, changes: Sequence[GradeChange], *, note: str = ""
+) -> None:
+    """Ask the user to accept `changes`, if there are any. `note` explains the action."""
+    if changes:
+        dialog = GradeChangesDialog(parent, context, note)
+        dialog.show_changes(changes)
+        await dialog.ask()
+
+
+async def confirm_edits(
+    parent: QWidget, context: PageContext, course: int, *edits: Edit, note: str = "", student: int = 0
+) -> None:
+    """Ask the user to accept what `edits` would change. Pass `student` if they concern nobody else."""
+    if edits:
+        changes = await preview_changes(context.session, course, *edits, student=student)
+        await confirm_changes(parent, context, changes, note=note)
+
+
+async def confirm_new_maximum(
+    parent: QWidget, context: PageContext, course: int, item: int, edits: Callable[[bool], Sequence[Edit]]
+) -> bool | None:
+    """Offer to rescale a column's grades or keep their points, with a preview of `edits(rescale)`.
+
+    Returns:
+        Whether to rescale, or None if there are no points to ask about.
+    """
+    book, now = await load_baseline(context.session, course), await context.session.now_ms()
+    previews = {
+        choice: await asyncio.to_thread(find_changes, book, edits(choice), now) for choice in (True, False)
+    }
+    if not has_points(book, item):
+        await confirm_changes(parent, context, previews[True])
+        return None
+    rescale, keep = (
+        named(QRadioButton(text), f"grade_changes.{name}", text)
+        for name, text in (
+            ("rescale", _("&Rescale the grades, so that percentages stay the same")),
+            ("keep", _("&Keep the points, so that percentages change")),
+        )
+    )
+    note = _("You changed the points possible. Your choice applies to drafts and released grades.")
+    dialog, choice = GradeChangesDialog(parent, context, note, rescale, keep), True
+
+    def choose(checked: bool) -> None:
+        nonlocal choice
+        choice = checked
+        dialog.show_changes(previews[choice])
+
+    rescale.toggled.connect(choose)
+    rescale.setChecked(True)
+    await dialog.ask()
+    return choice
