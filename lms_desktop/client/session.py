@@ -82,6 +82,7 @@ class School:
     zone: str
     student_pins: bool = False
     safety_message: str = ""
+    sort_by_surname: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,6 +136,7 @@ class Session:
         self.zone = school.zone
         self.student_pins = school.student_pins
         self.safety_message = school.safety_message
+        self.sort_by_surname = school.sort_by_surname
         self.person = person
         self._keys = keys
         self._derivation_done = asyncio.Event()
@@ -285,6 +287,7 @@ class Session:
     async def refresh_settings(self) -> None:
         """Reload the school's name, time zone, PIN policy and safety message from the ledger."""
         (row,) = await self.query(get_school)
+        self.sort_by_surname = row.sort_by_surname
         self.school, self.zone, self.student_pins, self.safety_message = (
             row.name,
             row.zone,

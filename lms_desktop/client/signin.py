@@ -214,5 +214,10 @@ async def load_school(link: NodeClient) -> School:
             hint=_("Join with a provisioning file, or create a school."),
         )
     return School(
-        rows[0].cluster_id, rows[0].name, rows[0].zone, rows[0].student_pins, rows[0].safety_message
+        rows[0].cluster_id,
+        rows[0].name,
+        rows[0].zone,
+        rows[0].student_pins,
+        rows[0].safety_message,
+        rows[0].sort_by_surname,
     )

@@ -32,6 +32,7 @@ from tests.e2e.gui_driver import run_in_qt_loop, until
 from tests.e2e.keyboard_driver import KeyboardDriver
 from tests.e2e.lab import eventually
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.name_order import sort_by_first_name
 from tests.views.school import WINDOW_SIZE, get_demo_person, open_window
 
 EXTRA_STUDENTS = tuple(NewPerson(f"student{number}", f"Pupil Number {number}") for number in range(1, 8))
@@ -53,6 +54,7 @@ class KeyboardScenario:
     async def prepare(self) -> None:
         """Create three machines, ten students and an assignment that all but Mia have submitted."""
         administrator = await self.school.create_cluster()
+        await sort_by_first_name(administrator)
         await machines.create_provisioning_file(administrator, destination=self.provisioning)
         invitations = [
             await people.add_person(administrator, person=new)

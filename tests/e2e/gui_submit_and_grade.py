@@ -27,6 +27,7 @@ from lms_desktop.system.subprocesses import subprocess_command, subprocess_envir
 from tests.client.pdfs import grow_pdf
 from tests.e2e.gui_driver import GuiDriver, run_in_qt_loop, until, xdotool
 from tests.e2e.lab import eventually, read_single_file
+from tests.support.name_order import sort_by_first_name
 from tests.views.school import open_window
 
 TITLE = "Search by halves"
@@ -60,6 +61,7 @@ class SubmitAndGradeScenario:
     async def prepare(self) -> None:
         """Steps 1 and 2, without the GUI: create the school and its accounts."""
         administrator = await self.school.create_cluster()
+        await sort_by_first_name(administrator)
         for index, new in enumerate((INSTRUCTOR, *STUDENTS)):
             invitation = await people.add_person(administrator, person=new)
             (await self.school.first_sign_in(self.school.nodes[index % 3], invitation)).sign_out()

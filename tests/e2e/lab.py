@@ -26,6 +26,7 @@ from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, get_assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.trust.manifest import Manifest
+from tests.support.name_order import sort_by_first_name
 from tests.support.templates import Template, Templates
 from tests.support.timeouts import WAIT_S as WAIT_S
 
@@ -68,6 +69,7 @@ async def sign_in(school: DemoSchool, username: str, machine: DemoNode | None = 
 async def create_classroom(school: DemoSchool, *, students: int = 1) -> Classroom:
     """Bootstrap the cluster and add the people, course and assignment."""
     admin = await school.create_cluster()
+    await sort_by_first_name(admin)
     invitations = [
         await people.add_person(admin, person=person) for person in (INSTRUCTOR, *STUDENTS[:students])
     ]

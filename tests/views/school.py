@@ -18,6 +18,7 @@ from lms_desktop.views.screen.page import Page
 from lms_desktop.views.shell.idle_timer import system_clocks
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.preferences import Preferences
+from tests.support.name_order import sort_by_first_name
 from tests.support.templates import Template
 from tests.views.barrier import wait_for_render
 
@@ -31,6 +32,7 @@ async def _seed(school: DemoSchool) -> None:
     school.index_timeout_s = SEED_TIMEOUT_S
     school.with_quizzes = False
     await school.seed(lambda _step: None)
+    await sort_by_first_name(await open_session(school, "ines"))
     session = await open_session(school, "omar")
     for row in await list_courses(session):
         while (await tutor.get_tutor_state(session, course=row.course)).state != "ready":  # noqa: ASYNC110

@@ -71,7 +71,7 @@ async def load_roster(session: Session, *, assignment: int) -> AssignmentRoster:
     statuses = await session.query(list_assignment_statuses, *query_args, all_overrides.accommodations)
     return AssignmentRoster(
         row,
-        tuple(sorted(statuses, key=lambda entry: (entry.name.casefold(), entry.student))),
+        tuple(statuses),
         {entry.student: entry.extension_reason for entry in effective if entry.until is not None},
         {entry.student: entry.exemption_reason for entry in effective if entry.exempt},
         await session.now_ms(),

@@ -7,6 +7,7 @@ import tempfile
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cache
+from itertools import chain, groupby
 from pathlib import Path
 from typing import Any
 from xml.sax.saxutils import escape
@@ -37,6 +38,7 @@ class PrintableInvitation:
     role: Role
     code: str = field(repr=False)
     school: str
+    classes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,17 +83,18 @@ class Transcript:
 
 
 def render_invitations(invitations: Sequence[PrintableInvitation], *, per_page: int = 1) -> bytes:
-    """Return a PDF with `per_page` (1 to 3) invitations on each page, separated by cut lines."""
+    """Return a PDF with `per_page` (1 to 3) invitations on each page. Each class starts a new page."""
     builder = _PdfBuilder()
     flowables: list[Any] = []
-    for number, invitation in enumerate(invitations):
-        if number and number % per_page == 0:
+    classes = groupby(invitations, key=lambda invitation: invitation.classes[:1])
+    for number, invitation in chain.from_iterable(enumerate(members) for _title, members in classes):
+        if flowables and number % per_page == 0:
             flowables.append(builder.page_break())
         elif number:
             flowables.append(builder.cut_line())
         flowables.append(
             builder.keep_together(
-                builder.small(invitation.school),
+                builder.small(" · ".join((invitation.school, *invitation.classes[:1]))),
                 builder.title(invitation.name),
                 builder.body(
                     _("You are invited to LMS Desktop ({role}). Your username is:").format(

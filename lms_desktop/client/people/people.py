@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from lms_desktop.client.cohorts.cohorts import titles_by_member
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files import printouts
@@ -13,6 +14,7 @@ from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.local import GetCommandResult
 from lms_desktop.school import deadlines, outcomes
+from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.machines.lifecycle import SchoolEdit
 from lms_desktop.school.people import people as school_people
 from lms_desktop.school.people.people import (
@@ -48,6 +50,7 @@ class NewPerson:
     role: Role = Role.STUDENT
     id_hash: bytes = b""
     email_hash: bytes = b""
+    surname: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -236,8 +239,10 @@ async def set_role(session: Session, *, person: int, role: Role) -> WriteResult:
     return await session.send(PersonSetRole(person, role), label=_("Change role"))
 
 
-async def rename(session: Session, *, person: int, name: str, username: str) -> WriteResult:
-    """Change a person's name and username.
+async def rename(
+    session: Session, *, person: int, name: str, username: str, surname: str = ""
+) -> WriteResult:
+    """Change a person's name, username and `Surname`.
 
     Raises:
         InvalidInputError: Either is invalid, or the username is taken.
@@ -247,7 +252,7 @@ async def rename(session: Session, *, person: int, name: str, username: str) -> 
         ((row.id_hash, row.email_hash) for row in await list_accounts(session) if row.person == person),
         (b"", b""),
     )
-    command = PersonRename(person, " ".join(name.split()), username.strip().lower(), *hashes)
+    command = PersonRename(person, " ".join(name.split()), username.strip().lower(), *hashes, surname.strip())
     await _check_username_available(session, command.username, person)
     return await session.send(command, label=_("Change name and username"))
 
@@ -256,6 +261,18 @@ async def _check_username_available(session: Session, username: str, person: int
     """Raise `InvalidInputError` if anyone other than `person` has the username."""
     if any(row.person != person for row in await session.query(list_keys_by_username, username)):
         raise InvalidInputError(_(USERNAME_TAKEN), location=_("Username"))
+
+
+async def sort_by_class(
+    session: Session, invitations: Sequence[PrintableInvitation]
+) -> tuple[PrintableInvitation, ...]:
+    """Return the invitations with their people's classes, sorted by first class and then by name."""
+    classes = titles_by_member(await session.query(list_cohorts))
+    people = await session.query(school_people.list_people)
+    ranks = {row.username: rank for rank, row in enumerate(people)}
+    titles = {row.username: tuple(classes[row.person]) for row in people}
+    labelled = [replace(entry, classes=titles.get(entry.username, ())) for entry in invitations]
+    return tuple(sorted(labelled, key=lambda entry: (entry.classes[:1], ranks.get(entry.username, 0))))
 
 
 async def save_invitations(
@@ -279,7 +296,9 @@ def _prepare_new_account(session: Session, person: NewPerson) -> tuple[Printable
     code = generate_invitation_code()
     name, username = person.name.strip(), person.username.strip().lower()
     key = derive_invitation_key(session.cluster_id, code)
-    command = PersonAdd(name, username, person.role, key.public, person.id_hash, person.email_hash)
+    command = PersonAdd(
+        name, username, person.role, key.public, person.id_hash, person.email_hash, person.surname
+    )
     return PrintableInvitation(name, username, person.role, code, session.school), command
 
 
@@ -291,7 +310,13 @@ def _prepare_reinvitation(session: Session, person: AccountRow) -> tuple[Printab
 
 
 async def edit_school(
-    session: Session, *, name: str, zone: str, student_pins: bool, safety_message: str
+    session: Session,
+    *,
+    name: str,
+    zone: str,
+    student_pins: bool,
+    safety_message: str,
+    sort_by_surname: bool = True,
 ) -> WriteResult:
     """Update the school's settings. See `SchoolEdit` for the fields.
 
@@ -307,7 +332,7 @@ async def edit_school(
             hint=_("Choose one from the list, such as Europe/Paris."),
         )
     sent = await session.send(
-        SchoolEdit(" ".join(name.split()), zone, student_pins, safety_message.strip()),
+        SchoolEdit(" ".join(name.split()), zone, student_pins, safety_message.strip(), sort_by_surname),
         label=_("School settings"),
     )
     await session.refresh_settings()

@@ -10,6 +10,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import is_enrolled, is_staff_or_assistant, require_instructor
 from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publish_to_course
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.names import NAME_ORDER_SQL
 from lms_desktop.school.people.people import require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.revisions import ReaderRow, add_first_revision, add_revision, revision_eraser
@@ -336,7 +337,7 @@ def list_announcement_readers(db: Database, announcement: int) -> list[ReaderRow
     return fetch_rows(
         ReaderRow,
         db.execute(
-            """
+            f"""
             SELECT p.person, p.name, p.username, d.timestamp AS read, d.timestamp IS NOT NULL AS current
             FROM (
                 SELECT e.student AS person FROM school_announcements a
@@ -347,7 +348,7 @@ def list_announcement_readers(db: Database, announcement: int) -> list[ReaderRow
             ) m
             JOIN school_people p ON p.person = m.person
             LEFT JOIN school_announcements_seen d ON d.announcement = :id AND d.person = p.person
-            ORDER BY p.name, p.person
+            ORDER BY {NAME_ORDER_SQL}
             """,
             {"id": announcement},
         ),

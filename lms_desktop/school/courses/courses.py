@@ -12,6 +12,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.encrypted_items import WrappedKey, WrappedKeyBytes
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.names import NAME_ORDER_SQL
 from lms_desktop.school.people.people import Role, role_of
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, query
 from lms_desktop.school.revisions import add_first_revision, add_revision, revision_eraser
@@ -694,7 +695,7 @@ def list_members(db: Database, course: int, people: IdFilter = None) -> list[Mem
             ) m
             JOIN school_people p ON p.person = m.person
             WHERE {id_filter_sql("m.person", people)}
-            ORDER BY m.staff DESC, p.name, p.person
+            ORDER BY m.staff DESC, {NAME_ORDER_SQL}
             """,
             {"course": course},
         ),
@@ -704,10 +705,10 @@ def list_members(db: Database, course: int, people: IdFilter = None) -> list[Mem
 @query
 def list_assistants(db: Database, course: int) -> list[MemberRow]:
     """Return a course's teaching assistants by name, except any who are also its instructors."""
-    sql = """
+    sql = f"""
         SELECT p.person, p.name, p.username, 1 AS staff, p.key, p.encryption, min(s."group") AS "group"
         FROM school_staff s JOIN school_people p ON p.person = s.person WHERE s.course = ?
-        GROUP BY s.person HAVING min(s."group") ORDER BY p.name, p.person"""
+        GROUP BY s.person HAVING min(s."group") ORDER BY {NAME_ORDER_SQL}"""
     return fetch_rows(MemberRow, db.execute(sql, (course,)))
 
 

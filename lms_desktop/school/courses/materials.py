@@ -10,6 +10,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import is_enrolled, require_instructor
 from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publish_to_course
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.names import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.revisions import ReaderRow, add_revision, revision_eraser
 from lms_desktop.school.rules import (
@@ -376,13 +377,13 @@ def list_material_readers(db: Database, material: int) -> list[ReaderRow]:
     return fetch_rows(
         ReaderRow,
         db.execute(
-            """
+            f"""
             SELECT p.person, p.name, p.username, d.timestamp AS read, d.revision IS m.revision AS current
             FROM school_materials m
             JOIN school_enrolments e ON e.course = m.course AND e.active
             JOIN school_people p ON p.person = e.student
             LEFT JOIN school_reads d ON d.material = m.material AND d.student = e.student
-            WHERE m.material = ? ORDER BY p.name, p.person
+            WHERE m.material = ? ORDER BY {NAME_ORDER_SQL}
             """,
             (material,),
         ),

@@ -8,6 +8,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school.courses.courses import can_view_student_sql
 from lms_desktop.school.encrypted_items import ITEM_COLUMNS, join_item
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.names import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordRow, RecordSave, Writers
 from lms_desktop.school.rules import CommandContext, require
@@ -131,7 +132,7 @@ def list_gradebook_students(
         FROM school_enrolments e JOIN school_people p ON p.person = e.student
         WHERE e.course = ? AND e.active AND ? IN (0, e.student)
             AND {can_view_student_sql("e.course", "e.student")}
-        ORDER BY p.name, p.person
+        ORDER BY {NAME_ORDER_SQL}
         """
     return [GradebookStudentRow(*row) for row in db.execute(sql, (course, student, person))]
 

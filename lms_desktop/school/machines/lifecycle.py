@@ -107,6 +107,7 @@ class SchoolEdit(Command):
     zone: Zone
     student_pins: bool = False
     safety_message: Annotated[str, multiline(limits.MAX_SAFETY_MESSAGE_LENGTH)] = ""
+    sort_by_surname: bool = True
 
 
 DEFAULT_SAFETY_MESSAGE: Final = N_(
@@ -159,6 +160,7 @@ CREATE TABLE IF NOT EXISTS school_settings (
     rules_version INTEGER NOT NULL,
     timestamp INTEGER NOT NULL,
     student_pins INTEGER NOT NULL,
+    sort_by_surname INTEGER NOT NULL DEFAULT 1,
     safety_message TEXT NOT NULL
 );
 CREATE TABLE IF NOT EXISTS school_epochs (
@@ -249,8 +251,18 @@ def is_rules_version_unsupported(db: Database) -> bool:
 def _apply_school_edit(db: Database, command: SchoolEdit, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
     audit_variant = command.student_pins + 2 * (command.safety_message != get_safety_message(db))
-    effects = (command.name, command.zone, command.student_pins, command.safety_message)
-    db.execute("UPDATE school_settings SET name = ?, zone = ?, student_pins = ?, safety_message = ?", effects)
+    effects = (
+        command.name,
+        command.zone,
+        command.student_pins,
+        command.safety_message,
+        command.sort_by_surname,
+    )
+    db.execute(
+        "UPDATE school_settings SET name = ?, zone = ?, student_pins = ?, safety_message = ?, "
+        "sort_by_surname = ?",
+        effects,
+    )
     subject = f"“{command.name}” ({command.zone})"
     return RuleResult(effects, Changes.SCHOOL, subject=subject, count=audit_variant)
 
@@ -433,6 +445,7 @@ class SchoolRow(Row):
     recovery: bytes
     student_pins: bool
     safety_message: str
+    sort_by_surname: bool
     rules_version: int
     epoch: int
 

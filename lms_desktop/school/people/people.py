@@ -6,6 +6,7 @@ from typing import Annotated
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.names import NAME_ORDER_SQL, sort_name
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.rules import (
     CommandContext,
@@ -35,6 +36,7 @@ from lms_desktop.school.schema import (
     Signature,
     Username,
     length_range,
+    single_line,
 )
 from lms_desktop.trust.primitives import is_valid_encryption_key, tagged_hash, verify_signature
 from lms_desktop.wire import MAX_ARRAY_ITEMS
@@ -49,6 +51,8 @@ class Role(IntEnum):
 
 
 PersonName = Annotated[Name, Erasable(ERASED_TEXT)]
+Surname = Annotated[str, single_line(limits.MAX_NAME_LENGTH, allow_empty=True), Erasable("")]
+"""The part of a name by which it is sorted. If empty, `surname_of` guesses it."""
 ROSTER_HASH_BYTES = 16
 RosterHash = Annotated[bytes, length_range(0, ROSTER_HASH_BYTES), Erasable(b"")]
 """A hash of an external ID or email address, by which later rosters are matched. Empty if unknown."""
@@ -70,6 +74,7 @@ class PersonAdd(Command):
     invitation: PublicKey
     id_hash: RosterHash = b""
     email_hash: RosterHash = b""
+    surname: Surname = ""
 
 
 class PersonInvite(Command):
@@ -117,6 +122,7 @@ class PersonRename(Command):
     username: Username
     id_hash: RosterHash = b""
     email_hash: RosterHash = b""
+    surname: Surname = ""
 
 
 _ACCEPTANCE_TAG = b"LMS/v1/accept\0"
@@ -141,6 +147,8 @@ register_tables("""
 CREATE TABLE IF NOT EXISTS school_people (
     person INTEGER PRIMARY KEY,
     name TEXT NOT NULL,
+    surname TEXT NOT NULL DEFAULT '',
+    sort_name TEXT NOT NULL DEFAULT '',
     username TEXT NOT NULL,
     id_hash BLOB NOT NULL DEFAULT x'',
     email_hash BLOB NOT NULL DEFAULT x'',
@@ -173,6 +181,8 @@ CREATE INDEX IF NOT EXISTS school_invitations_person ON school_invitations (pers
 """Usernames are not unique here, because a uniqueness rule would replay differently after a purge."""
 _ERASED_VALUES: dict[str, str | bytes] = {
     "name": ERASED_TEXT,
+    "surname": "",
+    "sort_name": sort_name(ERASED_TEXT),
     "username": ERASED_USERNAME,
     "id_hash": b"",
     "email_hash": b"",
@@ -251,6 +261,8 @@ def _apply_person_add(db: Database, command: PersonAdd, ctx: CommandContext) -> 
         "school_people",
         person=person,
         name=command.name,
+        surname=command.surname,
+        sort_name=sort_name(command.name, command.surname),
         username=command.username,
         id_hash=command.id_hash,
         email_hash=command.email_hash,
@@ -425,6 +437,10 @@ def _apply_person_rename(db: Database, command: PersonRename, ctx: CommandContex
         "WHERE person = ?",
         (command.name, command.username, command.id_hash, command.email_hash, ctx.index, command.person),
     )
+    db.execute(
+        "UPDATE school_people SET surname = ?, sort_name = ? WHERE person = ?",
+        (command.surname, sort_name(command.name, command.surname), command.person),
+    )
     name, subject_index = row
     return RuleResult(
         (command.person,),
@@ -468,6 +484,7 @@ class AccountRow(PersonRow):
     shares_username: bool
     id_hash: bytes
     email_hash: bytes
+    surname: str = ""
 
 
 class PersonKeysRow(PersonRow):
@@ -503,7 +520,7 @@ FROM school_people p JOIN school_principals q ON q.number = p.person
 @query
 def list_people(db: Database) -> list[PersonRow]:
     """Return everyone in the school, sorted by name."""
-    return fetch_rows(PersonRow, db.execute(_PEOPLE.format(more="") + "ORDER BY p.name, p.person"))
+    return fetch_rows(PersonRow, db.execute(_PEOPLE.format(more="") + f"ORDER BY {NAME_ORDER_SQL}"))
 
 
 @query
@@ -526,8 +543,8 @@ def list_accounts(db: Database) -> list[AccountRow]:
         titles.setdefault(person, []).append(title)
     shares = ", EXISTS (SELECT 1 FROM school_people o WHERE o.username = p.username AND o.person <> p.person)"
     cursor = db.execute(
-        _PEOPLE.format(more=f"{shares} AS shares_username, p.id_hash, p.email_hash")
-        + "ORDER BY p.name, p.person"
+        _PEOPLE.format(more=f"{shares} AS shares_username, p.id_hash, p.email_hash, p.surname")
+        + f"ORDER BY {NAME_ORDER_SQL}"
     )
     return fetch_rows(AccountRow, cursor, lambda row: {"courses": tuple(titles.get(row["person"], ()))})
 

@@ -12,6 +12,7 @@ from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import AssignmentRow, GradingType
 from lms_desktop.school.courses.courses import CourseRow, can_view_student_sql, teaches_student_sql
 from lms_desktop.school.courses.overrides import ACCOMMODATIONS_CTE, Accommodations, encode_accommodations
+from lms_desktop.school.people.names import NAME_ORDER_SQL
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, id_list_sql, query
 from lms_desktop.school.rules import register_tables
 from lms_desktop.school.schema import Database, Numbers
@@ -203,7 +204,7 @@ LEFT JOIN school_submissions s ON s.submission = t.submission
 LEFT JOIN school_grades g ON g.grade = t.grade
 LEFT JOIN school_grades h ON h.grade = t.released
 WHERE {{where}}
-ORDER BY {{order}}, p.name, p.person LIMIT {{limit}}
+ORDER BY {{order}}, {NAME_ORDER_SQL} LIMIT {{limit}}
 """
 _FOR_STAFF = "t.grade, g.submission"
 _FOR_STUDENTS = "t.released AS grade, h.submission"
@@ -436,7 +437,7 @@ def list_course_progress(
     where = f"e.course = ? AND {can_view_student_sql('e.course', 'e.student')}"
     if student:
         where += f" AND e.student = {student:d}"
-    sql = _PROGRESS.format(where=where, order="p.name, p.person")
+    sql = _PROGRESS.format(where=where, order=NAME_ORDER_SQL)
     return fetch_rows(ProgressRow, db.execute(sql, (encode_accommodations(accommodations), course, person)))
 
 

@@ -343,7 +343,7 @@ class PeopleTab(CourseTab):
             "course.people",
             _("People in this course"),
             [
-                Column(_("Name"), lambda member: member.name, strong=True),
+                Column(_("Name"), lambda member: member.name, strong=True, presorted=True),
                 Column(_("Username"), lambda member: member.username, 170, muted=True),
                 Column("", _format_member_status, 160, tone=lambda member: "accent" if member.staff else ""),
                 Column(_("Group"), self._format_groups, 120, muted=True),
@@ -746,7 +746,7 @@ class CoursesPage(Page):
         self._new = button(
             _("&New course"), "courses.new", kind="primary", icon_name="plus", on_click=self._new_course
         )
-        set_visible(self._new, context.session.person.role == Role.INSTRUCTOR)
+        set_visible(self._new, context.session.person.role != Role.STUDENT)
         self._lists = vbox(gap=16)
         header = hbox(label(_("Courses"), "display"), None, self._new)
         self.set_content(ScrollPage(header, self._lists, None, gap=16))

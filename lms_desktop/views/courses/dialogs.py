@@ -101,12 +101,14 @@ class EnrolDialog(FormDialog):
         self.tasks.start(self._select_from_roster(path), busy=self._roster_button, on_error=self.show_error)
 
     async def _select_from_roster(self, path: Path) -> None:
-        plan = await preview_students(self.session, path=path)
+        remembered = self.context.preferences.roster_headings
+        plan = await preview_students(self.session, path=path, remembered=remembered)
         self.choices.select_people(account.person for account in plan.existing)
         missing = [new.person.name for new in plan.new if new.person.role is Role.STUDENT]
         missing += [account.name for account in plan.existing if not account.active]
         notices = (
             (_("No active account: {names}. Ask an administrator to import this roster."), missing),
+            (_("Uncertain matches, not selected: {names}."), [match.entry.name for match in plan.uncertain]),
             (_("Skipped rows: {names}."), [f"{entry.line} ({entry.problem})" for entry in plan.skipped]),
         )
         self._roster_notice.set_message(

@@ -439,7 +439,7 @@ class RosterPage(StudentListPage):
     def __init__(self, context: PageContext, route: Route) -> None:
         zone = context.zone
         columns: list[Column[SubmissionStatusRow]] = [
-            Column(_("Name"), lambda status: status.name, strong=True),
+            Column(_("Name"), lambda status: status.name, strong=True, presorted=True),
             Column(_("Username"), lambda status: status.username, 130, muted=True),
             Column(
                 "",
@@ -556,7 +556,7 @@ class ReadStatusPage(StudentListPage):
 
     def __init__(self, context: PageContext, route: Route) -> None:
         columns: list[Column[ReaderRow]] = [
-            Column(_("Name"), lambda status: status.name, strong=True),
+            Column(_("Name"), lambda status: status.name, strong=True, presorted=True),
             Column(_("Username"), lambda status: status.username, 160, muted=True),
             Column(
                 "",

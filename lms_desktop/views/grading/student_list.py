@@ -22,6 +22,7 @@ def create_student_list(badge: Callable[[GradingRow], tuple[str, str]]) -> Table
         lambda row: f"{row.name}\n{badge(row)[0]}",
         tone=lambda row: badge(row)[1],
         tip=lambda row: row.name,
+        presorted=True,
     )
     table = Table("grading.students", _("Students"), [column], identity=lambda row: row.student)
     table.setItemDelegate(_TwoLineDelegate(table))

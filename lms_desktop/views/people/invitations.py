@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
+from lms_desktop.client.cohorts.cohorts import titles_by_member
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.people import people as api
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.people.people import AccountRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
@@ -74,18 +77,23 @@ class InvitationsDialog(Dialog):
         self._context = context
         self._invitations = invitations
         relabel(self.cancel_button, _("&Done"))
-        table: Table[PrintableInvitation] = Table(
+        self._table: Table[PrintableInvitation] = Table(
             "invitations.table",
             _("Invitations"),
             [
                 Column(_("Name"), lambda invitation: invitation.name, 180, strong=True),
                 Column(_("Username"), lambda invitation: invitation.username, 140, muted=True),
+                Column(_("Class"), lambda invitation: ", ".join(invitation.classes), 70),
                 Column(_("Invitation code"), lambda invitation: invitation.code),
             ],
             identity=lambda invitation: invitation.username,
         )
-        table.set_rows(invitations)
-        table.fit_to_rows(8)
+        self._table.set_rows(invitations)
+        self._table.fit_to_rows(8)
+        self._class = DropDown("invitations.class", _("Class"))
+        self._class.addItem(_("All classes"), "")
+        self._class.setSizeAdjustPolicy(DropDown.SizeAdjustPolicy.AdjustToContents)
+        self._class.currentIndexChanged.connect(lambda _index: self._table.set_rows(self._selected()))
         self.per_page = DropDown("invitations.per_page", _("Invitations per page"))
         for number in (3, 2, 1):
             self.per_page.addItem(_("{number} per page").format(number=number), number)
@@ -103,10 +111,29 @@ class InvitationsDialog(Dialog):
             icon_name="print",
             on_click=lambda: files.print(_("Invitations"), self._render_pdf),
         )
-        self.add(self._warning, table, hbox(label(_("PDF:"), "muted"), self.per_page, None, print_button))
+        self.add(
+            self._warning,
+            self._table,
+            hbox(label(_("PDF:"), "muted"), self._class, self.per_page, None, print_button),
+        )
         self.submit_button.clicked.disconnect()
         self.submit_button.clicked.connect(self._choose_save_path)
-        self._saved = self._warned = False
+        self._unsaved = {invitation.username for invitation in invitations}
+        self._warned = False
+        self._class.hide()
+        self.tasks.start(self._load_classes(), on_error=self.show_error)
+
+    async def _load_classes(self) -> None:
+        self._invitations = await api.sort_by_class(self._context.session, self._invitations)
+        titles = sorted({title for invitation in self._invitations for title in invitation.classes})
+        self._class.replace_items((title, title) for title in titles)
+        self._class.setVisible(bool(titles) and len(self._invitations) > 1)
+        self._table.set_rows(self._invitations)
+
+    def _selected(self) -> tuple[PrintableInvitation, ...]:
+        if title := self._class.currentData():
+            return tuple(replace(row, classes=(title,)) for row in self._invitations if title in row.classes)
+        return self._invitations
 
     def reject(self) -> None:
         """Close the dialog, warning once if the codes are unsaved.
@@ -114,9 +141,9 @@ class InvitationsDialog(Dialog):
         If it closes because the session locks, unsaved invitations reappear after unlocking.
         """
         if was_suspended(self):
-            if not self._saved:
+            if self._unsaved:
                 show_invitations(self._context, self._invitations)
-        elif not (self._saved or self._warned):
+        elif self._unsaved and not self._warned:
             self._warned = True
             self._warning.set_message(
                 _(
@@ -130,7 +157,7 @@ class InvitationsDialog(Dialog):
 
     async def _render_pdf(self) -> bytes:
         return await api.render_invitations_pdf(
-            invitations=self._invitations, per_page=self.per_page.currentData()
+            invitations=self._selected(), per_page=self.per_page.currentData()
         )
 
     def _choose_save_path(self) -> None:
@@ -141,13 +168,14 @@ class InvitationsDialog(Dialog):
         self.tasks.start(self._save(path), busy=self.submit_button, on_error=self.show_error)
 
     async def _save(self, path: Path) -> None:
+        selected = self._selected()
         written = await api.save_invitations(
             self._context.session,
-            invitations=self._invitations,
+            invitations=selected,
             destination=path,
             per_page=self.per_page.currentData(),
         )
-        self._saved = True
+        self._unsaved -= {invitation.username for invitation in selected}
         self._warning.set_message(
             _("Saved to {written}. Print and distribute the invitations, then delete the file.").format(
                 written=written
@@ -157,7 +185,7 @@ class InvitationsDialog(Dialog):
 
 
 class ReinviteDialog(Dialog):
-    """Issues new invitations to a selection of `people`, who can be filtered by course."""
+    """Issues new invitations to a selection of `people`, who can be filtered by course and class."""
 
     def __init__(self, parent: QWidget, context: PageContext, people: Sequence[AccountRow]) -> None:
         title = _("Reinvite people who have not signed in")
@@ -172,7 +200,7 @@ class ReinviteDialog(Dialog):
         self.course.addItem(_("Everyone"), "")
         for course in sorted({title for person in people for title in person.courses}, key=str.casefold):
             self.course.addItem(course, course)
-        self.course.currentIndexChanged.connect(lambda _index: self._apply_course_filter())
+        self.course.currentIndexChanged.connect(lambda _index: self._apply_filters())
         self.choices = PeoplePicker(
             "new_invitations", _("People who have not signed in"), _("Everyone has signed in.")
         )
@@ -180,20 +208,30 @@ class ReinviteDialog(Dialog):
         self.add(self._banner)
         if self.course.count() > 1:
             self.add(form_field(_("C&ourse"), self.course))
-        self.add(self.choices)
+        self._classes = titles_by_member(())
+        self._class = DropDown("new_invitations.class", _("Class"))
+        self._class.addItem(_("All classes"), "")
+        self._class.currentIndexChanged.connect(lambda _index: self._apply_filters())
+        self.add(form_field(_("Class"), self._class), self.choices)
         self.on_submit = self._start_reinvite
-        self._apply_course_filter()
-        FormAutosave(self, context, str([person.person for person in people]))
+        self._apply_filters()
+        self.tasks.start(self._load_classes(), on_error=self.show_error)
 
-    def _apply_course_filter(self) -> None:
-        course = self.course.currentData()
+    async def _load_classes(self) -> None:
+        self._classes = titles_by_member(await self._context.session.query(list_cohorts))
+        titles = {title for person in self._people for title in self._classes[person.person]}
+        self._class.replace_items((title, title) for title in sorted(titles))
+        FormAutosave(self, self._context, str([person.person for person in self._people]))
+
+    def _apply_filters(self) -> None:
+        course, title = self.course.currentData(), self._class.currentData()
         self.choices.set_choices(
             [
                 PersonChoice(
                     person.person, person.name, person.username, ", ".join(person.courses), checked=True
                 )
                 for person in self._people
-                if not course or course in person.courses
+                if course in ("", *person.courses) and title in ("", *self._classes[person.person])
             ]
         )
 

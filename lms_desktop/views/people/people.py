@@ -28,7 +28,7 @@ from lms_desktop.views.people.roster_import import ImportRosterDialog, choose_ro
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import button, hbox, label, named, relabel, vbox
-from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Column, Table
@@ -99,7 +99,7 @@ class PeoplePage(Page):
             "people.table",
             _("People"),
             [
-                Column(_("Name"), lambda person: person.name, strong=True),
+                Column(_("Name"), lambda person: person.name, strong=True, presorted=True),
                 Column(_("Username"), lambda person: person.username, 180, muted=True),
                 Column(_("Role"), lambda person: _(api.ROLE_LABELS[person.role]), 130),
                 Column(_("Classes"), self._format_classes, 120, tip=self._format_classes),
@@ -331,6 +331,9 @@ class EditPersonDialog(Dialog):
         self._on_done = on_done
         self.name = named(QLineEdit(person.name), "edit_person.name", _("Name"))
         self.name.setMaxLength(limits.MAX_NAME_LENGTH)
+        self.surname = line_edit(
+            "edit_person.surname", _("Last name"), person.surname, limits.MAX_NAME_LENGTH
+        )
         self.username = named(QLineEdit(person.username), "edit_person.username", _("Username"))
         self.username.setMaxLength(limits.MAX_USERNAME_LENGTH)
         self.role = DropDown("edit_person.role", _("Role"))
@@ -339,6 +342,9 @@ class EditPersonDialog(Dialog):
         self.role.setCurrentIndex(self.role.findData(int(person.role)))
         self.add(
             form_field(_("&Name"), self.name),
+            form_field(
+                _("&Last name"), self.surname, _("For sorting. Leave blank to use the last word of the name.")
+            ),
             form_field(
                 _("&Username"),
                 self.username,
@@ -361,8 +367,11 @@ class EditPersonDialog(Dialog):
     async def _save(self) -> None:
         person, role = self._person, Role(self.role.currentData())
         name, username = self.name.text().strip(), self.username.text().strip()
-        if (name, username) != (person.name, person.username):
-            await api.rename(self._session, person=person.person, name=name, username=username)
+        surname = self.surname.text().strip()
+        if (name, username, surname) != (person.name, person.username, person.surname):
+            await api.rename(
+                self._session, person=person.person, name=name, username=username, surname=surname
+            )
         if role != person.role:
             await api.set_role(self._session, person=person.person, role=role)
         self._on_done()

@@ -6,15 +6,27 @@ import asyncio
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from PySide6.QtWidgets import QGridLayout, QSizePolicy, QTabWidget, QWidget
+from PySide6.QtWidgets import QGridLayout, QSizePolicy, QTabWidget, QVBoxLayout, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.people.people import ROLE_LABELS, filter_never_signed_in
 from lms_desktop.client.people.roster import importer
-from lms_desktop.client.people.roster.columns import RosterField, suggest_mapping
+from lms_desktop.client.people.roster.columns import (
+    ColumnMapping,
+    RosterField,
+    remember_mapping,
+    suggest_mapping,
+)
 from lms_desktop.client.people.roster.files import RosterTable
-from lms_desktop.client.people.roster.plan import AccountChange, Leaver, Newcomer, RosterOptions, RosterPlan
+from lms_desktop.client.people.roster.plan import (
+    AccountChange,
+    Leaver,
+    Newcomer,
+    RosterOptions,
+    RosterPlan,
+    UncertainMatch,
+)
 from lms_desktop.client.people.roster.rows import RosterEntry
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
@@ -39,6 +51,7 @@ FIELD_LABELS = {
     RosterField.CLASSES: N_("Classes"),
     RosterField.STATUS: N_("Status"),
 }
+DECISION_LABELS = {None: N_("Not decided"), True: N_("Same person"), False: N_("Different person")}
 FIELDS_PER_ROW = 6
 PREVIEW_DELAY_S = 0.15  # coalesces keystrokes
 
@@ -61,6 +74,7 @@ class ImportRosterDialog(Dialog):
         self._tables = tables
         self.plan = RosterPlan()
         self._is_current = False
+        self._same_person: dict[tuple[int, int], bool] = {}
         self._stopped = asyncio.Event()
         self._options = self._build_options()
         self._stop = button(_("&Stop"), "import.stop", on_click=self._stopped.set)
@@ -160,11 +174,43 @@ class ImportRosterDialog(Dialog):
             vbox(self._changed),
             vbox(label(hint, "muted", wrap=True), self._departed),
             vbox(self._skipped, hbox(export, None)),
+            self._build_matches(),
         ):
             page.setContentsMargins(0, 10, 0, 0)
             tabs.addTab(wrap_layout(page), "")
         tabs.setFixedHeight(310)
         return tabs
+
+    def _build_matches(self) -> QVBoxLayout:
+        self._matches: Table[UncertainMatch] = Table(
+            "import.matches",
+            _("Uncertain matches"),
+            [
+                Column(_("In the file"), _format_entry, strong=True, tip=_format_entry),
+                Column(_("Existing account"), lambda row: f"{row.account.name} · {row.account.username}"),
+                Column(
+                    _("Decision"),
+                    lambda row: _(DECISION_LABELS[row.is_same]),
+                    170,
+                    tone=lambda row: "warning" if row.is_same is None else "success",
+                ),
+            ],
+            identity=lambda row: row.key,
+            multi_select=True,
+        )
+        same = button(_("Same person"), "import.same", on_click=lambda: self._decide(is_same=True))
+        other = button(
+            _("Different person"), "import.different", on_click=lambda: self._decide(is_same=False)
+        )
+        hint = _("The same person keeps the account and its grades. A different person gets a new account.")
+        return vbox(label(hint, "muted", wrap=True), self._matches, hbox(same, other, None))
+
+    def _decide(self, *, is_same: bool) -> None:
+        self._same_person |= {match.key: is_same for match in self._matches.selected_rows()}
+        self._refresh()
+
+    def _mapping(self) -> ColumnMapping:
+        return {field: tuple(map(int, box.currentData().split())) for field, box in self._columns.items()}
 
     def _show_sheet(self) -> None:
         """List the sheet's columns for each field. An item's data is its space-separated column indexes."""
@@ -172,7 +218,8 @@ class ImportRosterDialog(Dialog):
         titles = [
             heading or _("Column {number}").format(number=index + 1) for index, heading in enumerate(headings)
         ]
-        mapping = suggest_mapping(headings)
+        self._same_person.clear()
+        mapping = suggest_mapping(headings, self._context.preferences.roster_headings)
         for field, box in self._columns.items():
             suggested = mapping.get(field, ())
             choices = dict.fromkeys([*((index,) for index in range(len(titles))), suggested])
@@ -192,8 +239,9 @@ class ImportRosterDialog(Dialog):
     async def _preview(self) -> None:
         await asyncio.sleep(PREVIEW_DELAY_S)
         role = self._role.currentData()
-        mapping = {field: tuple(map(int, box.currentData().split())) for field, box in self._columns.items()}
-        options = RosterOptions(Role(role) if role else None, mapping, self._class.text())
+        options = RosterOptions(
+            Role(role) if role else None, self._mapping(), self._class.text(), dict(self._same_person)
+        )
         try:
             plan = await importer.preview_table(
                 self._context.session, self._tables[self._sheet.currentIndex()], options
@@ -215,19 +263,33 @@ class ImportRosterDialog(Dialog):
         )
         if plan.needs_role:
             text += " " + _("Choose a default role for the people who have none in the file.")
+        elif plan.unconfirmed:
+            text += " " + _("Rows under Uncertain are left out until you decide who they are.")
         elif plan.departed:
             text += " " + _("Confirm who has left under Departed.")
-        self._banner.set_message(text, "warning" if plan.needs_role or plan.skipped else "accent")
+        needs_attention = plan.needs_role or plan.skipped or plan.unconfirmed
+        self._banner.set_message(text, "warning" if needs_attention else "accent")
 
     def _show_plan(self, plan: RosterPlan) -> None:
         self.plan = plan
         self._new.set_rows(plan.new)
         self._changed.set_rows(plan.changed)
         self._skipped.set_rows(plan.skipped)
+        confirmed = self._departed.selected_people()
         self._departed.set_choices([_leaver_choice(leaver) for leaver in plan.departed])
-        counts = (len(plan.new), len(plan.changed), len(plan.departed), len(plan.skipped))
+        self._departed.select_people(confirmed)
+        self._matches.set_rows(plan.uncertain)
+        if plan.unconfirmed:
+            self._matches.select(plan.unconfirmed[0].key)
+        counts = [len(rows) for rows in (plan.new, plan.changed, plan.departed, plan.skipped, plan.uncertain)]
         for index, title in enumerate(
-            (_("New ({n})"), _("Changed ({n})"), _("Departed ({n})"), _("Skipped ({n})"))
+            (
+                _("New ({n})"),
+                _("Changed ({n})"),
+                _("Departed ({n})"),
+                _("Skipped ({n})"),
+                _("Uncertain ({n})"),
+            )
         ):
             self._tabs.setTabText(index, title.format(n=counts[index]))
         if not counts[self._tabs.currentIndex()]:
@@ -263,6 +325,8 @@ class ImportRosterDialog(Dialog):
     async def _import(self) -> None:
         """Run the import as a shell task that outlives this dialog, because it holds the invitation codes."""
         await importer.require_quorum(self._context.session)
+        preferences, headings = self._context.preferences, self._tables[self._sheet.currentIndex()].headings
+        preferences.roster_headings = remember_mapping(headings, self._mapping(), preferences.roster_headings)
         relabel(self.cancel_button, _("&Close"))
         for widget in (self._options, self._tabs, self._reinvite):
             widget.setEnabled(False)
@@ -302,6 +366,8 @@ def _format_change(change: AccountChange) -> str:
     if rename is not None:
         if rename.name != account.name:
             parts.append(_("Renamed to {name}").format(name=rename.name))
+        elif rename.surname != account.surname:
+            parts.append(_("Last name: {name}").format(name=rename.surname))
         if rename.username != account.username:
             parts.append(_("New username: {username}").format(username=rename.username))
         if (rename.id_hash, rename.email_hash) != (account.id_hash, account.email_hash):
@@ -322,6 +388,13 @@ def _leaver_choice(leaver: Leaver) -> PersonChoice:
         parts.append(_("Will be deactivated"))
     return PersonChoice(
         leaver.account.person, leaver.account.name, leaver.account.username, " · ".join(parts)
+    )
+
+
+def _format_entry(match: UncertainMatch) -> str:
+    entry = match.entry
+    return " · ".join(
+        filter(None, (entry.name, entry.username, entry.email, entry.external_id, *entry.classes))
     )
 
 

@@ -251,6 +251,10 @@ class SchoolSettingsDialog(Dialog):
             _("Allow students to unlock with a PIN"),
         )
         self.pins.setChecked(context.session.student_pins)
+        self.by_surname = named(
+            QCheckBox(_("Sort people by &last name")), "school.by_surname", _("Sort people by last name")
+        )
+        self.by_surname.setChecked(context.session.sort_by_surname)
         accessible_name = _("Safety message for students at risk")
         height = self.fontMetrics().lineSpacing() * 7
         self.safety_message = text_edit(
@@ -270,6 +274,7 @@ class SchoolSettingsDialog(Dialog):
                 self.zone,
                 _("Existing due dates do not move. They are shown in the new time zone."),
             ),
+            self.by_surname,
             self.pins,
             label(
                 _("Each student sets a PIN that works until they sign out. Staff can always use one."),
@@ -306,6 +311,7 @@ class SchoolSettingsDialog(Dialog):
             name=self.name.text(),
             zone=self.zone.currentText(),
             student_pins=self.pins.isChecked(),
+            sort_by_surname=self.by_surname.isChecked(),
             safety_message=self.safety_message.toPlainText(),
         )
         self._on_saved()

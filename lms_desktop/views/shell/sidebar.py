@@ -169,7 +169,7 @@ class Sidebar(QFrame):
             heading.setContentsMargins(8, 16, 0, 4)
             self._course_box.addWidget(heading)
         self._titles.clear()
-        for course in (course for course in courses if not course.archived):
+        for course in sorted((row for row in courses if not row.archived), key=lambda row: not row.teaches):
             item = self._create_item(Route("course", course.course), course.content.title, "book")
             self._titles[item] = course.content.title
             self._course_box.addWidget(item)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import msgspec
 from PySide6.QtCore import QByteArray, QSettings
 
 from lms_desktop.i18n import available_languages
@@ -70,6 +71,18 @@ class Preferences:
     @desktop_notifications.setter
     def desktop_notifications(self, value: bool) -> None:
         self._store.setValue("notifies", "yes" if value else "no")
+
+    @property
+    def roster_headings(self) -> dict[str, str]:
+        """The roster fields that the user has chosen for column headings, oldest first."""
+        try:
+            return msgspec.json.decode(str(self._store.value("roster_headings", "")), type=dict[str, str])
+        except msgspec.DecodeError:
+            return {}
+
+    @roster_headings.setter
+    def roster_headings(self, value: dict[str, str]) -> None:
+        self._store.setValue("roster_headings", msgspec.json.encode(value).decode())
 
     @property
     def geometry(self) -> QByteArray:

@@ -59,6 +59,7 @@ class Column(Generic[Row]):
         tone: If set, cells are drawn as pills in the returned palette colour.
         key: The sort key. Defaults to the case-folded text.
         tip: Returns a cell's tooltip.
+        presorted: Rows are supplied in this column's order, as people are in the school's name order.
     """
 
     title: str
@@ -70,6 +71,7 @@ class Column(Generic[Row]):
     tone: Callable[[Row], str] | None = None
     key: Callable[[Row], Any] | None = None
     tip: Callable[[Row], str] | None = None
+    presorted: bool = False
 
 
 class RowsModel(QAbstractTableModel, Generic[Row]):
@@ -180,6 +182,8 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
             return list(rows)
         number, order = self._sorted_by
         column = self.columns[number]
+        if column.presorted:
+            return list(reversed(rows) if order == Qt.SortOrder.DescendingOrder else rows)
         key = column.key or (lambda row: column.text(row).casefold())
         return sorted(rows, key=key, reverse=order == Qt.SortOrder.DescendingOrder)
 

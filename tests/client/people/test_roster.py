@@ -8,9 +8,10 @@ from pathlib import Path
 
 import openpyxl
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.people.roster.columns import suggest_mapping
+from lms_desktop.client.people.roster.columns import RosterField, remember_mapping, suggest_mapping
 from lms_desktop.client.people.roster.files import MAX_ROWS, RosterTable, read_tables
 from lms_desktop.client.people.roster.matching import identifier_hash
 from lms_desktop.client.people.roster.plan import RosterOptions, RosterPlan, plan_import
@@ -287,7 +288,12 @@ def test_generated_usernames_are_valid_and_unused() -> None:
     [
         ("name\nMia Larsen", "unchanged"),
         ("name,student id\nMia Berg,0042", "changed"),
-        ("name,email\nMia Berg,home@x.org", "changed"),
+        ("name,email\nMia Berg,home@x.org", "unconfirmed"),
+        ("name,login\nMia Lopez,mlarsen", "unconfirmed"),
+        ("name,login,email\nMia Lopez,mlarsen,lopez@x.org", "unconfirmed"),
+        ("name,login,email\nMia Larsen,mlarsen,other@x.org", "unconfirmed"),
+        ("name,login,student id\nMia Larsen,mlarsen,43", "unconfirmed"),
+        ("name,student id\nTom Larsen,42", "unconfirmed"),
         ("name,email\nTom Larsen,home@x.org", "new"),
         ("name,student id\nMia Larsen,43", "new"),
         ("name,student id\nBo Chan,42", "new"),
@@ -299,6 +305,7 @@ def test_generated_usernames_are_valid_and_unused() -> None:
 def test_renamed_people_are_told_from_siblings_and_namesakes(text: str, result: str) -> None:
     plan = _plan(text, _account(1, "Mia Larsen", "mlarsen", sis="42", email="home@x.org"))
     assert len(getattr(plan, result)) == 1
+    assert bool(plan.changed) == (result == "changed")
 
 
 def test_leavers_come_only_from_the_imported_classes() -> None:
@@ -315,3 +322,56 @@ def test_leavers_come_only_from_the_imported_classes() -> None:
         ("sings", False),
     ]
     assert [(change.joins, change.leaves) for change in plan.changed] == [(("7B",), ("7A",))]
+
+
+def test_uncertain_match_follows_the_answer_and_is_asked_once() -> None:
+    text = "name,username,class\nMaria Gomez,mariag,8B"
+    garcia, cohorts = _account(1, "Maria Garcia", "mariag"), [CohortRow(1, "8B", (1,), ())]
+    undecided, same, different = (
+        plan_import(
+            _table(text), RosterOptions(Role.STUDENT, same_person=answers), CLUSTER, [garcia], cohorts
+        )
+        for answers in ({}, {(2, 1): True}, {(2, 1): False})
+    )
+    assert (undecided.new, undecided.changed, undecided.departed) == ([], [], [])
+    assert [change.rename and change.rename.name for change in same.changed] == ["Maria Gomez"]
+    assert [new.person.username for new in different.new] == ["maria.gomez"]
+    assert [leaver.account for leaver in different.departed] == [garcia]
+    gomez = _account(2, "Maria Gomez", "maria.gomez")
+    again = _plan(text, garcia, gomez, cohorts=[CohortRow(1, "8B", (2,), ())])
+    assert (again.unchanged, again.uncertain) == ([gomez], [])
+
+
+def test_namesake_does_not_reactivate_a_leaver_s_account() -> None:
+    plan = _plan("name\nMia Larsen", replace(_account(1, "Mia Larsen", "mia"), active=False))
+    assert (plan.changed, len(plan.unconfirmed)) == ([], 1)
+
+
+@pytest.mark.parametrize(
+    "headings",
+    [
+        "Reg group,Adno",
+        "Tutor Group,Admission No.",
+        "Form,UPN",
+        "Home_Room,Student #",
+        "Division,N° élève",
+        "Class,Pupil ID,Group",
+    ],
+)
+def test_usual_class_and_id_headings(headings: str) -> None:
+    mapping = suggest_mapping(["Surname", "Forename", *headings.split(",")])
+    assert (mapping[RosterField.CLASSES], mapping[RosterField.ID]) == ((2,), (3,))
+
+
+def test_corrected_mapping_applies_to_files_with_another_layout() -> None:
+    chosen = {RosterField.NAME: (0,), RosterField.CLASSES: (2,)}
+    remembered = remember_mapping(["Name", "Form", "House"], chosen, {})
+    assert suggest_mapping(["HOUSE", "Name", "Form"], remembered) == {
+        RosterField.NAME: (1,),
+        RosterField.CLASSES: (0,),
+    }
+
+
+@pytest.mark.parametrize("text", ["Surname,Forename\nGarcía Ruiz,Ana", 'Name,Login\n"García Ruiz, Ana",ana'])
+def test_surname_of_several_words_is_kept(text: str) -> None:
+    assert _plan(text).new[0].person.surname == "García Ruiz"

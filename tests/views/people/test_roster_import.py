@@ -28,12 +28,12 @@ def open_roster(actor: Actor, path: Path, text: str) -> None:
 
 def test_imported_class_is_enrolled_and_leavers_need_confirmation(open_app, tmp_path: Path) -> None:
     ines, path = open_app("A").sign_in("ines"), tmp_path / "7b.csv"
-    session, roster = ines.window.session, "First name,Last name,Email,Gruppe\nNils,Holm,nils@x.org,7B\n"
+    session, roster = ines.window.session, "First name,Last name,Email,House\nNils,Holm,nils@x.org,7B\n"
     open_roster(ines, path, roster + "Ada,Berg,,7B\n")
     ines.wait_for_text("Choose a default role")
     assert not ines.find("import.ok").isEnabled()
     ines.find("import.default_role").setCurrentText("Student")
-    ines.find("import.classes").setCurrentText("Gruppe")
+    ines.find("import.classes").setCurrentText("House")
     assert find_label_problems(ines.dialog("import")) == []
     ines.press("import.ok")
     for _ in range(2):
@@ -51,7 +51,7 @@ def test_imported_class_is_enrolled_and_leavers_need_confirmation(open_app, tmp_
 
     assert enrolled() == {"nils", "ada.berg"}
 
-    open_roster(ines, path, roster.replace("Gruppe", "Class"))
+    open_roster(ines, path, roster)  # The mapping is remembered.
     ines.wait_for_text("0 new, 0 changed, 1 unchanged, 1 departed")
     assert not ines.find("import.ok").isEnabled()
     ines.press("import.departed.all")

@@ -4,6 +4,8 @@ import re
 from collections.abc import Mapping, Sequence
 from enum import StrEnum
 
+from lms_desktop.school.people.names import fold_name
+
 
 class RosterField(StrEnum):
     """What a column can mean."""
@@ -24,16 +26,31 @@ ColumnMapping = Mapping[RosterField, tuple[int, ...]]
 
 # Patterns for normalised headings, best first. A bare "ID" is omitted, because it is often a row number.
 _HEADINGS = {
-    RosterField.NAME: "fullname name studentname displayname student sortablename nomcomplet élève",
-    RosterField.FIRST_NAME: "firstname givenname forename first pr[ée]nom vorname nombre",
-    RosterField.LAST_NAME: "lastname familyname surname last nom nomdefamille nachname apellidos?",
+    RosterField.NAME: (
+        "fullname name (student|pupil)name displayname student pupil sortablename nomcomplet eleve"
+    ),
+    RosterField.FIRST_NAME: "(legal|preferred|student)?(first|given|fore)name first prenom vorname nombre",
+    RosterField.LAST_NAME: (
+        "(legal|preferred|student)?(last|family|sur)name last nom nomdefamille nachname apellidos?"
+    ),
     RosterField.USERNAME: "username login loginid sisloginid user identifiant benutzername",
     RosterField.EMAIL: "email emailaddress mail courriel adresseemail",
-    RosterField.ID: "sourcedid uuid sisuserid sisid userid studentid studentnumber idnumber identifier",
-    RosterField.ROLE: r"r[oô]le\d* (declared)?usertype type\d+",
-    RosterField.CLASSES: r"class(es?|name)? sections? (course|cohort)\d* enrolledin assignedto klasse",
+    RosterField.ID: (
+        "sourcedid uuid sisuserid sisid userid (student|pupil|learner)(id|number|no|code|idnumber) "
+        "id(number|no) identifier (ad|adm|admissions?)(no|number) upn unique(pupil|learner)number uln "
+        "(local|state|perm|mis)(student)?id [sl]asid ssid (enroll?ment|registration|reg)(no|number) "
+        "ine matricul[ae] (id|no?|numero)d?(eleve|etudiant) (schuler|matrikel)(id|nr|nummer)"
+    ),
+    RosterField.ROLE: r"role\d* (declared)?usertype type\d+",
+    RosterField.CLASSES: (
+        r"class(es?|name)? sections? (course|cohort)\d* enrolledin assignedto klassen? homeroom "
+        "(reg|registration|tutor|form|home|class|teaching|roll)(group|class|form) reg form"
+    ),
     RosterField.STATUS: "status enableduser active suspended deleted",
 }
+_FALLBACK_CLASSES = "groupe?s? gruppe grupo clase division advisory classcode"
+"""These can also mean something else, so they count only if no other column holds classes."""
+MAX_REMEMBERED_HEADINGS = 200
 _REPEATABLE = (RosterField.ROLE, RosterField.CLASSES, RosterField.STATUS)
 _KOLIBRI_KEY = re.compile(r"\((UUID|USERNAME|FULL_NAME|USER_TYPE|IDENTIFIER|ENROLLED_IN|ASSIGNED_TO)\)$")
 
@@ -44,12 +61,41 @@ def normalize_label(text: str) -> str:
     return re.sub(r"[\s_*-]", "", (key[1] if key else re.split(r"[(\[]", text)[0]).casefold())
 
 
-def suggest_mapping(headings: Sequence[str]) -> ColumnMapping:
+def suggest_mapping(headings: Sequence[str], remembered: Mapping[str, str] | None = None) -> ColumnMapping:
+    """Return the likely columns of each field. The choices from `remember_mapping` take precedence."""
+    choices = [(remembered or {}).get(heading.casefold()) for heading in headings]
+    recognised, mapping = _recognise(headings), {}
+    for field in RosterField:
+        columns = [index for index, choice in enumerate(choices) if choice == field]
+        columns += [index for index in recognised.get(field, ()) if choices[index] is None]
+        if columns:
+            mapping[field] = tuple(columns if field in _REPEATABLE else columns[:1])
+    return mapping
+
+
+def remember_mapping(
+    headings: Sequence[str], mapping: ColumnMapping, remembered: Mapping[str, str]
+) -> dict[str, str]:
+    """Add the user's corrections to `remembered`, which maps headings to a field, or to "" if ignored."""
+    suggested, chosen = (
+        {headings[index].casefold(): field.value for field, columns in source.items() for index in columns}
+        for source in (suggest_mapping(headings, remembered), mapping)
+    )
+    corrections = {
+        heading: chosen.get(heading, "")
+        for heading in suggested | chosen
+        if heading and suggested.get(heading) != chosen.get(heading)
+    }
+    return dict([*remembered.items(), *corrections.items()][-MAX_REMEMBERED_HEADINGS:])
+
+
+def _recognise(headings: Sequence[str]) -> ColumnMapping:
     """Recognise common headings, including those of OneRoster, Moodle, Canvas and Kolibri."""
     # Canvas heads each grade column with "Assignment name (123)".
     labels = ["" if re.search(r"\(\d+\)$", heading) else normalize_label(heading) for heading in headings]
-    mapping = {}
-    for field, patterns in _HEADINGS.items():
+    labels = [re.sub("[.:°]", "", fold_name(label)).replace("#", "no") for label in labels]
+    mapping: dict[RosterField, tuple[int, ...]] = {}
+    for field, patterns in (*_HEADINGS.items(), (RosterField.CLASSES, _FALLBACK_CLASSES)):
         columns = tuple(
             index
             for pattern in patterns.split()
@@ -57,7 +103,7 @@ def suggest_mapping(headings: Sequence[str]) -> ColumnMapping:
             if re.fullmatch(pattern, label)
         )
         if columns:
-            mapping[field] = columns if field in _REPEATABLE else columns[:1]
+            mapping.setdefault(field, columns if field in _REPEATABLE else columns[:1])
     name = mapping.get(RosterField.NAME)
     missing = {RosterField.FIRST_NAME, RosterField.LAST_NAME} - mapping.keys()
     if name and labels[name[0]] == "name" and len(missing) == 1:  # "Name, Surname" or "Name, Vorname"

@@ -5,7 +5,7 @@ An import is not atomic, but it converges: after an interruption, importing the 
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -14,6 +14,7 @@ from lms_desktop.client.cohorts.cohorts import save_cohort
 from lms_desktop.client.errors import ClientError, CommandRejectedError, InvalidInputError, NodeRequestError
 from lms_desktop.client.files.csv_export import save_csv
 from lms_desktop.client.people import people
+from lms_desktop.client.people.roster.columns import suggest_mapping
 from lms_desktop.client.people.roster.files import RosterTable, read_tables
 from lms_desktop.client.people.roster.plan import Leaver, RosterOptions, RosterPlan, plan_import
 from lms_desktop.client.session import Role, Session
@@ -49,9 +50,13 @@ async def preview_table(session: Session, table: RosterTable, options: RosterOpt
     return await asyncio.to_thread(plan_import, table, options, session.cluster_id, accounts, cohorts)
 
 
-async def preview_students(session: Session, *, path: Path) -> RosterPlan:
+async def preview_students(
+    session: Session, *, path: Path, remembered: Mapping[str, str] | None = None
+) -> RosterPlan:
     """Preview a file's first table with the suggested mapping, taking people without a role as students."""
-    return await preview_table(session, (await open_roster(path))[0], RosterOptions(Role.STUDENT))
+    table = (await open_roster(path))[0]
+    options = RosterOptions(Role.STUDENT, suggest_mapping(table.headings, remembered))
+    return await preview_table(session, table, options)
 
 
 async def export_skipped(plan: RosterPlan, destination: Path) -> Path:

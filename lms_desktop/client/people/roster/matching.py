@@ -1,20 +1,17 @@
 """Match roster entries with existing accounts, and generate usernames for the others."""
 
 import re
-import unicodedata
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Sequence
-from itertools import chain, count
+from itertools import chain, count, product
 
 from lms_desktop.client.people.roster.rows import RosterEntry, strip_leading_zeros
 from lms_desktop.i18n import _
+from lms_desktop.school.people.names import fold_name
 from lms_desktop.school.people.people import ROSTER_HASH_BYTES, AccountRow, Role
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 
 _HASH_TAG = domain_tag("roster-identifier")
-_LETTERS = str.maketrans(
-    {"ø": "o", "æ": "ae", "œ": "oe", "đ": "d", "ð": "d", "ł": "l", "þ": "th", "\u0131": "i"}
-)
 _MAX_STEM_LENGTH = 40
 
 
@@ -23,13 +20,8 @@ def identifier_hash(cluster_id: bytes, identifier: str) -> bytes:
     return tagged_hash(_HASH_TAG, cluster_id, identifier.encode())[:ROSTER_HASH_BYTES] if identifier else b""
 
 
-def _fold(text: str) -> str:
-    decomposed = unicodedata.normalize("NFKD", text.casefold()).translate(_LETTERS)
-    return re.sub("[\u0300-\u036f'\u2019]", "", decomposed)
-
-
 def _words(name: str) -> tuple[str, ...]:
-    return tuple(_fold(name).replace(",", " ").split())
+    return tuple(fold_name(name).replace(",", " ").split())
 
 
 class UsernameGenerator:
@@ -42,7 +34,7 @@ class UsernameGenerator:
     def generate(self, entry: RosterEntry) -> str:
         """Reserve and return a username."""
         sources = (entry.email.rpartition("@")[0], entry.name, "user")
-        stems = (".".join(re.findall("[a-z0-9][a-z0-9_-]*", _fold(source))) for source in sources)
+        stems = (".".join(re.findall("[a-z0-9][a-z0-9_-]*", fold_name(source))) for source in sources)
         stem = next(filter(None, stems))[:_MAX_STEM_LENGTH]
         candidates = chain([stem], (f"{stem}{number}" for number in self._suffixes[stem]))
         username = next(name for name in candidates if strip_leading_zeros(name) not in self._taken)
@@ -80,10 +72,18 @@ class AccountMatcher:
             self._by_email,
             self._by_name,
         )
-        for find in finders:
+        for only_certain, find in product((True, False), finders):
             claimed = {account.person for account in matches.values()}
             candidates = [
-                (entry, [account for account in find(entry) if account.person not in claimed])
+                (
+                    entry,
+                    [
+                        account
+                        for account in find(entry)
+                        if account.person not in claimed
+                        and (not only_certain or self.is_certain(entry, account))
+                    ],
+                )
                 for entry in entries
                 if not entry.problem and entry.line not in matches
             ]
@@ -95,7 +95,36 @@ class AccountMatcher:
                     entry.problem = _(
                         "it is unclear whether this is {usernames}. Add the exact username to the row"
                     ).format(usernames=", ".join(account.username for account in accounts[:5]))
+        for entry in entries:
+            owners = self._username_owners(entry)
+            if owners and not entry.problem and entry.line not in matches:
+                entry.problem = _("the username {username} belongs to {name}").format(
+                    username=owners[0].username, name=owners[0].name
+                )
         return matches
+
+    def is_certain(self, entry: RosterEntry, account: AccountRow) -> bool:
+        """Return whether a match needs no confirmation.
+
+        Schools reuse usernames and addresses, so only an ID vouches for a new name.
+        """
+        same_id = self._agrees(entry.external_id, account.id_hash)
+        same_email = self._agrees(entry.email, account.email_hash)
+        if _words(entry.name) != _words(account.name):
+            return bool(same_id) and _share_first_name(entry, account) and same_email is not False
+        if same_id is not None:
+            return same_id
+        return account.active if same_email is None else same_email
+
+    def is_username_taken(self, entry: RosterEntry) -> bool:
+        """Return whether any account has the entry's username."""
+        return bool(self._username_owners(entry))
+
+    def _username_owners(self, entry: RosterEntry) -> list[AccountRow]:
+        return self._index[strip_leading_zeros(entry.username)]
+
+    def _agrees(self, identifier: str, stored: bytes) -> bool | None:
+        return self._hash(identifier) == stored if identifier and stored else None
 
     def possible_accounts(self, entry: RosterEntry) -> set[int]:
         """Return the IDs of everyone whom an invalid row might mean."""
@@ -111,19 +140,12 @@ class AccountMatcher:
         return identifier_hash(self._cluster_id, identifier)
 
     def _by_username(self, entry: RosterEntry) -> list[AccountRow]:
-        owners = self._index[strip_leading_zeros(entry.username)]
         same_id = self._index[self._hash(entry.external_id)]
         accounts = [
             account
-            for account in owners
-            if account in same_id
-            or _words(account.name) == _words(entry.name)
-            or (_share_first_name(entry, account) and not (entry.external_id and account.id_hash))
+            for account in self._username_owners(entry)
+            if account in same_id or _share_first_name(entry, account)
         ]
-        if owners and not accounts:
-            entry.problem = _("the username {username} belongs to {name}").format(
-                username=owners[0].username, name=owners[0].name
-            )
         return _prefer_same_name(entry, accounts)
 
     def _by_id(self, entry: RosterEntry) -> list[AccountRow]:
@@ -145,7 +167,7 @@ class AccountMatcher:
             account
             for account in self._index[_words(entry.name)]
             if not (
-                entry.username
+                (entry.username and not self.is_username_taken(entry))
                 or (entry.external_id and account.id_hash)
                 or (entry.email and account.email_hash)
                 or self._has_other_role(entry, account)

@@ -1,7 +1,7 @@
 """Compare a roster with the school to find new, changed and departed people. Nothing is written."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 
 from lms_desktop.client.cohorts.cohorts import titles_by_member
 from lms_desktop.client.errors import InvalidInputError
@@ -9,9 +9,10 @@ from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, suggest_mapping
 from lms_desktop.client.people.roster.files import RosterTable
 from lms_desktop.client.people.roster.matching import AccountMatcher, UsernameGenerator, identifier_hash
-from lms_desktop.client.people.roster.rows import RosterEntry, read_entries, strip_leading_zeros
+from lms_desktop.client.people.roster.rows import RosterEntry, read_entries
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.cohorts import CohortRow
+from lms_desktop.school.people.names import surname_of
 from lms_desktop.school.people.people import AccountRow, PersonRename, Role
 
 
@@ -23,11 +24,29 @@ class RosterOptions:
         default_role: For new people whose row has no role.
         mapping: None uses the suggested one.
         extra_class: A class for everyone in the file.
+        same_person: The answers to uncertain matches, by `UncertainMatch.key`.
+        new_year: The file's students replace those of every class, even of classes that it does not mention.
     """
 
     default_role: Role | None = None
     mapping: ColumnMapping | None = None
     extra_class: str = ""
+    same_person: Mapping[tuple[int, int], bool] = field(default_factory=dict)
+    new_year: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class UncertainMatch:
+    """A row that may or may not mean an existing account. It is left out while `is_same` is None."""
+
+    entry: RosterEntry
+    account: AccountRow
+    is_same: bool | None
+
+    @property
+    def key(self) -> tuple[int, int]:
+        """The row's line and the account's ID."""
+        return self.entry.line, self.account.person
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +90,12 @@ class RosterPlan:
     unchanged: list[AccountRow] = field(default_factory=list)
     departed: list[Leaver] = field(default_factory=list)
     skipped: list[RosterEntry] = field(default_factory=list)
+    uncertain: list[UncertainMatch] = field(default_factory=list)
+
+    @property
+    def unconfirmed(self) -> list[UncertainMatch]:
+        """The uncertain matches that still need an answer."""
+        return [match for match in self.uncertain if match.is_same is None]
 
     @property
     def needs_role(self) -> bool:
@@ -107,15 +132,19 @@ def plan_import(
             dict.fromkeys(titles.setdefault(title.casefold(), title) for title in entry.classes)
         )
     matcher = AccountMatcher(cluster_id, accounts, options.default_role)
-    matches = matcher.match(entries)
+    matches, uncertain = _match(matcher, entries, options)
     usernames = UsernameGenerator(
         [account.username for account in accounts] + [entry.username for entry in entries]
     )
     memberships = titles_by_member(cohorts)
     imported = _imported_classes(entries, matches, options.default_role)
     listed = {account.person for account in matches.values()}
-    plan = RosterPlan()
-    for entry in entries:
+    if options.new_year and imported[Role.STUDENT]:
+        imported[Role.STUDENT].update(titles.values())
+    plan = RosterPlan(uncertain=uncertain)
+    unconfirmed = {match.entry.line for match in plan.unconfirmed}
+    for entry in (entry for entry in entries if entry.line not in unconfirmed):
+        username = "" if matcher.is_username_taken(entry) else entry.username
         account = matches.get(entry.line)
         hashes = identifier_hash(cluster_id, entry.external_id), identifier_hash(cluster_id, entry.email)
         if entry.problem:
@@ -130,22 +159,55 @@ def plan_import(
         elif account is None:
             role = entry.role or options.default_role
             person = NewPerson(
-                entry.username or usernames.generate(entry), entry.name, role or Role.STUDENT, *hashes
+                username or usernames.generate(entry),
+                entry.name,
+                role or Role.STUDENT,
+                *hashes,
+                entry.surname,
             )
             plan.new.append(Newcomer(person, entry.classes, role is not None))
-        elif change := _compare(entry, account, hashes, memberships[account.person], imported[account.role]):
+        elif change := _compare(
+            replace(entry, username=username),
+            account,
+            hashes,
+            memberships[account.person],
+            imported[account.role],
+        ):
             plan.changed.append(change)
         else:
             plan.unchanged.append(account)
-    for account in accounts:
+    plan.departed += _find_leavers(
+        [row for row in accounts if row.person not in listed], memberships, imported
+    )
+    return plan
+
+
+def _match(
+    matcher: AccountMatcher, entries: Sequence[RosterEntry], options: RosterOptions
+) -> tuple[dict[int, AccountRow], list[UncertainMatch]]:
+    """Return the accounts by line, except those that the user has rejected, and the uncertain matches."""
+    matches, uncertain = matcher.match(entries), []
+    for entry in entries:
+        account = matches.get(entry.line)
+        if account and (entry.active or account.active) and not matcher.is_certain(entry, account):
+            is_same = options.same_person.get((entry.line, account.person))
+            uncertain.append(UncertainMatch(entry, account, is_same))
+            if is_same is False:
+                del matches[entry.line]
+    return matches, uncertain
+
+
+def _find_leavers(
+    unlisted: Sequence[AccountRow], memberships: Mapping[int, list[str]], imported: dict[Role, set[str]]
+) -> Iterator[Leaver]:
+    for account in unlisted:
         classes = memberships[account.person]
         leaves = tuple(title for title in classes if title in imported[account.role])
-        if leaves and account.person not in listed:
+        if leaves:
             deactivate = (
                 account.active and len(leaves) == len(classes) and account.role is not Role.ADMINISTRATOR
             )
-            plan.departed.append(Leaver(account, leaves, deactivate))
-    return plan
+            yield Leaver(account, leaves, deactivate)
 
 
 def _imported_classes(
@@ -169,16 +231,17 @@ def _compare(
     imported: set[str],
 ) -> AccountChange | None:
     """Return the changes, if any. A file never grants or revokes an existing account's administrator role."""
-    keeps_username = strip_leading_zeros(entry.username) in ("", strip_leading_zeros(account.username))
+    keeps_surname = entry.surname in ("", surname_of(entry.name, account.surname))
     current = PersonRename(
-        account.person, account.name, account.username, account.id_hash, account.email_hash
+        account.person, account.name, account.username, account.id_hash, account.email_hash, account.surname
     )
     rename = PersonRename(
         account.person,
         entry.name,
-        account.username if keeps_username else entry.username,
+        entry.username or account.username,
         hashes[0] or account.id_hash,
         hashes[1] or account.email_hash,
+        account.surname if keeps_surname else entry.surname,
     )
     keeps_role = entry.role is account.role or Role.ADMINISTRATOR in (entry.role, account.role)
     change = AccountChange(

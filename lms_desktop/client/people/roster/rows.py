@@ -45,6 +45,7 @@ class RosterEntry:
     role: Role | None = None
     active: bool = True
     problem: str = ""
+    surname: str = ""
 
 
 class _RowError(Exception):
@@ -66,8 +67,10 @@ def read_entries(table: RosterTable, mapping: ColumnMapping, extra_class: str = 
     entries = [parser.parse(line, cells) for line, cells in table.rows if not parser.is_placeholder(cells)]
     if 2 * sum("," in entry.name for entry in entries) > sum(bool(entry.name) for entry in entries):
         for entry in entries:
-            last, _comma, first = entry.name.partition(",")
+            last, comma, first = entry.name.partition(",")
             entry.name = " ".join(f"{first} {last}".split()) or entry.name
+            if comma:
+                entry.surname = last.strip()
     return list(_merge_duplicates(entries))
 
 
@@ -113,6 +116,8 @@ class _RowParser:
             strip_leading_zeros(self._text(cells, RosterField.ID).casefold()),
             tuple(filter(None, (*classes, self._extra_class))),
         )
+        if (surname := self._text(cells, RosterField.LAST_NAME)) != entry.name and surname in entry.name:
+            entry.surname = surname
         try:
             if any(cells[len(self._labels) :]):
                 raise _RowError(

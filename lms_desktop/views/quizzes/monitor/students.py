@@ -113,7 +113,7 @@ class StudentMonitor(QWidget):
             "monitor.students",
             _("Students"),
             [
-                Column(_("Student"), lambda row: row.grading.name, 150, strong=True),
+                Column(_("Student"), lambda row: row.grading.name, 150, strong=True, presorted=True),
                 Column(_("Status"), lambda row: row.status[0], 130, tone=lambda row: row.status[1]),
                 Column(_("Computer"), lambda row: row.computer, 95),
                 Column(
