@@ -126,6 +126,8 @@ async def prepare_save(
     if release or readers is Readers.STUDENT:
         reader = await session.decryptor.student_recipient(student)
     groups = await group_recipients(session, course) if readers is Readers.ASSISTANTS else {}
+    if readers is Readers.OTHER_COURSE:
+        groups[slot] = await session.decryptor.staff_recipient(slot)
     command = OwnRecordSave if student == session.person.number else RecordSave
 
     def build(command_id: CommandRef) -> RecordSave:

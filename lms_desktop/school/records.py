@@ -93,6 +93,8 @@ class Readers(Enum):
     """The students to whom a version has been released."""
     WITH_GRADE = auto()
     """Like `RELEASED`, and releasing the student's grade for the assignment releases it too."""
+    OTHER_COURSE = auto()
+    """The instructors of the course whose ID is the slot. That course must be active, instead of its own."""
     EVERYONE = auto()
     """It is as public as an assignment's instructions."""
 
@@ -184,7 +186,7 @@ class RecordAddress(NamedTuple):
 
 
 class GroupItemKey(Record):
-    """An item key, wrapped for the teaching assistants of a group."""
+    """An item key, wrapped for the teaching assistants of a group or the instructors of another course."""
 
     group: Number
     wrapped_key: ErasableWrappedKey
@@ -195,7 +197,7 @@ class RecordSave(Command):
 
     Attributes:
         replaces: The version that this one is based on.
-        groups: Only for types that all teaching assistants read.
+        groups: Only for types that all teaching assistants, or the instructors of another course, read.
         disclosed_key: The item key, only for public types.
         linked_blobs: The manifests of further blobs that the record refers to. Versions can share them.
         linked_bytes: Their total size, for the quota. Rules cannot use the manifests, which are erasable.
@@ -348,7 +350,8 @@ def _require_writer(db: Database, policy: RecordPolicy, address: RecordAddress, 
 def _validate_address(db: Database, policy: RecordPolicy, command: RecordSave) -> None:
     require(policy.per_student == (command.student is not None), Outcome.INVALID)
     if command.student is not None:
-        require_course_assignment(db, command.course, command.assignment)
+        if command.assignment is not None:
+            require_course_assignment(db, command.course, command.assignment)
         require_ever_enrolled(db, command.course, command.student)
     elif command.assignment is not None:
         stable_ids = get_stable_id(db, command.course, command.assignment)
@@ -368,9 +371,14 @@ def _validate_recipients(db: Database, policy: RecordPolicy, command: RecordSave
     else:
         require(content.student is None or policy.is_releasable, Outcome.FOR_STAFF_ONLY)
     require(content.group is None or policy.per_student, Outcome.FOR_STAFF_ONLY)
-    require(not command.groups or policy.readers is Readers.ASSISTANTS, Outcome.FOR_STAFF_ONLY)
     require((command.disclosed_key is not None) == (policy.readers is Readers.EVERYONE), Outcome.WRONG_KEY)
     validate_encrypted_item(db, command.course, command.student or 0, content)
+    if policy.readers is Readers.OTHER_COURSE:
+        require([key.group for key in command.groups] == [command.slot], Outcome.WRONG_KEY)
+        generation = select_int(db, "SELECT generation FROM school_courses WHERE course = ?", (command.slot,))
+        require(command.groups[0].wrapped_key.key <= generation, Outcome.WRONG_GENERATION)
+        return
+    require(not command.groups or policy.readers is Readers.ASSISTANTS, Outcome.FOR_STAFF_ONLY)
     for key in command.groups:
         _validate_group_key(db, command.course, key.group, key.wrapped_key)
 
@@ -403,7 +411,7 @@ def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, earli
 def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -> RuleResult:
     require(command.type in RECORD_TYPES, Outcome.UNKNOWN_KIND)
     policy, address = RECORD_TYPES[command.type].POLICY, command.address
-    require_active_course(db, command.course)
+    require_active_course(db, command.slot if policy.readers is Readers.OTHER_COURSE else command.course)
     _require_writer(db, policy, address, ctx)
     _validate_address(db, policy, command)
     _validate_recipients(db, policy, command)
@@ -612,8 +620,12 @@ def list_records(  # noqa: PLR0913
 
 
 @query
-def get_records(db: Database, items: Numbers) -> list[RecordRow]:
-    """Return the versions with these IDs that are still kept, as the instructors see them."""
+def get_records(db: Database, items: Numbers, other_course: int = 0) -> list[RecordRow]:
+    """Return the versions with these IDs that are still kept, as their instructors see them.
+
+    Args:
+        other_course: Return the keys of this course's instructors instead. See `Readers.OTHER_COURSE`.
+    """
     sql = f"{_RECORDS} WHERE d.item IN (SELECT value FROM json_each(:items)) ORDER BY d.position"
-    params = {"items": msgspec.json.encode(items).decode(), "recipient": EVERYONE, "group": 0}
+    params = {"items": msgspec.json.encode(items).decode(), "recipient": EVERYONE, "group": other_course}
     return fetch_rows(RecordRow, db.execute(sql, params))

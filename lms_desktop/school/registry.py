@@ -15,9 +15,10 @@ from lms_desktop.school.courses import (
     materials,  # noqa: F401
     overrides,  # noqa: F401
     sections,  # noqa: F401
+    year_end,  # noqa: F401
 )
 from lms_desktop.school.discussions import discussions  # noqa: F401
-from lms_desktop.school.gradebook import gradebook  # noqa: F401
+from lms_desktop.school.gradebook import gradebook, transfers  # noqa: F401
 from lms_desktop.school.grading import (
     annotations,  # noqa: F401
     comment_bank,  # noqa: F401

@@ -50,6 +50,7 @@ from lms_desktop.school.courses.sections import (
     SectionPublish,
     SectionRemove,
 )
+from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.discussions.discussions import (
     ClassAnswer,
     ClassAnswerWithdraw,
@@ -143,6 +144,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     CourseSetGroup: STAFF,
     CohortSave: ("administrator",),
     CohortDelete: ("administrator",),
+    YearEnd: ("administrator",),
     CohortLink: STAFF_AND_ADMINISTRATOR,
     CourseEnrol: STAFF_AND_ADMINISTRATOR,
     CourseUnenrol: STAFF_AND_ADMINISTRATOR,
@@ -294,6 +296,7 @@ def _build_scenario() -> Scenario:
         CourseSetGroup(course, group, "Tuesday", (classroom.ann,), make_generation(assistant, number=2)),
         CohortSave(cohort, "8A", (classroom.ann,), ()),
         CohortDelete(cohort),
+        YearEnd((course,), True),
         CohortLink(course, cohort, True),
         CourseEnrol(course, (classroom.outsider,)),
         CourseUnenrol(course, (classroom.bo,)),

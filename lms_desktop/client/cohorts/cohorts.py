@@ -1,12 +1,20 @@
 """Create and edit classes, and enrol them in courses."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school.cohorts.cohorts import CohortDelete, CohortLink, CohortRow, CohortSave, list_cohorts
+from lms_desktop.school.cohorts.cohorts import (
+    CohortDelete,
+    CohortEnrolmentRow,
+    CohortLink,
+    CohortRow,
+    CohortSave,
+    list_cohort_enrolments,
+    list_cohorts,
+)
 from lms_desktop.school.limits import MAX_STUDENTS_PER_COMMAND
 
 
@@ -26,6 +34,18 @@ async def check_title_available(session: Session, title: str, cohort: int | None
         for row in await session.query(list_cohorts)
     ):
         raise InvalidInputError(_("A class with this name already exists. Choose a different one."))
+
+
+async def preview_departures(
+    session: Session, change: Callable[[CohortRow], CohortRow]
+) -> list[CohortEnrolmentRow]:
+    """Return the enrolments that would end if `change` were applied to every class's members and courses."""
+    before = await session.query(list_cohorts)
+    after = [change(row) for row in before]
+    covered = {(course, person) for row in after for course in row.courses for person in row.members}
+    changed = tuple(old.cohort for old, new in zip(before, after, strict=True) if old != new)
+    rows = await session.query(list_cohort_enrolments, changed)
+    return [row for row in rows if (row.course, row.student) not in covered]
 
 
 async def save_cohort(

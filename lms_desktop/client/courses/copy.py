@@ -99,6 +99,7 @@ class CopyPreview:
         tutor: Tutor settings by original assignment id. Key 0 holds the course default.
         unreadable_comments: Number of comment bank entries skipped because they cannot be decrypted.
         records: Rubrics and other records whose policy says that they are copied.
+        source: The original course's ID.
     """
 
     content: Course
@@ -107,6 +108,7 @@ class CopyPreview:
     tutor: dict[int, TutorSettingRow]
     unreadable_comments: int
     records: tuple[LoadedRecord[RecordContent], ...] = ()
+    source: int | None = None
 
     @property
     def comments(self) -> tuple[BankComment, ...]:
@@ -215,6 +217,7 @@ async def preview_copy(
         tutor,
         len({row.item for row in comment_rows} - {record.row.item for record in records}),
         tuple(map(shift_record, records)),
+        course,
     )
 
 
@@ -319,7 +322,7 @@ class _Copier:
             generation = create_key_generation(
                 session.cluster_id, command_id.reference, 1, recipients, recovery
             )
-            return CourseCreate(content, generation)
+            return CourseCreate(content, generation, self._plan.source)
 
         self.course = await self.send(build_command, content.title)
         await self.copy_tutor_setting(0, None)

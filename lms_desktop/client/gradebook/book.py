@@ -96,6 +96,7 @@ class GradebookLine(NamedTuple):
     override: int | None = None
     read: int = 0
     unreadable: bool = False
+    former: bool = False
 
     @property
     def percent(self) -> int | None:

@@ -116,6 +116,7 @@ class GradebookLoader:
         *,
         student: int = 0,
         include_drafts: bool = False,
+        former: bool = False,
         previous: Self | None = None,
         complete: bool = False,
     ) -> Self:
@@ -123,6 +124,7 @@ class GradebookLoader:
 
         Args:
             student: If not 0, the only student to list. Students always get only themselves.
+            former: Also list the students who have left the course.
             previous: An earlier loader, whose decrypted grades are reused.
             complete: Also load what counts only under other settings: hidden columns and submission times.
 
@@ -159,8 +161,8 @@ class GradebookLoader:
         columns = [item for item in columns if complete or item.is_visible]
         columns.append(GradeItem(_("Final override"), MAX_OVERRIDE, GradeItemRule(FINAL_OVERRIDE, None)))
         only = viewer if session.person.role is Role.STUDENT else student
-        roster = await session.query(list_gradebook_students, course, viewer, only)
-        lines = tuple(GradebookLine(row.student, row.name, row.username) for row in roster)
+        roster = await session.query(list_gradebook_students, course, viewer, only, former)
+        lines = tuple(GradebookLine(row.student, row.name, row.username, former=row.former) for row in roster)
         book = Gradebook(
             course_row, scheme, saved[0].row.item if saved else None, tuple(columns), lines, include_drafts
         )
@@ -363,8 +365,10 @@ def manual_mark(grade: ManualGrade) -> GradeMark:
 
 
 async def load_gradebook(
-    session: Session, *, course: int, student: int = 0, include_drafts: bool = False
+    session: Session, *, course: int, student: int = 0, include_drafts: bool = False, former: bool = False
 ) -> Gradebook:
     """Load a gradebook with all its cells and totals. See `GradebookLoader.open`."""
-    loader = await GradebookLoader.open(session, course, student=student, include_drafts=include_drafts)
+    loader = await GradebookLoader.open(
+        session, course, student=student, include_drafts=include_drafts, former=former
+    )
     return await loader.load_all()

@@ -8,6 +8,7 @@ from collections.abc import Collection, Hashable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
+from lms_desktop.client.cohorts.year_end import is_awaiting_roster
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.extensions import list_override_conflicts
 from lms_desktop.client.courses.overrides import load_accommodations
@@ -23,6 +24,8 @@ from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.assignments import list_unseen_assignments
 from lms_desktop.school.courses.overrides import Accommodations
+from lms_desktop.school.courses.year_end import list_copy_invitations
+from lms_desktop.school.gradebook.transfers import list_open_offers
 from lms_desktop.school.grading.regrade_requests import list_open_regrade_requests, list_regrade_replies
 from lms_desktop.school.outcomes import Changes, outcome_message
 from lms_desktop.school.revisions import list_edit_conflicts
@@ -49,6 +52,7 @@ INBOX_CHANGES = (
 MAX_QUESTIONS = 20
 SYNC_NOTICE_DELAY_MS = 60_000  # Commands that sync within this time are not reported.
 OFFLINE_NOTICE_DELAY_MS = 7 * DAY_MS
+COPY_NOTICE_TTL_MS = 120 * DAY_MS  # Outlasts the summer holidays.
 REPLY_NOTICE_TTL_MS = 7 * DAY_MS
 CONFLICT_NOTICE_TTL_MS = 7 * DAY_MS  # Unresolved conflicts stop being reported after this.
 
@@ -70,6 +74,9 @@ class InboxKind(StrEnum):
     LATE = "late"
     REGRADE = "regrade"
     CLAIM = "claim"
+    TRANSFER = "transfer"
+    COPY_COURSE = "copy_course"
+    YEAR_END = "year_end"
     BACKUP = "backup"
     MACHINE = "machine"
     ALARM = "alarm"
@@ -113,6 +120,8 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         accommodations = await load_accommodations(session)
         items = [
             *await _question_items(session),
+            *await _transfer_items(session),
+            *await _copy_course_items(session),
             *_late_submission_items(
                 await session.query(list_late_submissions, session.person.number, accommodations)
             ),
@@ -271,6 +280,35 @@ async def _regrade_items(session: Session) -> list[InboxItem]:
     ]
 
 
+async def _transfer_items(session: Session) -> list[InboxItem]:
+    return [
+        InboxItem(
+            InboxKind.TRANSFER,
+            (InboxKind.TRANSFER, row.offer),
+            _("Grades offered for {name}").format(name=row.name),
+            row.course_title,
+            row.timestamp,
+            course=row.course,
+        )
+        for row in await session.query(list_open_offers, session.person.number)
+    ]
+
+
+async def _copy_course_items(session: Session) -> list[InboxItem]:
+    since = await session.now_ms() - COPY_NOTICE_TTL_MS
+    return [
+        InboxItem(
+            InboxKind.COPY_COURSE,
+            (InboxKind.COPY_COURSE, row.course),
+            _("Copy your archived course for the new school year"),
+            row.title,
+            row.archived_at,
+            course=row.course,
+        )
+        for row in await session.query(list_copy_invitations, session.person.number, since)
+    ]
+
+
 async def _question_items(session: Session) -> list[InboxItem]:
     return [
         InboxItem(
@@ -351,6 +389,9 @@ async def _edit_conflict_items(session: Session) -> list[InboxItem]:
 
 async def _administrator_items(session: Session) -> list[InboxItem]:
     items = []
+    if await is_awaiting_roster(session):
+        title = _("Import the new roster to finish the year end.")
+        items.append(InboxItem(InboxKind.YEAR_END, InboxKind.YEAR_END, title, _("People")))
     cluster = await load_overview(session, include_tutors=False)
     if cluster.status.alarm_text:
         subtitle = _("Data mismatch")

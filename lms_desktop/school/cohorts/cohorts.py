@@ -18,8 +18,9 @@ from lms_desktop.school.courses.courses import (
     require_staff_or_administrator,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.names import NAME_ORDER_SQL
 from lms_desktop.school.people.people import Role, require_administrator, role_of
-from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -225,3 +226,26 @@ def list_cohorts(db: Database) -> list[CohortRow]:
         return {"members": cohort_members(db, row["cohort"]), "courses": _linked_courses(db, row["cohort"])}
 
     return fetch_rows(CohortRow, db.execute("SELECT * FROM school_cohorts ORDER BY title, cohort"), related)
+
+
+class CohortEnrolmentRow(Row):
+    """An enrolment in an active course, which lasts while one of the course's cohorts has the student."""
+
+    course: int
+    title: str
+    student: int
+    name: str
+
+
+@query
+def list_cohort_enrolments(db: Database, cohorts: Numbers) -> list[CohortEnrolmentRow]:
+    """Return the enrolments that depend on these cohorts, by course title and then by name."""
+    sql = f"""
+        SELECT DISTINCT e.course, r.title, e.student, p.name
+        FROM school_cohort_courses l JOIN school_cohort_members m USING (cohort)
+        JOIN school_cohort_enrolments e ON e.course = l.course AND e.student = m.person
+        JOIN school_courses c ON c.course = e.course AND NOT c.archived
+        JOIN school_revisions r ON r.revision = c.revision
+        JOIN school_people p ON p.person = e.student
+        WHERE l.cohort IN {id_list_sql(cohorts)} ORDER BY r.title, e.course, {NAME_ORDER_SQL}"""
+    return fetch_rows(CohortEnrolmentRow, db.execute(sql))

@@ -86,6 +86,7 @@ class CourseCreate(Command):
 
     content: Course
     generation: KeyGeneration
+    copy_of: Number | None = None
 
 
 class CourseEdit(Command):
@@ -159,6 +160,8 @@ CREATE TABLE IF NOT EXISTS school_courses (
     revision INTEGER NOT NULL,
     generation INTEGER NOT NULL,
     archived INTEGER NOT NULL,
+    archived_at INTEGER,
+    invites_copy INTEGER NOT NULL DEFAULT 0,
     timestamp INTEGER NOT NULL,
     position INTEGER NOT NULL
 );
@@ -412,6 +415,8 @@ def _apply_course_create(db: Database, command: CourseCreate, ctx: CommandContex
         position=ctx.index,
     )
     _add_generation(db, course, command.generation)
+    if command.copy_of and is_staff(db, command.copy_of, ctx.author):
+        db.execute("UPDATE school_courses SET invites_copy = 0 WHERE course = ?", (command.copy_of,))
     return RuleResult((course, staff), Changes.COURSES, course=course)
 
 
@@ -446,7 +451,11 @@ def _require_course(db: Database, course: int) -> int:
 def _apply_course_archive(db: Database, command: CourseArchive, ctx: CommandContext) -> RuleResult:
     _require_course(db, command.course)
     require_staff_or_administrator(db, command.course, ctx)
-    db.execute("UPDATE school_courses SET archived = ? WHERE course = ?", (command.archived, command.course))
+    db.execute(
+        "UPDATE school_courses SET archived = :archived, archived_at = iif(:archived, :now, NULL), "
+        "invites_copy = 0 WHERE course = :course AND archived <> :archived",
+        {"archived": command.archived, "now": ctx.timestamp, "course": command.course},
+    )
     return RuleResult(
         (command.course, command.archived),
         Changes.COURSES,

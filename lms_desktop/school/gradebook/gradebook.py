@@ -101,11 +101,12 @@ def manual_grade_type(slot: int) -> type[ManualGrade]:
 
 
 class GradebookStudentRow(Row):
-    """An enrolled student."""
+    """A student. A ``former`` one has left the course."""
 
     student: int
     name: str
     username: str
+    former: bool
 
 
 class SubmissionTimeRow(Row):
@@ -124,17 +125,20 @@ class ReadCountRow(Row):
 
 @query
 def list_gradebook_students(
-    db: Database, course: int, person: int, student: int = 0
+    db: Database, course: int, person: int, student: int = 0, former: bool = False
 ) -> list[GradebookStudentRow]:
-    """Return the enrolled students whom `person` can see, by name, or only `student` if that is not 0."""
+    """Return the enrolled students whom `person` can see, by name, or only `student` if that is not 0.
+
+    With `former`, those who have left follow the others.
+    """
     sql = f"""
-        SELECT e.student, p.name, p.username
+        SELECT e.student, p.name, p.username, NOT e.active AS former
         FROM school_enrolments e JOIN school_people p ON p.person = e.student
-        WHERE e.course = ? AND e.active AND ? IN (0, e.student)
+        WHERE e.course = ? AND (e.active OR ?) AND ? IN (0, e.student)
             AND {can_view_student_sql("e.course", "e.student")}
-        ORDER BY {NAME_ORDER_SQL}
+        ORDER BY former, {NAME_ORDER_SQL}
         """
-    return [GradebookStudentRow(*row) for row in db.execute(sql, (course, student, person))]
+    return fetch_rows(GradebookStudentRow, db.execute(sql, (course, former, student, person)))
 
 
 @query

@@ -3,7 +3,9 @@
 import re
 import unicodedata
 
-NAME_ORDER_SQL = "iif((SELECT sort_by_surname FROM school_settings), p.sort_name, p.name), p.person"
+NAME_ORDER_SQL = (
+    "iif((SELECT sort_by_surname FROM school_settings WHERE id = 1), p.sort_name, p.name), p.person"
+)
 """The ORDER BY terms for ``school_people p``, following the school's setting."""
 
 _LETTERS = str.maketrans(

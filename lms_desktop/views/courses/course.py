@@ -543,6 +543,9 @@ class CoursePage(Page):
         self._description = label("", "muted", wrap=True)
         self._notice = Banner()
         self._archived = pill(_("Archived"), "warning")
+        self._copy_notice = Banner(
+            "", "accent", button(_("&Copy to a new term ..."), "course.copy", on_click=self._copy_course)
+        )
         self._gradebook = button(
             _("&Gradebook"),
             "course.gradebook",
@@ -601,7 +604,14 @@ class CoursePage(Page):
         )
         self.set_content(
             ScrollPage(
-                self._notice, header, ProseLayout(self._description), self._setup, self.tabs, None, gap=12
+                self._notice,
+                header,
+                self._copy_notice,
+                ProseLayout(self._description),
+                self._setup,
+                self.tabs,
+                None,
+                gap=12,
             )
         )
 
@@ -641,6 +651,8 @@ class CoursePage(Page):
         self._description.setText(content.description)
         self._description.setVisible(bool(content.description))
         self._archived.setVisible(course.archived)
+        invitation = _("This course keeps its students and grades. To teach it again, make a copy.")
+        self._copy_notice.set_message(invitation if course.archived and course.is_staff else "", "accent")
         for widget in (self._tutor, self._gradebook):
             widget.setVisible(course.teaches)
         for widget in (self._edit, self._more):

@@ -41,6 +41,9 @@ KIND_LABELS = {
     InboxKind.REGRADE: (N_("Regrade"), "accent"),
     InboxKind.LATE: (N_("Late"), "warning"),
     InboxKind.CLAIM: (N_("Lost work"), "warning"),
+    InboxKind.TRANSFER: (N_("Transfer"), "accent"),
+    InboxKind.COPY_COURSE: (N_("Year end"), "accent"),
+    InboxKind.YEAR_END: (N_("Year end"), "warning"),
     InboxKind.BACKUP: (N_("Backup"), "danger"),
     InboxKind.MACHINE: (N_("Computer"), "warning"),
     InboxKind.ALARM: (N_("Alert"), "danger"),
@@ -71,11 +74,14 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
             return Route(ANNOUNCEMENT_ROUTES[role])
         case InboxKind.PENDING_REWRAP | InboxKind.CONFLICT:
             return Route("course", item.course, item.subtitle)
-        case InboxKind.BACKUP:
-            return Route("backup")
-        case InboxKind.MACHINE | InboxKind.ALARM:
-            return Route("machines")
-    return None
+    return {
+        InboxKind.TRANSFER: Route("gradebook", item.course, item.subtitle),
+        InboxKind.COPY_COURSE: Route("course", item.course, item.subtitle),
+        InboxKind.YEAR_END: Route("people"),
+        InboxKind.BACKUP: Route("backup"),
+        InboxKind.MACHINE: Route("machines"),
+        InboxKind.ALARM: Route("machines"),
+    }.get(item.kind)
 
 
 class InboxDialog(Dialog):

@@ -10,7 +10,10 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from lms_desktop.client.cohorts.cohorts import save_cohort
+from msgspec.structs import replace
+
+from lms_desktop.client.cohorts.cohorts import preview_departures, save_cohort
+from lms_desktop.client.cohorts.year_end import end_year, is_awaiting_roster
 from lms_desktop.client.errors import ClientError, CommandRejectedError, InvalidInputError, NodeRequestError
 from lms_desktop.client.files.csv_export import save_csv
 from lms_desktop.client.people import people
@@ -19,7 +22,7 @@ from lms_desktop.client.people.roster.files import RosterTable, read_tables
 from lms_desktop.client.people.roster.plan import Leaver, RosterOptions, RosterPlan, plan_import
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
-from lms_desktop.school.cohorts.cohorts import list_cohorts
+from lms_desktop.school.cohorts.cohorts import CohortEnrolmentRow, CohortRow, list_cohorts
 
 _Step = tuple[str, Callable[[], Awaitable[object]]]
 """The name of a person or class, and a write that concerns it."""
@@ -59,6 +62,21 @@ async def preview_students(
     return await preview_table(session, table, options)
 
 
+async def preview_roster_departures(
+    session: Session, plan: RosterPlan, confirmed_leavers: Collection[int]
+) -> list[CohortEnrolmentRow]:
+    """Return the enrolments that an import would end, unless their courses are archived first."""
+    leavers = [leaver for leaver in plan.departed if leaver.account.person in confirmed_leavers]
+    added = _group_by_class([(change.account.person, change.joins) for change in plan.changed])
+    removed = _removed_by_class(plan, leavers)
+
+    def apply(row: CohortRow) -> CohortRow:
+        members = {*row.members, *added.get(row.title, ())}.difference(removed.get(row.title, ()))
+        return replace(row, members=tuple(sorted(members)))
+
+    return await preview_departures(session, apply)
+
+
 async def export_skipped(plan: RosterPlan, destination: Path) -> Path:
     """Write the skipped rows and their problems to a CSV file, and return its path."""
     rows = ((str(entry.line), entry.name, entry.username, entry.problem) for entry in plan.skipped)
@@ -70,6 +88,7 @@ async def import_roster(
     plan: RosterPlan,
     *,
     confirmed_leavers: Collection[int] = (),
+    archive: Collection[int] = (),
     on_progress: Callable[[int, int], None] = lambda done, total: None,
     should_stop: Callable[[], bool] = lambda: False,
 ) -> RosterResult:
@@ -77,6 +96,7 @@ async def import_roster(
 
     Args:
         confirmed_leavers: The IDs of the departed people to remove. The others are left as they are.
+        archive: Courses to archive first, so that they keep their students.
         on_progress: Called with the numbers of finished and known changes.
         should_stop: Polled between changes.
 
@@ -87,6 +107,8 @@ async def import_roster(
     if plan.needs_role:
         raise InvalidInputError(_("Choose a role for the people who have none in the file."))
     await require_quorum(session)
+    if archive:
+        await end_year(session, courses=archive, awaits_roster=await is_awaiting_roster(session))
     added = len(plan.new)
     result = RosterResult(
         await people.add_people(
@@ -113,6 +135,8 @@ async def import_roster(
             except CommandRejectedError as error:
                 result.problems.append(f"{name}: {error.message}")
             on_progress(done, added + len(steps))
+        if plan.new_year and not (result.problems or plan.unconfirmed):
+            await end_year(session, awaits_roster=False)
         result.is_complete = True
     except ClientError as error:
         result.problems.append(error.message)
@@ -154,11 +178,9 @@ async def _class_steps(
     ids = {row.username: row.person for row in await people.list_accounts(session) if row.username in created}
     joins = [(ids[new.person.username], new.classes) for new in plan.new if new.person.username in ids]
     joins += [(change.account.person, change.joins) for change in plan.changed]
-    leaves = [(change.account.person, change.leaves) for change in plan.changed]
-    leaves += [(leaver.account.person, leaver.leaves) for leaver in leavers]
     cohorts = await session.query(list_cohorts)
     cohort_ids = {row.title.casefold(): row.cohort for row in cohorts}
-    removed = _group_by_class(leaves)
+    removed = _removed_by_class(plan, leavers)
     return [
         *(
             (
@@ -178,6 +200,11 @@ async def _class_steps(
             if row.title in removed
         ),
     ]
+
+
+def _removed_by_class(plan: RosterPlan, leavers: Sequence[Leaver]) -> dict[str, list[int]]:
+    leaves = [(change.account.person, change.leaves) for change in plan.changed]
+    return _group_by_class(leaves + [(leaver.account.person, leaver.leaves) for leaver in leavers])
 
 
 def _group_by_class(memberships: Sequence[tuple[int, tuple[str, ...]]]) -> dict[str, list[int]]:

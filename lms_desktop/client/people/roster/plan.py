@@ -83,7 +83,7 @@ class Leaver:
 
 @dataclass(slots=True)
 class RosterPlan:
-    """The preview of an import."""
+    """The preview of an import. With `new_year`, completing it finishes the year end."""
 
     new: list[Newcomer] = field(default_factory=list)
     changed: list[AccountChange] = field(default_factory=list)
@@ -91,6 +91,7 @@ class RosterPlan:
     departed: list[Leaver] = field(default_factory=list)
     skipped: list[RosterEntry] = field(default_factory=list)
     uncertain: list[UncertainMatch] = field(default_factory=list)
+    new_year: bool = False
 
     @property
     def unconfirmed(self) -> list[UncertainMatch]:
@@ -139,9 +140,9 @@ def plan_import(
     memberships = titles_by_member(cohorts)
     imported = _imported_classes(entries, matches, options.default_role)
     listed = {account.person for account in matches.values()}
-    if options.new_year and imported[Role.STUDENT]:
+    plan = RosterPlan(uncertain=uncertain, new_year=options.new_year and bool(imported[Role.STUDENT]))
+    if plan.new_year:
         imported[Role.STUDENT].update(titles.values())
-    plan = RosterPlan(uncertain=uncertain)
     unconfirmed = {match.entry.line for match in plan.unconfirmed}
     for entry in (entry for entry in entries if entry.line not in unconfirmed):
         username = "" if matcher.is_username_taken(entry) else entry.username

@@ -1,0 +1,115 @@
+"""The records of a grade transfer: an offer in the old course, and the answer in the new one.
+
+An offer changes no grade. An instructor of the new course enters and signs the grades that they accept.
+"""
+
+from typing import Annotated
+
+from lms_desktop.i18n import N_
+from lms_desktop.school.courses.courses import is_enrolled
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.names import NAME_ORDER_SQL
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordSave
+from lms_desktop.school.rules import CommandContext, require
+from lms_desktop.school.schema import Database, Number, Points, Title, length_range
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
+
+
+class OfferedGrade(Record):
+    """A released grade after any late penalty, in hundredths. ``points`` is None for an exemption."""
+
+    item: Number
+    title: Title
+    points: Points | None
+    maximum: Points
+
+
+class GradeOffer(RecordContent):
+    """A student's grades, for the course whose ID is the slot. A new offer replaces the last."""
+
+    TYPE = "grade-offer"
+    POLICY = RecordPolicy(
+        N_("Grade transfer offer"),
+        Changes.GRADES | Changes.COURSES,  # Windows ignore other kinds of change in other people's courses.
+        per_student=True,
+        readers=Readers.OTHER_COURSE,
+        versions=1,
+    )
+
+    grades: Annotated[tuple[OfferedGrade, ...], length_range(1, MAX_ARRAY_ITEMS)]
+
+    @property
+    def padding_size(self) -> int:
+        """The padded size in bytes, which depends only on the titles."""
+        return sum(len(grade.title.encode()) + 40 for grade in self.grades)
+
+    @classmethod
+    def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
+        """Disclose grades only to another course that the student takes."""
+        require(command.slot != command.course and command.assignment is None, Outcome.INVALID)
+        require(is_enrolled(db, command.slot, command.address.student), Outcome.NOT_A_STUDENT)
+
+
+class MappedItem(Record):
+    """The IDs of an offered grade item and of the column that receives it."""
+
+    source: Number
+    target: Number
+
+
+class TransferMapping(RecordContent):
+    """Where the grades go that come from the course whose ID is the slot.
+
+    It is saved before the first grade, so that a resumed transfer cannot put a grade in a second column.
+    """
+
+    TYPE = "transfer-mapping"
+    POLICY = RecordPolicy(N_("Accepted grade transfer"), Changes.GRADES, per_student=True, versions=1)
+
+    items: Annotated[tuple[MappedItem, ...], length_range(0, MAX_ARRAY_ITEMS)]
+
+
+class OfferClosed(RecordContent):
+    """The offer whose ID is the slot has been declined, or all its accepted grades have been released."""
+
+    TYPE = "offer-closed"
+    POLICY = RecordPolicy(N_("End of a grade transfer"), Changes.GRADES, per_student=True, versions=1)
+
+
+class OfferRow(Row):
+    """An open offer from the course ``source`` to ``course``."""
+
+    offer: int
+    source: int
+    source_title: str
+    course: int
+    course_title: str
+    student: int
+    name: str
+    author_name: str
+    timestamp: int
+
+
+@query
+def list_open_offers(db: Database, person: int) -> list[OfferRow]:
+    """Return the unanswered and unfinished offers for an instructor's current students, by name."""
+    sql = f"""
+        SELECT d.item AS offer, d.course AS source, r.title AS source_title, c.course,
+            t.title AS course_title, d.student, p.name, a.name AS author_name, i.timestamp
+        FROM school_staff s
+        CROSS JOIN school_item_recipients k ON k.recipient = s.course AND k.wrapped_key <> x'00'
+        CROSS JOIN school_records d ON d.item = k.item AND d.type = ?
+        JOIN school_items i ON i.item = d.item
+        JOIN school_courses c ON c.course = s.course AND NOT c.archived
+        JOIN school_revisions t ON t.revision = c.revision
+        JOIN school_courses o ON o.course = d.course
+        JOIN school_revisions r ON r.revision = o.revision
+        JOIN school_enrolments e ON e.course = s.course AND e.student = d.student AND e.active
+        JOIN school_people p ON p.person = d.student
+        JOIN school_people a ON a.person = i.author
+        WHERE s.person = ? AND s."group" = 0 AND NOT EXISTS (
+            SELECT 1 FROM school_records x WHERE x.course = s.course AND x.type = ? AND x.assignment = 0
+                AND x.student = d.student AND x.slot = d.item)
+        ORDER BY {NAME_ORDER_SQL}, d.position"""
+    return fetch_rows(OfferRow, db.execute(sql, (GradeOffer.TYPE, person, OfferClosed.TYPE)))

@@ -1,0 +1,194 @@
+"""Grade transfers on a real node. The founder teaches the course that Mia moves to."""
+
+import asyncio
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
+from lms_desktop.client.audit import erasure
+from lms_desktop.client.courses import copy, course, staff
+from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
+from lms_desktop.client.gradebook import editing, settings, transfers
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.people import people
+from lms_desktop.client.records import save_record
+from lms_desktop.client.recovery import changes, restorer
+from lms_desktop.client.session import Role, Session
+from lms_desktop.demo.school import wait_for_voters
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.gradebook.gradebook import ManualColumn
+from lms_desktop.school.gradebook.transfers import GradeOffer, TransferMapping
+from lms_desktop.school.records import get_records, list_records
+from tests.client import pdfs
+from tests.e2e.gradebook.test_gradebook import add_column, paste, percents, release, set_scheme
+from tests.e2e.lab import HOUR_MS, Classroom, eventually, new_assignment, sign_in, submit_file
+from tests.support.orphans import abandoned_history, session_at
+
+
+async def move_mia(old: Classroom) -> Classroom:
+    """Release 18/20 and 6/10, leave a draft, and move her to a course with columns out of 20 and 30."""
+    oral = await add_column(old)
+    await paste(old, "18\t6")
+    await release(old, old.assignment)
+    await editing.release_manual_grades(old.instructor, course=old.course, item=oral)
+    await paste(old, "1")
+    created = await course.create_course(old.admin, Course("8C", "8C", ""))
+    new, mia = replace(old, instructor=old.admin, course=created.record_id), old.students[0].person.number
+    new.assignment = await new_assignment(new)
+    await settings.save_manual_column(new.instructor, course=new.course, column=ManualColumn("Talk", 3000))
+    await course.enrol(old.admin, course=new.course, students=(mia,))
+    await course.unenrol(old.admin, course=old.course, student=mia)
+    return new
+
+
+async def offer(old: Classroom, new: Classroom, student: int = 0) -> None:
+    number = old.students[student].person.number
+    await transfers.offer_grades(old.instructor, course=old.course, student=number, target=new.course)
+
+
+async def opened(session: Session) -> transfers.Transfer:
+    (row,) = await transfers.list_offers(session)
+    return await transfers.open_offer(session, row)
+
+
+def in_order(transfer: transfers.Transfer) -> dict[int, int]:
+    return {grade.item: item.id for grade, item in zip(transfer.grades, transfer.book.items, strict=True)}
+
+
+def test_interrupted_transfer_resumes_and_the_originals_stay(classroom: Classroom) -> None:
+    def crash(done: int) -> None:
+        if done:
+            raise InterruptedError
+
+    async def scenario() -> None:
+        new, mia = await move_mia(classroom), classroom.students[0]
+        await course.archive_course(classroom.admin, course=classroom.course)
+        await offer(classroom, new)
+        transfer = await opened(new.instructor)
+        assert transfer.mapping == {classroom.assignment: new.assignment}
+        with pytest.raises(InvalidInputError, match="different column"):
+            await transfers.accept_offer(
+                new.instructor, transfer, dict.fromkeys(in_order(transfer), new.assignment)
+            )
+        assert await percents(new, mia) == [None]
+        with pytest.raises(InterruptedError):
+            await transfers.accept_offer(new.instructor, transfer, in_order(transfer), on_progress=crash)
+        assert await percents(new, mia) == [9000]
+        (first,) = (await grades.load_grading_roster(new.instructor, assignment=new.assignment)).rows
+
+        (node,) = classroom.school.nodes
+        node.kill()
+        await node.restart()
+        await wait_for_voters([node])
+        ines = await sign_in(classroom.school, "ines")
+        transfer = await opened(ines)
+        await transfers.accept_offer(ines, transfer, transfer.mapping)
+        assert await percents(new, ines) == [7200]  # 18 + 18 of 50
+        (row,) = (await grades.load_grading_roster(ines, assignment=new.assignment)).rows
+        assert row.released == first.released
+        assert row.released_grade is not None
+        assert row.released_grade.feedback.startswith("Transferred from")
+        assert await transfers.list_offers(ines) == []
+        omar = await sign_in(classroom.school, "omar")
+        book = await load_gradebook(omar, course=classroom.course, former=True)
+        assert [(line.former, line.percent) for line in book.lines] == [(False, None), (True, 8000)]
+
+    asyncio.run(scenario())
+
+
+def test_late_penalties_and_exemptions_are_offered(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        mia = classroom.students[0]
+        overdue = await new_assignment(classroom, due_in_ms=-HOUR_MS)
+        await submit_file(mia, overdue, pdfs.sample(tmp_path))
+        await set_scheme(classroom, GradingScheme(late=LatePolicy(1000)))
+        await paste(classroom, "18\tEX")
+        await release(classroom, overdue)
+        offered = await transfers.list_offerable(
+            classroom.instructor, course=classroom.course, student=mia.person.number
+        )
+        assert list(map(transfers.format_offered, offered)) == ["16 / 20", "Exempt"]
+
+    asyncio.run(scenario())
+
+
+def test_teaching_administrator_reads_only_what_is_offered_to_their_course(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        new, omar, mia = await move_mia(classroom), classroom.instructor, classroom.students[0]
+        with pytest.raises(CannotDecryptError):
+            await offer(replace(classroom, instructor=classroom.admin), new)
+        await paste(classroom, "9")
+        await release(classroom, classroom.assignment)
+        with pytest.raises(CommandRejectedError):
+            await offer(classroom, new, student=1)  # Yusuf has not moved.
+        third = (await course.create_course(omar, Course("8D", "8D", ""))).record_id
+        await course.enrol(omar, course=third, students=(mia.person.number,))
+        await offer(classroom, replace(classroom, course=third))
+        transfer = await opened(omar)
+        (record,) = await omar.query(get_records, (transfer.row.offer,), third)
+        for outsider in (classroom.admin, mia):
+            with pytest.raises(CannotDecryptError):
+                await outsider.decryptor.decrypt_as_staff(record, GradeOffer)
+            with pytest.raises(CommandRejectedError):
+                await save_record(
+                    outsider,
+                    GradeOffer(transfer.grades),
+                    course=classroom.course,
+                    student=mia.person.number,
+                    slot=third,
+                )
+        await transfers.close_offer(omar, transfer.row)
+        with pytest.raises(InvalidInputError, match="answered or replaced"):
+            await transfers.accept_offer(omar, transfer, {})
+
+    asyncio.run(scenario())
+
+
+def test_transfer_follows_new_keys_and_erasure_and_is_not_copied(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        new, school, admin = await move_mia(classroom), classroom.school, classroom.admin
+        await offer(classroom, new)
+        invitation = await people.add_person(admin, person=people.NewPerson("tom", "Tom", Role.INSTRUCTOR))
+        tom = await school.first_sign_in(school.nodes[0], invitation)
+        await staff.set_staff(admin, course=new.course, people=(tom.person.number,))
+        transfer = await opened(tom)
+        await transfers.accept_offer(tom, transfer, in_order(transfer))
+        (account,) = (row for row in await people.list_accounts(admin) if row.username == "mia")
+        mia = await school.first_sign_in(school.nodes[0], await people.reinvite(admin, person=account))
+        await Rewrapper(tom).run()
+        assert await percents(new, mia) == [7200]
+
+        await offer(classroom, new)
+        for session, number in ((classroom.instructor, classroom.course), (tom, new.course)):
+            plan = await copy.preview_copy(session, course=number, days=365)
+            assert {type(record.content) for record in plan.records} == {ManualColumn}
+        content = await erasure.find_personal_content(admin, person=account.person)
+        await erasure.erase(admin, entries=content.own, reason="Left")
+        assert await transfers.list_offers(tom) == []
+        assert await tom.query(list_records, TransferMapping.TYPE, 0, new.course) == []
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.slow
+def test_transfer_lost_in_a_disaster_recovery_is_restored(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        new = await move_mia(classroom)
+        async with abandoned_history(classroom):
+            await offer(classroom, new)
+            transfer = await opened(classroom.admin)
+            await transfers.accept_offer(classroom.admin, transfer, in_order(transfer))
+        omar, ines = [
+            await session_at(classroom.school, classroom.school.nodes[0], name) for name in ("omar", "ines")
+        ]
+        await eventually(lambda: changes.count_lost_changes(omar))
+        assert await restorer.restore_changes(omar, (await changes.load_lost_changes(omar)).own) == {}
+        assert (await opened(ines)).grades == transfer.grades
+        assert await restorer.restore_changes(ines, (await changes.load_lost_changes(ines)).own) == {}
+        assert (await percents(new, ines), await transfers.list_offers(ines)) == ([7200], [])
+
+    asyncio.run(scenario())
