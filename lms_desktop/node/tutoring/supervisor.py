@@ -253,6 +253,7 @@ class WorkerSupervisor:
         match report:
             case Ready():
                 self.ready = report
+                self._failed_starts = 0
                 self.problem = (
                     DEGRADED_MESSAGE if self._is_crash_looping and self._desired is WorkerKind.FULL else ""
                 )

@@ -226,6 +226,10 @@ def test_worker_that_cannot_start_fails_questions_quickly(
                 await workstation.tutoring.relay.submit(cluster.make_question().raw)
             assert caught.value.code == "no_tutor"
 
+            monkeypatch.undo()  # as when the encoder's download ends
+            await until(lambda: workstation.tutoring._supervisor.ready is not None)
+            assert await gets_answer(cluster, workstation)
+
     run(scenario())
 
 
