@@ -1,6 +1,7 @@
 """`lms-desktop demo`: run a demo school interactively, or as a headless end-to-end scenario."""
 
 import argparse
+import asyncio
 import contextlib
 import os
 import signal
@@ -24,6 +25,7 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.system.qt_check import defer_signals, find_problem
 from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH
+from lms_desktop.tutor.model_catalog import MINILM
 from lms_desktop.views import load_qt
 
 DEFAULT_OUTPUT = Path("demo-output")
@@ -46,19 +48,30 @@ def main(arguments: Sequence[str], run_gui: GuiRunner = _run_gui) -> int:
     options = _build_parser().parse_args(arguments)
     _exit_on_signals()
     try:
-        with _data_folder(options.keep) as folder:
+        with _data_folder(options.keep) as folder, contextlib.ExitStack() as stack:
             headless = _is_headless(options)
             content = None
             if options.materials is not None:
                 content = folder_course(options.materials, options.question, exclude=options.output)
             elif headless or options.question:
                 content = sample_course(options.question)
-            model = _prepare_model(options.model) if options.model else None
-            if headless:
-                assert content is not None
-                _run_headless(folder, content, _new_run_folder(options.output), model)
-                return 0
-            return _run_windowed(folder, content, run_gui, model)
+            school = stack.enter_context(contextlib.closing(_create_school(folder, content, headless)))
+            if options.download_encoder:
+                if not has_encoder():
+                    notice = _("Downloading the tutor's encoder ({size:.0f} MB) while the school starts.")
+                    report(notice.format(size=MINILM.size / 1e6))
+                stack.enter_context(school.encoder_download.in_background())
+            elif not (headless or has_encoder()):
+                report(encoder_advice())
+            if options.model:
+                asyncio.run(school.encoder_download.wait(report))
+                _share_model(school, _prepare_model(options.model))
+            if not headless:
+                school.nodes[0].start()  # starts up while Qt is being imported
+                return run_gui(school)
+            assert content is not None
+            _run_headless(school, content, _new_run_folder(options.output))
+            return 0
     except (UserFacingError, OSError) as error:
         print(_("The demo failed. {error}").format(error=error), file=sys.stderr)
         return 1
@@ -84,13 +97,12 @@ def _prepare_model(source: str) -> Path:
     return model_store.models_folder(cache) / info.name
 
 
-def _share_model(school: DemoSchool, model: Path | None) -> None:
+def _share_model(school: DemoSchool, model: Path) -> None:
     """Give every node the model, because the choice of GPU host depends on the elections."""
-    if model is not None:
-        from lms_desktop.demo.language_model import share_model
+    from lms_desktop.demo.language_model import share_model
 
-        for node in school.nodes:
-            share_model(model, node.data)
+    for node in school.nodes:
+        share_model(model, node.data)
 
 
 def _is_headless(options: argparse.Namespace) -> bool:
@@ -108,24 +120,17 @@ def _is_headless(options: argparse.Namespace) -> bool:
     return True
 
 
-def _run_windowed(folder: Path, content: DemoCourse | None, run_gui: GuiRunner, model: Path | None) -> int:
-    if not has_encoder():
-        report(encoder_advice())
-    school = (
+def _create_school(folder: Path, content: DemoCourse | None, headless: bool) -> DemoSchool:
+    if headless:
+        return DemoSchool(folder)
+    return (
         DemoSchool(folder, timeouts=INTERACTIVE) if content is None else SingleCourseSchool(folder, content)
     )
-    try:
-        _share_model(school, model)
-        school.nodes[0].start()  # starts up while Qt is being imported
-        return run_gui(school)
-    finally:
-        school.close()
 
 
-def _run_headless(folder: Path, content: DemoCourse, output: Path, model: Path | None) -> None:
+def _run_headless(school: DemoSchool, content: DemoCourse, output: Path) -> None:
     report(_("Running the end-to-end scenario without a display. Press Ctrl+C to stop."))
-    with defer_signals() as signals, contextlib.closing(DemoSchool(folder)) as school:
-        _share_model(school, model)
+    with defer_signals() as signals, contextlib.closing(school):  # a second Ctrl+C must not interrupt this
         load_qt()
         from lms_desktop.demo.scenario import DemoScenario
         from lms_desktop.views.shell.offscreen import run_offscreen
@@ -217,6 +222,9 @@ def _build_parser() -> argparse.ArgumentParser:
         "--model",
         metavar="MODEL",
         help=_("generate answers with gpt2, smollm2, smollm3, a Hugging Face repository or a GGUF file"),
+    )
+    parser.add_argument(
+        "--download-encoder", action="store_true", help=_("download the tutor's encoder if it is missing")
     )
     parser.add_argument("--question", type=_parse_question, metavar="TEXT", help=_("what to ask the tutor"))
     parser.add_argument(

@@ -14,6 +14,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 import msgspec
+from filelock import FileLock
 
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.formats.csv_table import CsvFormatError
@@ -96,20 +97,26 @@ def _run_subcommand(options: argparse.Namespace, tutor_dir: Path) -> None:
         case "remove":
             model_store.remove_model(tutor_dir, options.name)
             print(_("Removed {name} from this computer.").format(name=options.name))
-        case "get" if options.name == MINILM.name and is_encoder_installed(MINILM_FOLDER):
-            print(_("The sentence encoder is installed in {folder}.").format(folder=MINILM_FOLDER))
         case "get" if options.name == MINILM.name:
-            progress = _announce_download(MINILM, options.mirror)
-            staging_dir = MINILM_FOLDER.with_name(f"{MINILM.name}.part")
-            download.download_files(MINILM, staging_dir, mirror=options.mirror, progress=progress)
-            progress.finish()
-            install_encoder(staging_dir, MINILM_FOLDER)
-            filesystem.remove_folder(staging_dir)
+            if not is_encoder_installed(MINILM_FOLDER):
+                _get_encoder(options.mirror)
             print(_("The sentence encoder is installed in {folder}.").format(folder=MINILM_FOLDER))
         case "get":
             _print_added(get_model(options.name, tutor_dir, options.mirror))
         case "try":
             _run_trial(options, tutor_dir)
+
+
+def _get_encoder(mirror: str) -> None:
+    progress = _announce_download(MINILM, mirror)
+    staging_dir = MINILM_FOLDER.with_name(f"{MINILM.name}.part")
+    staging_dir.parent.mkdir(parents=True, exist_ok=True)
+    with FileLock(MINILM_FOLDER.with_name(f"{MINILM.name}-lock")):  # a running demo may be downloading it
+        if not is_encoder_installed(MINILM_FOLDER):
+            download.download_files(MINILM, staging_dir, mirror=mirror, progress=progress)
+            progress.finish()
+            install_encoder(staging_dir, MINILM_FOLDER)
+            filesystem.remove_folder(staging_dir)
 
 
 def get_model(source: str, tutor_dir: Path, mirror: str = "") -> ModelInfo:

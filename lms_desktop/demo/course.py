@@ -158,6 +158,7 @@ class SingleCourseSchool(DemoSchool):
         instructor, students = await self.add_people(administrator)
         on_progress(_("Publishing the course"))
         course, _assignment = await publish(instructor, students, self._content)
+        await self.encoder_download.wait(report)
         if has_encoder():
             on_progress(_("Asking the tutor"))
             await host_tutor(administrator, self.nodes[0])

@@ -192,6 +192,7 @@ class DemoLauncherWindow(QWidget):
         self.people.row_selected.connect(lambda person: self.copy.setEnabled(person is not None))
         self.people.row_activated.connect(lambda _: self._copy())
         self.banner = Banner(_(INTRODUCTION))
+        self.tutor_banner = Banner()
         card_row = hbox(*self.cards, gap=16)
         for index in range(len(self.cards)):
             card_row.setStretch(index, 1)
@@ -211,6 +212,7 @@ class DemoLauncherWindow(QWidget):
                     gap=14,
                 ),
                 self.banner,
+                self.tutor_banner,
                 card_row,
                 8,
                 hbox(label(_("Demo accounts"), "section"), None, self.copy),
@@ -255,7 +257,21 @@ class DemoLauncherWindow(QWidget):
         for card in self.cards:
             card.power.setEnabled(True)
 
+    def _show_download(self) -> None:
+        download = self.school.encoder_download
+        if download.is_running:
+            text, tone = _("The tutor starts within a minute after its download. {status}"), "accent"
+        else:
+            text, tone = (
+                _("Everything works except the tutor. Restart the demo to add it. {status}"),
+                "warning",
+            )
+        message = text.format(status=download.status) if download.status else ""
+        if message != self.tutor_banner.text():
+            self.tutor_banner.set_message(message, tone)
+
     def _poll(self, *, force: bool = False) -> None:
+        self._show_download()
         for card in self.cards:
             key = f"machine {card.machine.name}"
             if force or not self.tasks.is_running(key):  # on a busy computer a poll can outlast the interval

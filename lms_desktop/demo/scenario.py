@@ -43,6 +43,7 @@ class DemoScenario:
         self._school = school
         self._content = content
         self._output = output
+        self._is_tutor_hosted = False
         self._receipt = output / "receipt.pdf"
         self._windows: dict[Session, OffscreenWindow] = {}
 
@@ -125,8 +126,9 @@ class DemoScenario:
         report(_("Node {name} is the new leader.").format(name=new.name), indent=1)
         follower = next(node for node in self._school.nodes if node is not old and node is not new)
         self._administrator = await self._move(self._administrator, new)
-        if has_encoder():
+        if has_encoder():  # it can index the course during the next steps
             await host_tutor(self._administrator, follower)
+            self._is_tutor_hosted = True
         self._instructor = await self._move(self._instructor, new)
         self._student = await self._move(self._student, follower)
 
@@ -178,9 +180,12 @@ class DemoScenario:
         await self._screenshot("5-graded", student, self._assignment_screen("assignment"))
 
     async def _ask(self) -> None:
+        await self._school.encoder_download.wait(lambda status: report(status, indent=1))
         if not has_encoder():
             report(_("Skipped. {reason}").format(reason=encoder_advice()), indent=1)
             return
+        if not self._is_tutor_hosted:
+            await host_tutor(self._administrator, self._node_of(self._student))
         exchange = await ask_tutor(self._student, self._course, self._content.question)
         window = self._window(self._student)
         await window.show_answer(exchange, self._content.title)

@@ -23,6 +23,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.client.tutor import tutor
+from lms_desktop.demo.encoder_download import EncoderDownload
 from lms_desktop.demo.gradebook import seed_gradebook
 from lms_desktop.demo.item_bank import seed_item_bank
 from lms_desktop.demo.lab_group import ASSISTANT, seed_lab_group
@@ -81,6 +82,7 @@ class DemoSchool:
             folder, names, command=command, timeouts=timeouts
         )
         self.people: list[DemoPerson] = []
+        self.encoder_download = EncoderDownload()
         self.with_quizzes = True
         """Whether `seed` publishes a quiz with results, an exam and an autograded Python assignment."""
         self.index_timeout_s = 60.0

@@ -1,9 +1,10 @@
-"""`lms-desktop demo`, run as users run it. The first test is the default tier's end-to-end scenario."""
+"""`lms-desktop demo`, run as users run it. The first test is the quick tier's end-to-end scenario."""
 
 import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import sysconfig
@@ -77,6 +78,7 @@ def materials(tmp_path: Path) -> str:
     return str(folder)
 
 
+@pytest.mark.smoke
 def test_headless_demo_survives_leader_failure_and_saves_artifacts(tmp_path: Path) -> None:
     earlier = tmp_path / "demo-output" / "run-1" / "receipt.pdf"
     earlier.parent.mkdir(parents=True)
@@ -133,14 +135,36 @@ def test_the_windowed_demo_takes_materials_and_a_question(tmp_path: Path, materi
         finish(demo)
 
 
-@posix_only
-@pytest.mark.slow
-def test_without_the_encoder_both_modes_say_how_to_add_the_tutor(tmp_path: Path, materials: str) -> None:
-    prefix = tmp_path / "venv"  # the encoder is installed per environment; this one borrows only the packages
+@pytest.fixture
+def python(tmp_path: Path) -> str:
+    """The Python of an environment that has the packages, but no encoder or sandbox."""
+    prefix = tmp_path / "venv"
     venv.create(prefix, symlinks=True)
     (packages,) = prefix.glob("lib/*/site-packages")
     (packages / "borrowed.pth").write_text(sysconfig.get_path("purelib"))
-    python = str(prefix / "bin" / "python")
+    return str(prefix / "bin" / "python")
+
+
+@posix_only
+def test_the_lesson_does_not_wait_for_the_download_and_survives_its_failure(
+    tmp_path: Path, python: str
+) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as hub:  # never answers
+        url = f"http://127.0.0.1:{hub.getsockname()[1]}"
+        with start(tmp_path, "--headless", "--download-encoder", python=python, HF_ENDPOINT=url) as demo:
+            read_until(demo, "received 18/20")
+            hub.close()
+            assert url in read_until(demo, "Could not download")
+            read_until(demo, "To add it later")
+            finish(demo)
+    assert not list(tmp_path.glob("venv/share/*/sandbox"))
+
+
+@posix_only
+@pytest.mark.slow
+def test_without_the_encoder_both_modes_say_how_to_add_the_tutor(
+    tmp_path: Path, materials: str, python: str
+) -> None:
     command = f"{python} -m lms_desktop tutor get"
     with start(tmp_path, "--headless", python=python) as demo:
         output, _ = finish(demo)

@@ -15,6 +15,7 @@ import psutil
 import pytest
 
 from lms_desktop.client import signin
+from lms_desktop.demo import encoder_download
 from lms_desktop.demo import school as demo
 from lms_desktop.demo.launcher import SEED_TASK, DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
@@ -102,3 +103,23 @@ def test_killed_key_derivation_is_explained_without_a_traceback(
     run.until(lambda: not launcher.tasks.is_running(SEED_TASK))
     assert "Close other programs" in launcher.banner.text()
     assert "Traceback" not in caplog.text
+
+
+def test_launcher_shows_the_progress_and_failure_of_the_download(
+    launcher: DemoLauncherWindow, run: Runner, monkeypatch, tmp_path: Path
+) -> None:
+    failed = tmp_path / "failed"
+    script = (
+        "import os, sys, time; print('40 %', flush=True)\n"
+        "while not os.path.exists(sys.argv[1]): time.sleep(0.05)\n"
+        "sys.exit('The disk is full.')"
+    )
+    monkeypatch.setattr(
+        encoder_download, "subprocess_command", lambda *_: [sys.executable, "-c", script, failed]
+    )
+    assert not launcher.tutor_banner.isVisible()
+    with launcher.school.encoder_download.in_background():
+        run.until(lambda: "after its download. 40 %" in launcher.tutor_banner.text())
+        run.until(find(launcher, "machine.A.open").isEnabled)
+        failed.touch()
+        run.until(lambda: "Restart the demo to add it. The disk is full." in launcher.tutor_banner.text())
