@@ -1,14 +1,16 @@
 """Set up LMS Desktop from a source folder, then run the demo or the tests.
 
-    python3 packaging/bootstrap.py demo [ARGS]        start a school on this computer
-    python3 packaging/bootstrap.py demo --model gpt2  also generate answers (or smollm2, smollm3)
-    python3 packaging/bootstrap.py test [ARGS]        run lint, type checks and the default test tier
-    python3 packaging/bootstrap.py test --all         add fault campaigns, installers, Wine and LLMs
-    python3 packaging/bootstrap.py explore [ARGS]     run `test` with a random seed, in random order
+    python3 packaging/bootstrap.py demo [ARGS]         start a school on this computer
+    python3 packaging/bootstrap.py demo --model gpt2   also generate answers (or smollm2, smollm3)
+    python3 packaging/bootstrap.py test [ARGS]         run lint, type checks and the quick test tier
+    python3 packaging/bootstrap.py test --integration  run the other process, cluster and UI tests
+    python3 packaging/bootstrap.py test --all          run both, plus campaigns, installers, Wine and LLMs
+    python3 packaging/bootstrap.py test --coverage     also measure coverage, with any tier
+    python3 packaging/bootstrap.py explore [ARGS]      run `test` with a random seed, in random order
 
-This script needs only the standard library. It installs missing system packages through apt, creates `.venv`
-with the versions in `constraints.txt`, downloads the tutor's encoder and builds the Python sandbox.
-Later runs skip finished steps.
+This script needs only the standard library. It installs missing system packages through apt and creates
+`.venv` with the versions in `constraints.txt`. The demo then downloads the tutor's encoder in the background
+and builds the Python sandbox on first use. Later runs skip finished steps and resume interrupted ones.
 The exit status is 0 on success, 1 if a check failed and 2 if the set-up failed.
 """
 
@@ -36,15 +38,15 @@ from subprocess import PIPE, STDOUT
 ROOT = Path(__file__).resolve().parent.parent
 VENV = ROOT / ".venv"
 INSTALL_MARKER = VENV / "installed.json"
-ENCODER_MARKER = VENV / "encoder.txt"
 LOG = VENV / "install.log"
 CONSTRAINTS = ROOT / "packaging" / "constraints.txt"
 MIN_PYTHON, MAX_PYTHON = (3, 11), (3, 13)
 TORCH_CPU_WHEELS = "https://download.pytorch.org/whl/cpu/torch/"
+PROGRAM = ("python", "-P", "-m", "lms_desktop")
 MEGABYTE = 1_000_000
 # Approximate sizes by extra; "" is the application. On Linux, PyPI's torch includes CUDA.
-DOWNLOAD_MB = {"": 395, "dev": 30, "tutor": 35, "gpu": 3_000, "served": 10}
-DISK_MB = {"": 2_100, "dev": 200, "tutor": 150, "gpu": 6_000, "served": 50}
+DOWNLOAD_MB = {"": 220, "dev": 30, "tutor": 35, "gpu": 3_000, "served": 10}
+DISK_MB = {"": 1_700, "dev": 200, "tutor": 150, "gpu": 6_000, "served": 50}
 FULL_TIER_PACKAGES = {
     # Real windows on a virtual display
     "xvfb": "/usr/bin/Xvfb",
@@ -77,11 +79,21 @@ CHECKS = {
 }
 # Tests spend about half of their time waiting for nodes, so four workers keep two cores busy.
 PARALLEL = ("-n", "4", "--dist", "worksteal")
-DEFAULT_TIER = {"tests (pytest)": (*PARALLEL, "-m", "not (slow or llm or installer or windows)")}
-FULL_TIER = {
-    "tests (pytest)": (*PARALLEL, "-m", "not (installer or windows)"),
-    "installers and Wine (pytest)": ("-m", "installer or windows"),  # one process: they all write to build/
+TIERS = {
+    "quick": {"quick tests (pytest)": (*PARALLEL, "--tier", "quick")},
+    "integration": {"integration tests (pytest)": (*PARALLEL, "--tier", "integration")},
+    "all": {
+        "tests (pytest)": (*PARALLEL, "-m", "not (installer or windows)"),
+        "installers and Wine (pytest)": ("-m", "installer or windows"),  # one process: all write to build/
+    },
 }
+"""The pytest runs of each tier. `tests/tiers.py` assigns the tests."""
+TIER_CONTENTS = {
+    "quick": "lint, types, unit tests and one process or UI test per feature",
+    "integration": "the other process, cluster and UI tests, restore and upgrade",
+    "all": "also fault campaigns, installers, Wine and language models",
+}
+COVERAGE = ("--cov", "--cov-report=term:skip-covered", "--cov-report=html")
 NO_TESTS_SELECTED = 5  # pytest's exit status
 
 # Patterns in pip's output, with an explanation for the user. The first match wins.
@@ -230,32 +242,13 @@ def torch_options(wheels_url: str = TORCH_CPU_WHEELS) -> tuple[str, ...]:
     return ("--find-links", wheels_url)
 
 
-def get_encoder() -> bool:
-    """Download the tutor's encoder unless it is installed, and return whether it is installed now."""
-    from lms_desktop.tutor.model_catalog import MINILM, MINILM_FOLDER
-
-    folder = VENV / MINILM_FOLDER.relative_to(sys.prefix)
-    if folder.is_dir() and ENCODER_MARKER.exists() and ENCODER_MARKER.read_text("utf-8") == MINILM.revision:
-        return True
-    print(f"Downloading the tutor's encoder ({MINILM.size / MEGABYTE:.0f} MB) from Hugging Face.", flush=True)
-    if run("python", "-P", "-m", "lms_desktop", "tutor", "get", MINILM.name):
-        return False
-    ENCODER_MARKER.write_text(MINILM.revision, "utf-8")
-    return True
-
-
 def require_encoder() -> None:
-    """Download the tutor's encoder, or raise SetupError."""
-    if not get_encoder():
+    """Download the tutor's encoder unless it is installed. Raises SetupError."""
+    if run(*PROGRAM, "tutor", "get", "minilm"):
         raise SetupError(
             "Tests and installers need the tutor's encoder. Check the connection to huggingface.co, or set "
             "HF_ENDPOINT to a mirror, and run this again. The demo works without it."
         )
-
-
-def prepare_sandbox() -> None:
-    """Build the Python sandbox unless it exists. After a failure, the app tries again when it is needed."""
-    run("python", "-P", "-m", "lms_desktop", "autograde", "--prepare")
 
 
 def pip_install(*arguments: str) -> None:
@@ -264,7 +257,7 @@ def pip_install(*arguments: str) -> None:
     progress = Progress()
     with LOG.open("a", encoding="utf-8") as log:
         pip = subprocess.Popen(
-            [*command, "--progress-bar", "off", *arguments],
+            [*command, "--progress-bar", "off", "--no-compile", *arguments],  # few modules are ever imported
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
@@ -327,7 +320,7 @@ class Progress:
 def set_up(extras: frozenset[str], *, full_tier: bool = False) -> None:
     """Install missing system packages, then the project and `extras` into `.venv`. Raises SetupError."""
     check_python(sys.version_info[:2], sys.executable, shutil.which)
-    sys.path.append(str(ROOT))  # for the project's lists of libraries and models
+    sys.path.append(str(ROOT))  # for the project's list of system libraries
     if packages := missing_system_packages(full_tier=full_tier):
         purpose = "Qt and the full test tier" if full_tier else "its Qt user interface"
         print(f"LMS Desktop needs these system packages for {purpose}: {' '.join(packages)}", flush=True)
@@ -356,44 +349,46 @@ def demo_extras(arguments: list[str]) -> frozenset[str]:
 
 def demo(arguments: list[str]) -> int:
     set_up(demo_extras(arguments))
-    if not get_encoder():
-        print(
-            "Starting without the tutor. To add it later, run this command again when huggingface.co is "
-            "reachable, or set HF_ENDPOINT to a mirror.",
-            flush=True,
-        )
-    prepare_sandbox()
-    return run("python", "-P", "-m", "lms_desktop", "demo", *arguments)
+    run("python", str(ROOT / "packaging" / "strings.py"), "--compile")
+    return run(*PROGRAM, "demo", "--download-encoder", *arguments)
 
 
-def test(arguments: list[str], *, full_tier: bool) -> int:
-    """Run every check, even after one has failed, and list the failures at the end."""
-    set_up(frozenset({"dev", "gpu", "served"} if full_tier else {"dev"}), full_tier=full_tier)
+def test(arguments: list[str], tier: str) -> int:
+    """Run every check of a tier, even after one has failed. Then list the other tiers and the failures."""
+    set_up(frozenset({"dev", "gpu", "served"} if tier == "all" else {"dev"}), full_tier=tier == "all")
     require_encoder()
-    prepare_sandbox()
-    if full_tier:
+    if tier == "all":
         print("The full tier also downloads Wine, Windows wheels and a language model (about 1 GB) once.")
-    checks = {name: start_check(*command) for name, command in CHECKS.items()}
-    statuses = {}
-    for name, options in (FULL_TIER if full_tier else DEFAULT_TIER).items():
+    checks = {name: start_check(*command) for name, command in CHECKS.items() if tier != "integration"}
+    statuses = {"Python sandbox": 1} if run(*PROGRAM, "autograde", "--prepare") else {}
+    for number, (name, options) in enumerate(TIERS[tier].items()):
         print(f"\n== {name}", flush=True)
-        statuses[name] = run("pytest", *options, *arguments, folder=ROOT)
+        append = ["--cov-append"] if number else []
+        statuses[name] = run("pytest", *options, *append, *arguments, folder=ROOT)
     # `arguments` may leave one stage without tests, but not all of them.
     accepted = (0, NO_TESTS_SELECTED) if arguments and 0 in statuses.values() else (0,)
     failed = [name for name, status in statuses.items() if status not in accepted]
     failed += [name for name, check in checks.items() if not has_passed(name, check)]
+    if tier != "all":
+        print("\nLeft out of this run:")
+        for other, contents in TIER_CONTENTS.items():
+            if other != tier:
+                print(f"  {tier_command(other):<52}{contents}")
     if failed:
         print(f"\nFailed: {', '.join(failed)}")
     return 1 if failed else 0
 
 
-def explore(arguments: list[str], *, full_tier: bool) -> int:
+def tier_command(tier: str) -> str:
+    return "python3 packaging/bootstrap.py test" + ("" if tier == "quick" else f" --{tier}")
+
+
+def explore(arguments: list[str], tier: str) -> int:
     """Run the tests with a new seed and order, and print the command that repeats the run."""
     seed = random.randrange(1 << 30)
     arguments = [f"--seed={seed}", f"--random-order-seed={seed}", "--random-order-bucket=global", *arguments]
-    status = test(arguments, full_tier=full_tier)
-    command = ["python3", "packaging/bootstrap.py", "test", *(["--all"] if full_tier else []), *arguments]
-    print(f"\nTo repeat this run: {shlex.join(command)}")
+    status = test(arguments, tier)
+    print(f"\nTo repeat this run: {tier_command(tier)} {shlex.join(arguments)}")
     return status
 
 
@@ -440,15 +435,23 @@ def main(arguments: list[str]) -> int:
         "demo", add_help=False, help="run a demo school; further arguments go to `lms-desktop demo`"
     )
     for name, summary in (("test", "run the checks"), ("explore", "run them with a random seed and order")):
-        testing = subparsers.add_parser(name, help=f"{summary}; further arguments go to pytest")
+        testing = subparsers.add_parser(
+            name, help=f"{summary}; further arguments go to pytest", allow_abbrev=False
+        )
+        tiers = testing.add_mutually_exclusive_group()
+        for tier in ("integration", "all"):
+            tiers.add_argument(
+                f"--{tier}", dest="tier", action="store_const", const=tier, help=TIER_CONTENTS[tier]
+            )
         testing.add_argument(
-            "--all", action="store_true", help="add fault campaigns, installers, Wine and language models"
+            "--coverage", action="store_true", help="report coverage, also in build/coverage"
         )
     options, rest = parser.parse_known_args(arguments)
     try:
         if options.command == "demo":
             return demo(rest)
-        return (test if options.command == "test" else explore)(rest, full_tier=options.all)
+        rest = [*COVERAGE, *rest] if options.coverage else rest
+        return (test if options.command == "test" else explore)(rest, options.tier or "quick")
     except SetupError as error:
         print(error, file=sys.stderr)
         return 2

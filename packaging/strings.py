@@ -2,6 +2,7 @@
 
     python packaging/strings.py            update `resources/translations`
     python packaging/strings.py --check    only report stale, missing or invalid translations
+    python packaging/strings.py --compile  only compile the catalogues that changed
 
 Exits with 1 if a language is incomplete. Translators edit `messages.po` between runs.
 """
@@ -133,7 +134,12 @@ def _mnemonics(text: str) -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(description="Update the translation catalogues.")
     parser.add_argument("--check", action="store_true", help="report problems without changing files")
-    if not parser.parse_args().check:
+    parser.add_argument("--compile", action="store_true", help="only compile the catalogues that changed")
+    options = parser.parse_args()
+    if options.compile:
+        compile_catalogues()
+        return 0
+    if not options.check:
         update()
     errors = list(problems())
     print("\n".join(errors) if errors else f"All {len(extracted())} strings are translated.")

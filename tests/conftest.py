@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 import strings
@@ -19,6 +20,7 @@ from lms_desktop.views import load_qt
 from tests.support.fast_kdf import derive_cached, derive_quickly, use_kdf
 from tests.support.fork_server import ForkedPopen
 from tests.support.templates import Templates
+from tests.tiers import may_have_quick_tests, tier_of
 
 gc.set_threshold(50_000)  # imports allocate many objects but little garbage
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
@@ -46,6 +48,7 @@ DEFAULT_SEED = 1
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--rewrite", action="store_true", help="regenerate the files of expected results")
+    parser.addoption("--tier", choices=("quick", "integration"), help="run one tier; see tests/tiers.py")
     parser.addoption("--seed", type=int, help="replace the fixed seed of randomised tests and Hypothesis")
 
 
@@ -75,6 +78,19 @@ def seed(pytestconfig: pytest.Config) -> int:
     """The seed for randomised tests. It is fixed unless `--seed` is given."""
     override: int | None = pytestconfig.getoption("seed")
     return DEFAULT_SEED if override is None else override
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    if config.getoption("tier") == "quick" and collection_path.match("test_*.py"):
+        return not may_have_quick_tests(collection_path) or None
+    return None
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if wanted := config.getoption("tier"):
+        tiers = {item: tier_of(item.path, {marker.name for marker in item.iter_markers()}) for item in items}
+        config.hook.pytest_deselected(items=[item for item in items if tiers[item] != wanted])
+        items[:] = [item for item in items if tiers[item] == wanted]
 
 
 def pytest_collection_finish() -> None:

@@ -187,7 +187,7 @@ def test_requirements_exclude_pyside_6_12_on_python_3_11() -> None:
     on_3_11 = [
         requirement
         for requirement in requirements
-        if requirement.name == "PySide6"
+        if requirement.name == "PySide6-Essentials"
         and (not requirement.marker or requirement.marker.evaluate({"python_version": "3.11"}))
     ]
     assert on_3_11, "PySide6 is required on Python 3.11"

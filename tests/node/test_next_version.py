@@ -14,8 +14,6 @@ from lms_desktop.school.outcomes import Outcome
 from tests.node.next_version import NEXT, VERSION, NewSchoolEdit, Note
 from tests.node.processes import NodeProcess, ProcessCluster, process_cluster, until
 
-pytestmark = pytest.mark.slow
-
 
 def update(process: NodeProcess) -> None:
     """Install the next version on a machine."""

@@ -43,12 +43,6 @@ def build_editable(folder, config_settings=None, metadata_directory=None):
 """
 MAIN = """
 import os, signal, sys, time
-if sys.argv[1] == "tutor":
-    from lms_desktop.tutor.model_catalog import MINILM_FOLDER
-    MINILM_FOLDER.mkdir(parents=True, exist_ok=True)
-    sys.exit("HUB_IS_DOWN" in os.environ)
-if sys.argv[1:] == ["autograde", "--prepare"]:
-    sys.exit("no sandbox")
 if "--terminate-parent" in sys.argv:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("cleaned up"))
     os.kill(os.getppid(), signal.SIGTERM)
@@ -80,9 +74,7 @@ def project(tmp_path: Path) -> Path:
         "lms_desktop/__init__.py": "",
         "lms_desktop/__main__.py": MAIN,
         "lms_desktop/system/qt_libraries.py": "def missing_packages(): return []",
-        "lms_desktop/tutor/model_catalog.py": (ROOT / "lms_desktop/tutor/model_catalog.py").read_text(
-            "utf-8"
-        ),
+        "packaging/strings.py": "",
     }.items():
         file = folder / name
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -225,34 +217,26 @@ def test_the_modules_that_the_script_imports_need_only_the_standard_library() ->
     subprocess.run([sys.executable, "-S", "-c", "\n".join(imports)], cwd=ROOT, check=True)
 
 
-def test_demo_starts_without_the_hub_and_reruns_only_missing_steps(
-    project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("HUB_IS_DOWN", "1")
-    offline = run(project, "demo")
-    assert re.search(r"Installing Python packages .* \d+ MB", offline.stdout)
-    assert "To add it later" in offline.stdout
-    assert "ran ['demo']" in offline.stdout
-    assert "no sandbox" in offline.stderr
-
-    monkeypatch.delenv("HUB_IS_DOWN")
-    online = run(project, "demo")
-    assert online.stdout.startswith("Downloading the tutor's encoder (485 MB)")
-    assert "To add it later" not in online.stdout
+def test_demo_starts_without_the_hub_and_reruns_only_missing_steps(project: Path, tmp_path: Path) -> None:
+    first = run(project, "demo")
+    assert re.search(r"Installing Python packages .* \d+ MB", first.stdout)
+    assert re.findall(r"ran \['(\w+)", first.stdout) == ["demo"], "the encoder and sandbox must not delay it"
 
     again = run(project, "demo", "--keep", "here", cwd=tmp_path)
-    assert again.stdout == f"ran ['demo', '--keep', 'here'] in {tmp_path.resolve()}\n"
+    assert again.stdout == f"ran ['demo', '--download-encoder', '--keep', 'here'] in {tmp_path.resolve()}\n"
     assert again.returncode == 7
 
-    shutil.rmtree(project / ".venv" / "share")
-    assert run(project, "demo").stdout.startswith("Downloading the tutor's encoder")
+    (project / ".venv" / "installed.json").unlink()  # as after an interrupted installation
+    resumed = run(project, "demo")
+    assert resumed.stdout.startswith("Installing Python packages")
+    assert resumed.returncode == 7
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="needs SIGTERM")
 def test_terminating_the_script_stops_the_demo(project: Path) -> None:
     result = run(project, "demo", "--terminate-parent")
-    assert (result.returncode, result.stderr) == (143, "no sandbox\ncleaned up\n")
+    assert (result.returncode, result.stderr) == (143, "cleaned up\n")
 
 
 @pytest.mark.slow

@@ -29,6 +29,7 @@ class Cases(unittest.TestCase):
 NAMES = [f"test_a.py::{name}" for name in ("test_double[1]", "test_double[2]", "Cases::test_more")]
 
 
+@pytest.mark.smoke
 def test_unit_tests_each_get_a_result(sandbox: Sandbox, subtests: pytest.Subtests) -> None:
     case = CodeTest(CaseKind.UNIT, "test_a.py", UNIT_TESTS, points=300)
     autograder = Autograder(sandbox, [case], limits=RunLimits(fuel=2 * 10**9))

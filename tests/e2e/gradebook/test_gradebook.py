@@ -69,6 +69,7 @@ async def set_scheme(room: Classroom, scheme: GradingScheme) -> None:
     await settings.save_scheme(room.instructor, course=room.course, scheme=scheme, replaces=None)
 
 
+@pytest.mark.smoke
 def test_late_missing_and_exempt_work(classroom: Classroom, tmp_path: Path) -> None:
     async def scenario() -> None:
         mia, instructor = classroom.students[0], classroom.instructor
@@ -186,7 +187,6 @@ def test_records_follow_a_first_sign_in_a_key_reset_a_copy_and_an_erasure(classr
     asyncio.run(scenario())
 
 
-@pytest.mark.slow
 def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) -> None:
     async def scenario() -> None:
         async with abandoned_history(classroom):

@@ -234,7 +234,6 @@ async def assert_restored(room: Classroom, student: Session) -> None:
     assert [mark.text for mark in await load_released_annotations(student, **key(room))] == ["Final"]
 
 
-@pytest.mark.slow
 def test_records_are_restored_from_a_backup_on_a_new_machine(classroom: Classroom, tmp_path: Path) -> None:
     passphrases = {person.username: person.passphrase for person in classroom.school.people}
     (share := tmp_path / "share").mkdir()
@@ -269,7 +268,6 @@ def test_records_are_restored_from_a_backup_on_a_new_machine(classroom: Classroo
         machine.close()
 
 
-@pytest.mark.slow
 def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) -> None:
     async def restore(username: str) -> Session:
         session = await session_at(classroom.school, classroom.school.nodes[0], username)

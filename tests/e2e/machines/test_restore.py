@@ -42,8 +42,6 @@ from tests.e2e.lab import (
 )
 from tests.e2e.recovery_kit import read_recovery_key
 
-pytestmark = pytest.mark.slow
-
 
 async def back_up(session: Session, folder: Path) -> CompletedBackup:
     """Configure the folder, start a backup and wait until it is verified."""

@@ -56,7 +56,6 @@ async def drain_outbox(session: Session) -> None:
     await eventually(is_drained)
 
 
-@pytest.mark.slow
 def test_backup_restores_submitted_and_open_attempts(
     classroom: Classroom, tmp_path: Path, drawing: Path
 ) -> None:

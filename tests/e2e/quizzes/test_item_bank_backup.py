@@ -3,7 +3,6 @@
 import asyncio
 from pathlib import Path
 
-import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.items import item_image
@@ -17,7 +16,6 @@ from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.quiz_items import ITEMS
 
 
-@pytest.mark.slow
 def test_questions_and_images_are_restored_on_a_new_machine(classroom: Classroom, tmp_path: Path) -> None:
     image = item_image(bytes(100_000), ".png")
     items = [ITEMS["numeric"], replace(ITEMS["essay"], text=f"![]({image.name})", images=(image,))]

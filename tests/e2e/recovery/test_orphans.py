@@ -217,7 +217,6 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
     }
 
 
-@pytest.mark.slow
 def test_work_on_reimaged_storage_nodes_is_restored_from_a_node_that_never_saw_it(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with temporary_classroom(tmp_path, ("A", "B", "C"), students=2) as classroom:

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.school.courses.courses import list_members
@@ -26,6 +28,7 @@ def open_roster(actor: Actor, path: Path, text: str) -> None:
     actor.settle()
 
 
+@pytest.mark.smoke
 def test_imported_class_is_enrolled_and_leavers_need_confirmation(open_app, tmp_path: Path) -> None:
     ines, path = open_app("A").sign_in("ines"), tmp_path / "7b.csv"
     session, roster = ines.window.session, "First name,Last name,Email,House\nNils,Holm,nils@x.org,7B\n"

@@ -1,5 +1,6 @@
 """The lifecycle of a draft assignment in the UI."""
 
+import pytest
 from PySide6.QtCore import QDateTime, QTimeZone
 
 from lms_desktop.client.courses import course as courses_api
@@ -14,6 +15,7 @@ def trigger_menu_item(actor: Actor, button_name: str, text: str) -> None:
     next(entry for entry in entries if entry.text().replace("&", "") == text).trigger()
 
 
+@pytest.mark.smoke
 def test_draft_can_be_saved_scheduled_published_and_unpublished(open_app) -> None:
     omar: Actor = open_app("C").sign_in("omar")
     course_id = omar.run(

@@ -67,6 +67,7 @@ def badge(actor: Actor, name: str) -> int:
     return int(mark.text()) if mark.isVisible() else 0
 
 
+@pytest.mark.smoke
 def test_private_reply_notifies_student_who_can_read_and_follow_up(
     mia: Actor, omar: Actor, tmp_path: Path
 ) -> None:

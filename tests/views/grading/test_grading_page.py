@@ -153,6 +153,7 @@ def submitted_rows(actor: Actor) -> list[grades.GradingRow]:
     return [row for row in actor.page.list.rows.rows if row.current_version is not None]
 
 
+@pytest.mark.smoke
 def test_draft_autosaves_once_per_typing_pause(grader: Actor, scenario: GradingScenario) -> None:
     first = submitted_rows(grader)[0]
     select_student(grader, first)

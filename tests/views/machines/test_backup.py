@@ -12,8 +12,6 @@ from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.runner import Runner
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 def single_node_school(run: Runner, tmp_path: Path) -> Iterator[DemoSchool]:

@@ -34,6 +34,7 @@ def press_dialog_keys(actor: Actor, dialog: str, sequence: str) -> None:
     QTest.keySequence(widget.focusWidget() or widget, sequence)
 
 
+@pytest.mark.smoke
 def test_sole_administrator_sees_warning(ines: Actor) -> None:
     ines.wait_for_text("You are the only administrator.")
 

@@ -64,6 +64,7 @@ def autograde(grader: Actor, assignment: int) -> list[int | None]:
     return [row.latest_grade and row.latest_grade.points for row in roster.rows if row.versions]
 
 
+@pytest.mark.smoke
 def test_tests_are_autosaved_validated_and_added_to_the_rubric(grader: Actor, tmp_path) -> None:
     grader.choose_menu_item("grading.more", "grading.more.tests")
     grader.type("suite.text", "2")

@@ -19,6 +19,7 @@ def start_working(actor: Actor, assignment: int) -> Path:
     return actor.page.workspace_panel.workspace.folder.path
 
 
+@pytest.mark.smoke
 def test_work_follows_the_student_and_is_submitted_in_one_click(
     open_app: OpenApp, tmp_path: Path, opened: list[Path]
 ) -> None:
