@@ -133,6 +133,19 @@ def test_renames_and_deletes_go_through_the_filesystem_module() -> None:
     assert not [location for module in MODULES if module != wrapper for location in direct_file_moves(module)]
 
 
+@pytest.mark.parametrize(
+    ("pattern", "owner"),
+    [
+        (r"\bos\.f(data)?sync\b", "system/filesystem.py"),
+        (r"\.(setrlimit|prlimit|rlimit|nice|cpu_times)\(", "system/limited_process.py"),
+    ],
+    ids=["fsync", "process limits"],
+)
+def test_system_calls_have_one_wrapper(pattern: str, owner: str) -> None:
+    callers = [path_in_package(module) for module in MODULES if re.search(pattern, module.read_text("utf-8"))]
+    assert callers == [owner]
+
+
 def test_features_have_the_same_folder_name_in_every_layer() -> None:
     def packages(folder: Path) -> set[str]:
         return {path.parent.name for path in folder.glob("*/__init__.py")}

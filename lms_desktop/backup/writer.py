@@ -287,8 +287,7 @@ def _write_file(path: Path, data: bytes, *, read_back: bool = False) -> None:
     try:
         with temporary.open("xb") as file:
             file.write(data)
-            file.flush()
-            os.fsync(file.fileno())
+            filesystem.fsync(file)
             _drop_page_cache(file.fileno())
         if read_back and filesystem.read(temporary) != data:
             raise CorruptBackupError(

@@ -25,7 +25,6 @@ from pathlib import Path
 from typing import Any, Final
 
 import msgspec
-import psutil
 
 from lms_desktop import config
 from lms_desktop.backup import folder as folders
@@ -47,6 +46,7 @@ from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.node.recovery.archive import permit_rejoin
 from lms_desktop.protocol.local import BackupContents, BackupInfo, CompletedBackup, Rebuild
 from lms_desktop.protocol.peers import BackupRecord
+from lms_desktop.system.limited_process import lower_priority
 from lms_desktop.system.subprocesses import (
     NO_WINDOW,
     drop_privileges,
@@ -59,7 +59,6 @@ from lms_desktop.wire import InvalidDataError
 
 POLL_INTERVAL_S: Final = 0.2
 JOIN_TIMEOUT_S: Final = 120.0
-LOW_PRIORITY: Final = 10
 JOURNAL_FILE: Final = "backup.journal"
 BACKUP_UMASK: Final = 0o022
 """Backups are encrypted, and must be readable by a different account on another computer."""
@@ -70,7 +69,7 @@ def main(arguments: Sequence[str]) -> int:
     if "--lines" not in arguments:
         set_language_from_environment()
     options = _parse_arguments(arguments)
-    _lower_priority(options.lines)
+    _run_in_background(options.lines)
     progress = _json_progress if options.lines else _terminal_progress
     try:
         if not options.lines:  # a subprocess of the node already runs as the node's user
@@ -449,9 +448,8 @@ _terminal_progress = _ThrottledProgress(_print_progress)
 _json_progress = _ThrottledProgress(lambda done, total: _write_json_line({"done": done, "total": total}))
 
 
-def _lower_priority(is_subprocess: bool) -> None:
+def _run_in_background(is_subprocess: bool) -> None:
     """Lower the CPU priority. A subprocess of the node also exits when the node does."""
-    process = psutil.Process()
-    process.nice(getattr(psutil, "BELOW_NORMAL_PRIORITY_CLASS", LOW_PRIORITY))
+    lower_priority()
     if is_subprocess:
         exit_with_parent(1)

@@ -6,7 +6,6 @@ folder reveals neither names nor contents.
 
 import asyncio
 import contextlib
-import os
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -86,14 +85,9 @@ class DraftStore:
                 hint=_("Shorten it or copy it into a file."),
             )
         path = self._path(name)
-        partial = path.with_suffix(".part")
         try:
             self._folder.mkdir(parents=True, exist_ok=True)
-            with partial.open("wb") as file:
-                file.write(ciphertext)
-                file.flush()
-                os.fsync(file.fileno())
-            filesystem.replace(partial, path)
+            filesystem.write_atomically(path, ciphertext)
         except OSError as error:
             raise FileWriteError(
                 _("Your draft could not be saved: {strerror}.").format(strerror=error.strerror or error),

@@ -24,10 +24,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-import psutil
-
 from lms_desktop.documents.text.layout import TEXT_ATTACHMENT
 from lms_desktop.formats.file_types import FileType, file_type
+from lms_desktop.system.limited_process import limit_this_process, lower_priority
 from lms_desktop.system.subprocesses import exit_with_parent
 
 if TYPE_CHECKING:
@@ -35,7 +34,6 @@ if TYPE_CHECKING:
 
 MEMORY_LIMIT_BYTES: Final = 1 << 30  # address space
 TIME_LIMIT_S: Final = 60
-OCR_NICENESS: Final = 10
 MAX_PAGES: Final = 5_000
 MAX_PAGE_CHARS: Final = 200_000
 
@@ -63,10 +61,10 @@ def main(_arguments: Sequence[str] = ()) -> int:
     os.environ["OPENBLAS_NUM_THREADS"] = "1"  # openpyxl imports numpy, whose threads use up the address space
     request = json.loads(sys.stdin.buffer.readline())
     if request["engine"] == "tesseract":  # the parent enforces a per-page timeout
-        _set_resource_limits(None)
-        psutil.Process().nice(getattr(psutil, "BELOW_NORMAL_PRIORITY_CLASS", OCR_NICENESS))
+        limit_this_process(MEMORY_LIMIT_BYTES, None)
+        lower_priority()
     else:
-        _set_resource_limits()
+        limit_this_process(MEMORY_LIMIT_BYTES, TIME_LIMIT_S)
     exit_with_parent(1)  # a malicious file could otherwise keep an orphaned process busy
     try:
         for line in _extract(Path(request["path"]), request["engine"], frozenset(request["skip"])):
@@ -277,19 +275,3 @@ def _open_image_renderer(path: Path) -> tuple[int, PageRenderer]:
 
 
 _ENGINES: Final = {"pdfium": _open_with_pdfium, "pypdf": _open_with_pypdf, "tesseract": _open_with_tesseract}
-
-
-def _set_resource_limits(seconds: int | None = TIME_LIMIT_S) -> None:
-    """Apply POSIX resource limits. The parent also monitors memory and time, on all platforms."""
-    try:
-        import resource
-    except ImportError:  # Windows
-        return
-    for kind, limit in (
-        (resource.RLIMIT_AS, MEMORY_LIMIT_BYTES),
-        (resource.RLIMIT_CPU, seconds),
-        (resource.RLIMIT_CORE, 0),
-        (resource.RLIMIT_FSIZE, 0),
-    ):
-        if limit is not None:
-            resource.setrlimit(kind, (limit, limit))

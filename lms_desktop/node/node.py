@@ -18,7 +18,7 @@ from lms_desktop.node.cluster_member import ClusterMember
 from lms_desktop.node.errors import ClusterMismatchError, NodeError, PeerError, RequestRejectedError
 from lms_desktop.node.machine.alarms import make_alarm
 from lms_desktop.node.machine.boots import BootRegistry
-from lms_desktop.node.machine.data_dir import DataDirectory, write_atomically
+from lms_desktop.node.machine.data_dir import DataDirectory
 from lms_desktop.node.machine.lifecycle import InvalidMachineStateError, Lifecycle, MachineState
 from lms_desktop.node.membership import guest
 from lms_desktop.node.membership.join import (
@@ -52,6 +52,7 @@ from lms_desktop.protocol.local import PROTOCOLS, ActiveAlarm, NodeStatus, Statu
 from lms_desktop.protocol.peers import PeerObservation
 from lms_desktop.school import rules
 from lms_desktop.school.people.people import Role, active_signing_key
+from lms_desktop.system import filesystem
 from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
 from lms_desktop.trust.envelope import ZERO_HASH, Envelope, encode_payload
 from lms_desktop.trust.genesis import FIRST_MACHINE, FirstMachine, Genesis
@@ -342,7 +343,7 @@ class Node:
             return
         self.lifecycle.transition_to(MachineState.JOINING)  # Raises before anything is written.
         if provisioning.guest:  # A guest needs the file again on every boot.
-            write_atomically(self._folder / PROVISIONING_FILE, request.file, 0o600)
+            filesystem.write_atomically(self._folder / PROVISIONING_FILE, request.file, 0o600)
             self._provisioning = provisioning
         self._start_joining(JoinCredentials.from_provisioning(provisioning), guest=provisioning.guest)
 
@@ -354,7 +355,7 @@ class Node:
                 location=str(self._folder),
                 hint=translatable("Run “lms-desktop admin join FILE” as an administrator of this computer."),
             )
-        write_atomically(self._folder / PROVISIONING_FILE, provisioning, 0o600)
+        filesystem.write_atomically(self._folder / PROVISIONING_FILE, provisioning, 0o600)
         schedule_rejoin(self._folder)
         self.lifecycle.restart()
 

@@ -12,6 +12,7 @@ from wasmtime import Config, Engine
 from wasmtime.component import Component
 
 from lms_desktop.resources import resource
+from lms_desktop.system import filesystem
 
 GUEST_PACKAGES = ("pytest", "_pytest", "py", "pluggy", "iniconfig", "packaging", "pygments")
 _NEEDED_LEXERS = {"__init__.py", "_mapping.py", "diff.py", "python.py"}
@@ -36,7 +37,7 @@ def build_main() -> int:
         else:
             output.write_bytes(Component.from_file(create_engine(output.stem), str(snapshot)).serialize())
         with output.open("r+b") as file:
-            os.fsync(file.fileno())
+            filesystem.fsync(file)
     except Exception as error:
         print(error)
         return 1

@@ -1,4 +1,4 @@
-"""File operations that retry on transient Windows sharing violations.
+"""Durable writes, and file operations that retry on transient Windows sharing violations.
 
 Windows cannot rename, delete or open a file while a virus scanner or backup program has it open. These
 functions retry for up to `RETRY_TIMEOUT_S`, then raise the OSError. On other platforms they never retry.
@@ -8,10 +8,13 @@ import asyncio
 import errno
 import os
 import shutil
+import stat
 import time
+import zlib
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
-from typing import ParamSpec, TypeVar
+from typing import IO, ParamSpec, TypeVar
 
 RETRY_TIMEOUT_S = 1.0
 """Matches SQLite's retry period on Windows (`winIoerrRetry`)."""
@@ -20,6 +23,8 @@ EVENT_LOOP_RETRY_TIMEOUT_S = 0.25
 INITIAL_DELAY_S = 0.001
 LOCKED_ERRNOS = frozenset({errno.EACCES, errno.ENOTEMPTY})
 """Reported for a file that is open or pending deletion, and for a folder that contains one."""
+NO_DIRECTORY_FSYNC_ERRNOS = frozenset({errno.EACCES, errno.EPERM, errno.EBADF, errno.EINVAL, errno.ENOTSUP})
+"""Windows cannot open a directory, and some network file systems cannot fsync one."""
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -48,6 +53,54 @@ def remove_folder(path: Path, *, ignore_errors: bool = False) -> None:
 def read(path: Path) -> bytes:
     """Read a whole file, retrying while it is locked."""
     return retry_if_locked(path.read_bytes)
+
+
+def fsync(file: IO[bytes]) -> None:
+    """Flush a file's buffer and wait until its contents are on the disk. It must be open for writing."""
+    file.flush()
+    os.fsync(file.fileno())
+
+
+def fsync_directory(path: Path) -> None:
+    """Make the creation, renaming and deletion of a directory's entries durable, where that is supported."""
+    try:
+        descriptor = os.open(path, os.O_RDONLY)
+        try:
+            os.fsync(descriptor)
+        finally:
+            os.close(descriptor)
+    except OSError as error:
+        if error.errno not in NO_DIRECTORY_FSYNC_ERRNOS:
+            raise
+
+
+def write_atomically(path: Path, data: bytes, mode: int = 0o600) -> None:
+    """Durably replace a file. After a crash or an OSError it has either the old or the new contents.
+
+    Args:
+        path: The file to create or replace. Calls for the same path must not overlap.
+        data: The new contents.
+        mode: POSIX permission bits. On Windows, a world-readable mode grants everyone read access.
+    """
+    # Short, because `path` may be at the length limit. Not random, so that crashes leave at most one file.
+    temp_path = path.with_name(f".lms-{zlib.crc32(os.fsencode(path.name)):08x}.new")
+    remove(temp_path, missing_ok=True)
+    try:
+        with open(temp_path, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as file:
+            file.write(data)
+            fsync(file)
+        if mode & ~temp_path.stat().st_mode:  # Undo the umask. FAT refuses even a needless chmod.
+            temp_path.chmod(mode)
+        if os.name == "nt" and mode & stat.S_IROTH:
+            from lms_desktop.system.windows import acl
+
+            acl.grant_read_to_users(temp_path)
+        replace(temp_path, path)
+    except BaseException:
+        with suppress(OSError):
+            remove(temp_path)
+        raise
+    fsync_directory(path.parent)
 
 
 def retry_if_locked(operation: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:

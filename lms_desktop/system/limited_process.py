@@ -1,13 +1,14 @@
 """Run subprocesses that parse untrusted files under CPU time and memory limits."""
 
 import subprocess
+import sys
 import threading
 import time
 import weakref
 from contextlib import suppress
 from dataclasses import dataclass
 from queue import Empty, SimpleQueue
-from typing import IO
+from typing import IO, Literal
 
 import psutil
 
@@ -16,6 +17,7 @@ from lms_desktop.system.subprocesses import start_limited_subprocess
 
 WALL_CLOCK_FACTOR = 10
 """The wall-clock limit as a multiple of the CPU limit. Allows for a busy computer or a slow disk."""
+BACKGROUND_NICENESS = 10
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +35,54 @@ class ResourceLimitError(Exception):
 
 class ProcessCancelledError(Exception):
     """The subprocess was killed because the caller cancelled."""
+
+
+class ResourceMonitor:
+    """Checks a subprocess against its limits. Time counts from the creation of the monitor."""
+
+    def __init__(
+        self, pid: int, limits: ResourceLimits, wall_clock_factor: float = WALL_CLOCK_FACTOR
+    ) -> None:
+        self._pid = pid
+        self._limits = limits
+        self._cpu_start = _cpu_seconds(pid)  # Under Wine, a new process starts with its parent's CPU time.
+        self._deadline = time.monotonic() + wall_clock_factor * limits.seconds
+
+    def exceeded_limit(self, *descendants: psutil.Process) -> Literal["time", "memory", ""]:
+        """Return the limit that the subprocess or one of `descendants` has exceeded, if any."""
+        for pid in (self._pid, *(child.pid for child in descendants)):
+            if (
+                time.monotonic() > self._deadline
+                or _cpu_seconds(pid) - self._cpu_start > self._limits.seconds
+            ):
+                return "time"
+            with suppress(psutil.Error):
+                if psutil.Process(pid).memory_info().rss > self._limits.memory:
+                    return "memory"
+        return ""
+
+
+def limit_this_process(memory: int, cpu_seconds: int | None) -> None:
+    """Have the kernel limit this process's address space (bytes) and CPU time, and forbid writing to files.
+
+    Does nothing on Windows, where the parent's job object limits memory.
+    """
+    if sys.platform != "win32":
+        import resource
+
+        for kind, limit in (
+            (resource.RLIMIT_AS, memory),
+            (resource.RLIMIT_CPU, cpu_seconds),
+            (resource.RLIMIT_CORE, 0),
+            (resource.RLIMIT_FSIZE, 0),
+        ):
+            if limit is not None:
+                resource.setrlimit(kind, (limit, limit))
+
+
+def lower_priority() -> None:
+    """Give this process a lower CPU priority than interactive programs."""
+    psutil.Process().nice(getattr(psutil, "BELOW_NORMAL_PRIORITY_CLASS", BACKGROUND_NICENESS))
 
 
 def run_limited(
@@ -53,8 +103,7 @@ def run_limited(
         # Write from a thread, because `communicate` does not resume writing its input after a timeout.
         threading.Thread(target=_write, args=(process.stdin, request), name="request", daemon=True).start()
         process.stdin = None
-        cpu_start = _cpu_seconds(process.pid)  # Not zero under Wine, which reports the caller's CPU time.
-        deadline = time.monotonic() + WALL_CLOCK_FACTOR * limits.seconds
+        monitor = ResourceMonitor(process.pid, limits)
         while True:
             with suppress(subprocess.TimeoutExpired):
                 return process.communicate(timeout=limits.poll_s)[0]
@@ -63,10 +112,7 @@ def run_limited(
             descendants = _descendants(process.pid)
             if is_cancelled:
                 error = ProcessCancelledError
-            elif time.monotonic() > deadline or any(
-                _exceeds_limits(pid, limits, cpu_start)
-                for pid in (process.pid, *(child.pid for child in descendants))
-            ):
+            elif monitor.exceeded_limit(*descendants):
                 error = ResourceLimitError
             if error is not None:
                 process.kill()
@@ -123,8 +169,7 @@ class LimitedProcess:
         Raises:
             ResourceLimitError: The subprocess exceeded its limits or exited.
         """
-        cpu_start = _cpu_seconds(self._process.pid)
-        deadline = time.monotonic() + WALL_CLOCK_FACTOR * self._limits.seconds
+        monitor = ResourceMonitor(self._process.pid, self._limits)
         try:
             self._process.stdin.write(len(request).to_bytes(LENGTH_PREFIX_BYTES))  # type: ignore[union-attr]
             self._process.stdin.write(request)  # type: ignore[union-attr]
@@ -137,7 +182,7 @@ class LimitedProcess:
                 if response:
                     return response
                 raise ResourceLimitError
-            if time.monotonic() > deadline or _exceeds_limits(self._process.pid, self._limits, cpu_start):
+            if monitor.exceeded_limit():
                 self.close()
                 raise ResourceLimitError
 
@@ -148,17 +193,6 @@ def _read_responses(process: subprocess.Popen[bytes], responses: SimpleQueue[byt
         while length := process.stdout.read(LENGTH_PREFIX_BYTES):  # type: ignore[union-attr]
             responses.put(process.stdout.read(int.from_bytes(length)))  # type: ignore[union-attr]
     responses.put(b"")
-
-
-def _exceeds_limits(pid: int, limits: ResourceLimits, cpu_start: float = 0.0) -> bool:
-    """Check resident memory, and CPU time used since `cpu_start`."""
-    try:
-        return (
-            _cpu_seconds(pid) - cpu_start > limits.seconds
-            or psutil.Process(pid).memory_info().rss > limits.memory
-        )
-    except psutil.Error:
-        return False
 
 
 def _cpu_seconds(pid: int) -> float:

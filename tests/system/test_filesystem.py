@@ -1,7 +1,9 @@
 """Temporarily locked files are retried and never treated as missing."""
 
 import asyncio
+import errno
 import os
+import stat
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -12,7 +14,6 @@ from lms_desktop.client.drafts import DraftStore, TextDraft
 from lms_desktop.client.node_client import read_address
 from lms_desktop.node.blobs.store import BlobStore, stored_path
 from lms_desktop.node.machine import identity
-from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.node.storage.segment_files import SegmentDirectory
 from lms_desktop.system import filesystem
 from lms_desktop.trust.manifest import chunk_hash
@@ -163,7 +164,9 @@ def test_locked_key_file_does_not_change_the_machine_identity(
 
 
 def test_locked_address_file_is_read(tmp_path: Path, scanner: FakeVirusScanner) -> None:
-    write_atomically(tmp_path / "link.json", b'{"port": 1, "public": "00", "protocol": [1, 1]}', 0o644)
+    filesystem.write_atomically(
+        tmp_path / "link.json", b'{"port": 1, "public": "00", "protocol": [1, 1]}', 0o644
+    )
     scanner.lock(tmp_path / "link.json")
     assert read_address(tmp_path) is not None
     assert scanner.now
@@ -208,3 +211,54 @@ def test_is_writable_leaves_no_files(tmp_path: Path) -> None:
     assert filesystem.is_writable(tmp_path)
     assert not filesystem.is_writable(tmp_path / "none")
     assert not list(tmp_path.iterdir())
+
+
+def test_a_file_is_replaced_with_its_mode_whatever_the_umask(tmp_path: Path) -> None:
+    path = tmp_path / "link.json"
+    before = os.umask(0o077)
+    try:
+        filesystem.write_atomically(path, b"one", 0o644)
+        filesystem.write_atomically(path, b"two", 0o644)
+    finally:
+        os.umask(before)
+    assert path.read_bytes() == b"two"
+    assert list(tmp_path.iterdir()) == [path]
+    if os.name == "posix":
+        assert stat.S_IMODE(path.stat().st_mode) == 0o644
+
+
+@pytest.mark.skipif(os.name != "posix", reason="Windows cannot fsync a directory")
+def test_contents_are_fsynced_before_the_rename_and_the_directory_after(tmp_path: Path, monkeypatch) -> None:
+    path, synced = tmp_path / ("x" * 255), []
+
+    def fsync(descriptor: int) -> None:
+        status = os.fstat(descriptor)
+        synced.append(("directory" if stat.S_ISDIR(status.st_mode) else status.st_size, path.exists()))
+
+    monkeypatch.setattr(os, "fsync", fsync)
+    filesystem.write_atomically(path, b"essay")
+    assert synced == [(5, False), ("directory", True)]
+
+
+def fail_fsync(monkeypatch: pytest.MonkeyPatch, number: int) -> None:
+    def fsync(_descriptor: int) -> None:
+        raise OSError(number, errno.errorcode[number])
+
+    monkeypatch.setattr(os, "fsync", fsync)
+
+
+def test_failed_write_leaves_only_the_old_file(tmp_path: Path, monkeypatch) -> None:
+    filesystem.write_atomically(tmp_path / "draft", b"old")
+    fail_fsync(monkeypatch, errno.ENOSPC)
+    with pytest.raises(OSError, match="ENOSPC"):
+        filesystem.write_atomically(tmp_path / "draft", b"new")
+    assert [path.read_bytes() for path in tmp_path.iterdir()] == [b"old"]
+
+
+@pytest.mark.skipif(os.name != "posix", reason="Windows cannot fsync a directory")
+def test_directory_fsync_ignores_lack_of_support_but_not_disk_errors(tmp_path: Path, monkeypatch) -> None:
+    fail_fsync(monkeypatch, errno.EINVAL)
+    filesystem.fsync_directory(tmp_path)
+    fail_fsync(monkeypatch, errno.EIO)
+    with pytest.raises(OSError, match="EIO"):
+        filesystem.fsync_directory(tmp_path)

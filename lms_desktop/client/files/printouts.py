@@ -1,9 +1,7 @@
 """Generate PDFs for invitations, the recovery kit, receipts, reports and transcripts. Input is escaped."""
 
 import io
-import os
 import re
-import tempfile
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cache
@@ -16,7 +14,7 @@ from lms_desktop.client.errors import FileWriteError
 from lms_desktop.i18n import N_, _
 from lms_desktop.resources import resource
 from lms_desktop.school.people.people import Role
-from lms_desktop.system.filesystem import remove, replace
+from lms_desktop.system import filesystem
 
 RECEIPT_ATTACHMENT = "receipt.lms"
 LabelledLines = Sequence[tuple[str, str]]
@@ -236,16 +234,7 @@ def write_file(destination: Path, data: bytes) -> Path:
     """
     try:
         destination.parent.mkdir(parents=True, exist_ok=True)
-        handle, name = tempfile.mkstemp(prefix=".lms-", dir=destination.parent)
-        try:
-            with os.fdopen(handle, "wb") as file:
-                file.write(data)
-                file.flush()
-                os.fsync(file.fileno())
-            replace(Path(name), destination)
-        except BaseException:
-            remove(Path(name), missing_ok=True)
-            raise
+        filesystem.write_atomically(destination, data)
     except OSError as error:
         raise FileWriteError(
             _("The file could not be saved: {strerror}.").format(strerror=error.strerror or error),

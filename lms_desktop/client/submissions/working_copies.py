@@ -130,8 +130,7 @@ def replace_file(folder: Path, name: str, data: bytes) -> None:
         partial = _vault(folder) / "partial"
         with partial.open("wb") as sink:
             sink.write(data)
-            sink.flush()
-            os.fsync(sink.fileno())  # After a power cut, an empty file would look like an edit.
+            filesystem.fsync(sink)  # After a power cut, an empty file would look like an edit.
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         filesystem.replace(partial, folder / name)
 
@@ -326,11 +325,10 @@ def _encrypt(folder: Path, name: str, status: os.stat_result, target: Path) -> N
     partial = vault / "partial"
     with (folder / name).open("rb") as source, partial.open("wb") as sink:
         encrypt_file(filesystem.read(vault / "owner"), os.fsencode(name), source, sink)
-        sink.flush()
-        os.fsync(sink.fileno())
+        filesystem.fsync(sink)
     _copy_metadata(status, partial)
     filesystem.replace(partial, target)
-    _sync_directory(vault)
+    filesystem.fsync_directory(vault)
 
 
 def _restore_file(encrypted: Path, folder: Path, key: EncryptionKey, original: Set[str]) -> None:
@@ -338,8 +336,7 @@ def _restore_file(encrypted: Path, folder: Path, key: EncryptionKey, original: S
     try:
         with encrypted.open("rb") as source, partial.open("wb") as sink:
             name = os.fsdecode(decrypt_file(key, source, sink))
-            sink.flush()
-            os.fsync(sink.fileno())
+            filesystem.fsync(sink)
         path = folder / name
         if "\0" in name or folder.resolve() not in path.resolve().parents:  # anyone can encrypt to the owner
             raise DecryptionError("The file name escapes its folder.")
@@ -354,7 +351,7 @@ def _restore_file(encrypted: Path, folder: Path, key: EncryptionKey, original: S
             path.parent.mkdir(parents=True, exist_ok=True)
             _copy_metadata(encrypted.stat(), partial)
             filesystem.replace(partial, path)
-            _sync_directory(path.parent)
+            filesystem.fsync_directory(path.parent)
         filesystem.remove(encrypted)
     finally:
         filesystem.remove(partial, missing_ok=True)
@@ -364,15 +361,6 @@ def _copy_metadata(status: os.stat_result, target: Path) -> None:
     os.utime(target, ns=(status.st_mtime_ns, status.st_mtime_ns))
     with contextlib.suppress(OSError):  # not every file system has an executable bit
         target.chmod(0o600 | status.st_mode & 0o100)
-
-
-def _sync_directory(directory: Path) -> None:
-    with contextlib.suppress(OSError):  # Windows cannot open a directory
-        descriptor = os.open(directory, os.O_RDONLY)
-        try:
-            os.fsync(descriptor)
-        finally:
-            os.close(descriptor)
 
 
 def _documents(folder: Path) -> Iterator[tuple[str, Path]]:

@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import dataclasses
-import os
 import shutil
 from collections.abc import Iterable
 from pathlib import Path
@@ -102,7 +101,7 @@ def _export(workspace: Workspace, parent: Path) -> Path:
             if not (root / name).is_symlink():
                 (target / portable).parent.mkdir(parents=True, exist_ok=True)
                 with shutil.copyfile(root / name, target / portable).open("r+b") as copy:
-                    os.fsync(copy.fileno())  # Students pull the stick out as soon as they see "Exported".
+                    filesystem.fsync(copy)  # Students pull the stick out as soon as they see "Exported".
                 with contextlib.suppress(OSError):  # FAT has no permission bits
                     shutil.copymode(root / name, target / portable)
     except OSError as error:

@@ -14,7 +14,6 @@ from typing import Final
 
 from lms_desktop.node.backup.plan import OVERDUE_MS
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
 from lms_desktop.protocol.local import SchoolBackup
@@ -47,7 +46,7 @@ def save(data_dir: Path, last: BackupRecord) -> None:
     """
     document = {"ms": last.ms, "machine": last.machine}
     try:
-        write_atomically(data_dir / FILE, json.dumps(document).encode("ascii"), 0o644)
+        filesystem.write_atomically(data_dir / FILE, json.dumps(document).encode("ascii"), 0o644)
     except OSError as error:
         _log.warning("could not record the last backup: %s", error.strerror)
 

@@ -9,7 +9,6 @@ import msgspec
 from msgspec import Meta
 
 from lms_desktop.errors import Text
-from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.protocol.local import CompletedBackup
 from lms_desktop.system import filesystem
 
@@ -106,4 +105,6 @@ def load(data_dir: Path) -> BackupPlan:
 
 def save(data_dir: Path, plan: BackupPlan) -> None:
     """Write the plan to a data folder atomically and durably."""
-    write_atomically(data_dir / FILE, msgspec.json.format(msgspec.json.encode(plan), indent=1), 0o600)
+    filesystem.write_atomically(
+        data_dir / FILE, msgspec.json.format(msgspec.json.encode(plan), indent=1), 0o600
+    )

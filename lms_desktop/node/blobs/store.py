@@ -21,7 +21,6 @@ from pathlib import Path
 
 from lms_desktop.errors import Text, translatable
 from lms_desktop.node.errors import DiskFullError, NodeError
-from lms_desktop.node.machine.data_dir import fsync_directory
 from lms_desktop.system import filesystem
 from lms_desktop.trust.manifest import (
     MAX_CHUNK_BYTES,
@@ -260,19 +259,18 @@ class BlobStore:
         try:
             with temporary.open("xb") as file:
                 file.write(data)
-                file.flush()
-                os.fsync(file.fileno())
+                filesystem.fsync(file)
             for folder in (path.parent.parent, path.parent):
                 if not folder.is_dir():
                     folder.mkdir(exist_ok=True)
-                    fsync_directory(folder.parent)
+                    filesystem.fsync_directory(folder.parent)
             with self._rename_lock:
                 replaced_size = (
                     path.stat().st_size if path.is_file() else 0
                 )  # unreadable, truncated or stored concurrently
                 filesystem.replace(temporary, path)
                 self._unreadable.discard(path)
-            fsync_directory(path.parent)
+            filesystem.fsync_directory(path.parent)
         except OSError as error:
             self._release(len(data))
             filesystem.remove(temporary, missing_ok=True)

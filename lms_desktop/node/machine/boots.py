@@ -21,7 +21,6 @@ from enum import Enum
 from pathlib import Path
 from typing import Final
 
-from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.system import filesystem
 
 BOOTS_FILE: Final = "boots.json"
@@ -180,7 +179,7 @@ class BootRegistry:
 
 def save_boot_registry(folder: Path, content: bytes) -> None:
     """Durably write the output of `BootRegistry.encode` to the data directory."""
-    write_atomically(folder / BOOTS_FILE, content, 0o600)
+    filesystem.write_atomically(folder / BOOTS_FILE, content, 0o600)
 
 
 def detect_ledger_rollback(db: sqlite3.Connection, last_boot: int, boot: int) -> bool:

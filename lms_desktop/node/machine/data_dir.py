@@ -1,11 +1,9 @@
-"""The node's data directory: location checks, exclusive locking and atomic file writes."""
+"""The node's data directory: location checks, exclusive locking and quarantine of corrupt files."""
 
-import contextlib
 import itertools
 import logging
 import os
 import sqlite3
-import stat
 import time
 from collections.abc import Iterable
 from pathlib import Path
@@ -165,30 +163,6 @@ def _acquire_lock(path: Path) -> sqlite3.Connection:
     return lock
 
 
-def write_atomically(path: Path, data: bytes, mode: int) -> None:
-    """Durably replace a small file. After a crash it has either the old or the new contents.
-
-    Args:
-        path: The file to create or replace.
-        data: The new contents.
-        mode: POSIX permission bits. On Windows, a world-readable mode grants everyone read access.
-    """
-    temp_path = path.with_name(path.name + ".new")
-    filesystem.remove(temp_path, missing_ok=True)
-    descriptor = os.open(temp_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY", 0), mode)
-    with os.fdopen(descriptor, "wb") as file:
-        file.write(data)
-        file.flush()
-        os.fsync(file.fileno())
-    temp_path.chmod(mode)  # The umask may have cleared some of the bits.
-    if os.name == "nt" and mode & stat.S_IROTH:
-        from lms_desktop.system.windows import acl
-
-        acl.grant_read_to_users(temp_path)
-    filesystem.replace(temp_path, path)
-    fsync_directory(path.parent)
-
-
 def quarantine_file(path: Path, clock: Clock = SYSTEM_CLOCK) -> Path:
     """Rename a corrupt file and any SQLite `-wal` and `-shm` files with it. Return the new path."""
     target = unique_timestamped_path(path.with_name(path.name + ".damaged"), clock)
@@ -206,13 +180,3 @@ def unique_timestamped_path(path: Path, clock: Clock = SYSTEM_CLOCK) -> Path:
     )
     numbered = (timestamped.with_name(f"{timestamped.name}-{count}") for count in itertools.count(2))
     return next(candidate for candidate in itertools.chain([timestamped], numbered) if not candidate.exists())
-
-
-def fsync_directory(path: Path) -> None:
-    """Make renames in a directory durable. Does nothing on Windows, which cannot open directories."""
-    with contextlib.suppress(PermissionError):
-        descriptor = os.open(path, os.O_RDONLY)
-        try:
-            os.fsync(descriptor)
-        finally:
-            os.close(descriptor)

@@ -18,7 +18,7 @@ import psutil
 
 from lms_desktop.errors import translatable
 from lms_desktop.node.errors import KeyFileError
-from lms_desktop.node.machine.data_dir import unique_timestamped_path, write_atomically
+from lms_desktop.node.machine.data_dir import unique_timestamped_path
 from lms_desktop.system import filesystem
 from lms_desktop.trust.genesis import FirstMachine
 from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes, tagged_hash
@@ -246,5 +246,5 @@ def _write(path: Path, identity: MachineIdentity) -> MachineIdentity:
         "confirmed": identity.confirmed_boot,
         "hardware": [mac_hash.hex() for mac_hash in identity.mac_hashes],
     }
-    write_atomically(path, json.dumps(document, indent=1).encode("ascii"), 0o600)
+    filesystem.write_atomically(path, json.dumps(document, indent=1).encode("ascii"), 0o600)
     return identity

@@ -11,7 +11,6 @@ from pathlib import Path
 import psutil
 
 from lms_desktop.node.machine import identity
-from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.system import filesystem
 
@@ -41,7 +40,7 @@ def clear_identity(folder: Path) -> None:
 
 def record_join(folder: Path, now_ms: int) -> None:
     """Record that the guest joined during the current OS boot, at `now_ms` (UTC)."""
-    write_atomically(
+    filesystem.write_atomically(
         folder / GUEST_FILE, json.dumps({"run": _os_boot_id(), "joined_ms": now_ms}).encode("ascii"), 0o600
     )
 

@@ -14,7 +14,7 @@ from lms_desktop.node.errors import NodeError
 from lms_desktop.node.ledger.client_sessions import CommandKey
 from lms_desktop.node.machine import boots
 from lms_desktop.node.machine import identity as identities
-from lms_desktop.node.machine.data_dir import fsync_directory, unique_timestamped_path, write_atomically
+from lms_desktop.node.machine.data_dir import unique_timestamped_path
 from lms_desktop.node.outbox import epoch_migration, outbox_db
 from lms_desktop.node.outbox.hinted_handoff import HANDOFF_DIR
 from lms_desktop.node.recovery import majority_rollback
@@ -41,7 +41,7 @@ def permit_rejoin(folder: Path, provisioning: bytes) -> None:
     Raises:
         OSError: The folder is not writable.
     """
-    write_atomically(folder / REJOIN_PERMIT_FILE, _permit_for(provisioning), 0o644)
+    filesystem.write_atomically(folder / REJOIN_PERMIT_FILE, _permit_for(provisioning), 0o644)
 
 
 def consume_rejoin_permit(folder: Path, provisioning: bytes) -> bool:
@@ -65,7 +65,7 @@ def schedule_rejoin(folder: Path) -> None:
     """
     if (folder / RESYNC_FOLDER).exists():  # left by a crash; it would turn the rejoin into a resync
         filesystem.remove_folder(folder / RESYNC_FOLDER)
-        fsync_directory(folder)
+        filesystem.fsync_directory(folder)
     (folder / MARKER_FILE).touch()
 
 
@@ -115,7 +115,7 @@ def archive_if_scheduled(folder: Path, log: Callable[[str], None] = _log.warning
     if cluster is not None:
         cluster_file.save_cluster_info(folder, cluster)
     filesystem.remove(marker)
-    fsync_directory(folder)  # first: a marker without the resync folder would mean a rejoin
+    filesystem.fsync_directory(folder)  # first: a marker without the resync folder would mean a rejoin
     filesystem.remove_folder(folder / RESYNC_FOLDER, ignore_errors=True)
     log(f"archived this machine's previous data in {archive_folder.name}")
 

@@ -17,7 +17,6 @@ from lms_desktop.errors import join_texts, translatable
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import NodeError, PeerError
 from lms_desktop.node.ledger.ledger import Ledger
-from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.node.machine.identity import MachineIdentity
 from lms_desktop.node.recovery.archive import create_archive_folder, migrate_outboxes
 from lms_desktop.node.recovery.majority_rollback import MajorityRollbackDetector
@@ -179,7 +178,7 @@ class DisasterRecovery:
         build_recovery_entry(
             self._storage, self._ledger, self._me.identity, envelope, self._host.clock.utc_ms()
         )
-        write_atomically(self._me.folder / PENDING_RECOVERY_FILE, request.envelope, 0o600)
+        filesystem.write_atomically(self._me.folder / PENDING_RECOVERY_FILE, request.envelope, 0o600)
         self._restart_node()
 
     def _check_allowed(self) -> None:

@@ -23,7 +23,6 @@ from collections.abc import Iterator, Set
 from typing import Final
 
 from lms_desktop.node.consensus.host import RaftHost
-from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.node.raft.configuration import quorum_size
 from lms_desktop.node.replication.gossip import Gossip
 from lms_desktop.node.replication.learner import ReplicationServer
@@ -222,7 +221,7 @@ class MajorityRollbackDetector:
             if survivor is None:
                 filesystem.remove(self._path, missing_ok=True)
             else:
-                write_atomically(self._path, encode(survivor), 0o600)
+                filesystem.write_atomically(self._path, encode(survivor), 0o600)
         except OSError as error:
             _log.warning("could not write %s: %s", FILE, error)
 

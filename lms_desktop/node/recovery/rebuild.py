@@ -21,7 +21,7 @@ from lms_desktop import __version__
 from lms_desktop.errors import translatable
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import PeerError, RequestRejectedError
-from lms_desktop.node.machine.data_dir import unique_timestamped_path, write_atomically
+from lms_desktop.node.machine.data_dir import unique_timestamped_path
 from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 from lms_desktop.node.recovery.archive import schedule_resync
 from lms_desktop.node.replication.gossip import Gossip
@@ -190,7 +190,7 @@ def save_evidence(folder: Path, report: dict[str, Any], clock: Clock = SYSTEM_CL
         return
     target = unique_timestamped_path(folder / "evidence", clock)
     target.mkdir(mode=0o700)
-    write_atomically(target / REPORT_FILE, json.dumps(report, indent=1).encode("ascii"), 0o600)
+    filesystem.write_atomically(target / REPORT_FILE, json.dumps(report, indent=1).encode("ascii"), 0o600)
     first = next(
         (path for path, saved in existing.items() if saved.get("incarnation") == report["incarnation"]), None
     )

@@ -23,7 +23,6 @@ from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.ledger import tables
 from lms_desktop.node.ledger.ledger import Ledger
-from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.node.machine.identity import MachineIdentity
 from lms_desktop.node.machine.lifecycle import Lifecycle, MachineState
 from lms_desktop.node.machine.runtime import Clock
@@ -99,7 +98,7 @@ class RestoreService:
         async with self._lock:
             self._lifecycle.transition_to(MachineState.RESTORING)
             self._empty()
-            write_atomically(self._folder / MARKER_FILE, b"", 0o600)
+            filesystem.write_atomically(self._folder / MARKER_FILE, b"", 0o600)
             self._store = await asyncio.to_thread(BlobStore, self._folder / "blobs")
 
     async def _cancel(self) -> None:

@@ -25,7 +25,6 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine import identity as identities
 from lms_desktop.node.machine.boots import MAX_BOOT_JUMP
-from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.raft.configuration import quorum_size
 from lms_desktop.node.raft.types import CommitReported
@@ -117,7 +116,7 @@ class RollbackCheck:
         if latest is None or latest is self._saved:
             return
         try:
-            await asyncio.to_thread(write_atomically, self._me.folder / FILE, latest.raw, 0o600)
+            await asyncio.to_thread(filesystem.write_atomically, self._me.folder / FILE, latest.raw, 0o600)
             self._saved = latest
         except OSError as error:
             _log.warning("could not write %s: %s", FILE, error)

@@ -43,8 +43,7 @@ def write_snapshot(
             manifest = replace(manifest, chunks=tuple(written))
             length = file.write(encode(manifest))
             file.write(length.to_bytes(_LENGTH_BYTES))
-            file.flush()
-            os.fsync(file.fileno())
+            filesystem.fsync(file)
         filesystem.replace(temp_path, path)
     finally:
         filesystem.remove(temp_path, missing_ok=True)

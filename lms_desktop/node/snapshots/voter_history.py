@@ -14,7 +14,6 @@ from msgspec.structs import replace
 
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.protocol.peers import GetVoterChain
@@ -121,7 +120,7 @@ class VoterHistory:
         chain = self.chain()
         if chain != self._saved and host.applied >= host.raft.commit_index:  # A replay has only a prefix.
             try:
-                await asyncio.to_thread(write_atomically, self._path, encode(chain), 0o600)
+                await asyncio.to_thread(filesystem.write_atomically, self._path, encode(chain), 0o600)
                 self._saved = chain
             except OSError as error:
                 _log.warning("could not write %s: %s", VOTER_CHAIN_FILE, error)

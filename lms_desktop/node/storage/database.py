@@ -16,7 +16,6 @@ from typing import Final
 
 from lms_desktop.errors import translatable
 from lms_desktop.node.errors import DatabaseTooNewError
-from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.node.storage.segments import SCHEMA as SEGMENTS_SCHEMA
 from lms_desktop.protocol.consensus import HardState
 from lms_desktop.system import filesystem
@@ -282,7 +281,7 @@ def is_corruption(error: sqlite3.DatabaseError) -> bool:
 
 def mark_corrupt(path: Path) -> None:
     """Leave a marker file, so that the database at `path` is quarantined on the next boot."""
-    write_atomically(path.with_name(path.name + _CORRUPT_MARKER_SUFFIX), b"", 0o600)
+    filesystem.write_atomically(path.with_name(path.name + _CORRUPT_MARKER_SUFFIX), b"", 0o600)
 
 
 def consume_corrupt_marker(path: Path) -> bool:

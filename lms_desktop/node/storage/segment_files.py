@@ -4,14 +4,13 @@ Files are written incrementally under a temporary name, which bounds memory use,
 atomically and durably.
 """
 
-import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from itertools import accumulate, count
 from pathlib import Path
 from typing import Final, Protocol
 
-from lms_desktop.node.machine.data_dir import fsync_directory, unique_timestamped_path
+from lms_desktop.node.machine.data_dir import unique_timestamped_path
 from lms_desktop.node.storage import segment_format
 from lms_desktop.system import filesystem
 
@@ -66,7 +65,7 @@ class SegmentDirectory:
     def create_temp(self, name: str) -> str:
         if not self._folder.is_dir():
             self._folder.mkdir(mode=0o700)
-            fsync_directory(self._folder.parent)
+            filesystem.fsync_directory(self._folder.parent)
         temp_name = f"{name}{_TEMP_SUFFIX}{next(self._temp_ids)}"
         (self._folder / temp_name).touch(0o600)
         return temp_name
@@ -79,10 +78,10 @@ class SegmentDirectory:
     def commit(self, temp_name: str, name: str) -> None:
         path = self._folder / temp_name
         with filesystem.retry_if_locked(path.open, "r+b") as file:
-            os.fsync(file.fileno())
+            filesystem.fsync(file)
         path.chmod(0o600)  # The umask may have cleared some of the bits.
         filesystem.replace(path, self._folder / name)
-        fsync_directory(self._folder)
+        filesystem.fsync_directory(self._folder)
 
     def discard(self, temp_name: str) -> None:
         filesystem.remove(self._folder / temp_name, missing_ok=True)
@@ -106,13 +105,12 @@ class SegmentDirectory:
             for start, length in ranges:
                 file.seek(start)
                 file.write(bytes(length))
-            file.flush()
-            os.fsync(file.fileno())
+            filesystem.fsync(file)
 
     def quarantine(self, name: str) -> str:
         target = unique_timestamped_path(self._folder / (name + _QUARANTINE_SUFFIX))
         filesystem.replace(self._folder / name, target)
-        fsync_directory(self._folder)
+        filesystem.fsync_directory(self._folder)
         return target.name
 
     def remove_quarantined(self, name: str) -> None:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from lms_desktop.errors import translatable
 from lms_desktop.node.errors import ClusterFileError
-from lms_desktop.node.machine.data_dir import quarantine_file, write_atomically
+from lms_desktop.node.machine.data_dir import quarantine_file
 from lms_desktop.node.machine.identity import MachineIdentity
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID, Header, Peer
 from lms_desktop.system import filesystem
@@ -139,4 +139,4 @@ def save_cluster_info(folder: Path, cluster: ClusterInfo) -> None:
         ],
     }
     for name in (CLUSTER_FILE_COPY, CLUSTER_FILE):
-        write_atomically(folder / name, json.dumps(document, indent=1).encode("ascii"), 0o600)
+        filesystem.write_atomically(folder / name, json.dumps(document, indent=1).encode("ascii"), 0o600)

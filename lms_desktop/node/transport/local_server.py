@@ -20,7 +20,6 @@ import zmq
 
 from lms_desktop.errors import as_text, translatable
 from lms_desktop.node.errors import NodeError
-from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.authenticator import LOCAL_DOMAIN
 from lms_desktop.node.transport.sockets import NOBLOCK, SNDMORE, Context, RouterSocket
@@ -94,7 +93,7 @@ class LocalServer:
             "pid": os.getpid(),
             "protocol": list(PROTOCOLS),
         }
-        write_atomically(self._path, json.dumps(document).encode("ascii") + b"\n", 0o644)
+        filesystem.write_atomically(self._path, json.dumps(document).encode("ascii") + b"\n", 0o644)
 
     def register(
         self, request_type: type[Request[ResponseT]], handler: Callable[..., ResponseT | Awaitable[ResponseT]]

@@ -18,9 +18,9 @@ import msgspec
 
 from lms_desktop.formats.file_types import file_extension, is_indexable
 from lms_desktop.node.blobs.store import BlobStore
-from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, Document, DocumentFile, DocumentStatus, IndexCourse
 from lms_desktop.school.tutor.tutor import DocumentRow, list_course_documents
+from lms_desktop.system import filesystem
 from lms_desktop.system.filesystem import read, remove, remove_folder, replace
 from lms_desktop.trust.receipts import FileEntry
 from lms_desktop.wire import encode
@@ -92,7 +92,7 @@ class CourseLibrary:
         if self._indexed.get(course) != statuses:
             self._indexed[course] = statuses
             serialised = msgspec.json.encode(self._indexed)
-            await asyncio.to_thread(write_atomically, self._folder / FILE, serialised, 0o600)
+            await asyncio.to_thread(filesystem.write_atomically, self._folder / FILE, serialised, 0o600)
 
     def reset(self) -> None:
         """Mark every course as not indexed and delete the assembled files. Blocks on the disk."""

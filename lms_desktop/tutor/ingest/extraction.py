@@ -12,17 +12,15 @@ import os
 import queue
 import re
 import threading
-import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-import psutil
-
 from lms_desktop.documents.text_extractor import MAX_PAGE_CHARS, MAX_PAGES, MEMORY_LIMIT_BYTES, TIME_LIMIT_S
 from lms_desktop.errors import Text, join_texts, translatable
 from lms_desktop.system import filesystem
+from lms_desktop.system.limited_process import ResourceLimits, ResourceMonitor
 from lms_desktop.system.subprocesses import start_limited_subprocess
 
 MAX_DOCUMENT_CHARS: Final = 20_000_000  # the "long" message repeats this number
@@ -268,13 +266,13 @@ class ExtractorProcess:
     """
 
     def __init__(self, path: Path, engine: str, skip: list[int], timeout_s: float = TIME_LIMIT_S) -> None:
-        self._timeout_s = timeout_s
+        self._limits = ResourceLimits(timeout_s, MEMORY_LIMIT_BYTES)
         self.is_finished = False
         self.problem = ""
         self._request = json.dumps({"path": os.fspath(path.absolute()), "engine": engine, "skip": skip})
         self._messages: queue.Queue[dict[str, Any] | None] = queue.Queue(_MAX_QUEUED_MESSAGES)
-        self.reset_deadline()
         self._process = start_limited_subprocess(MEMORY_LIMIT_BYTES, "tutor", "extract")
+        self.reset_deadline()
         self._thread = threading.Thread(target=self._read_output, name="extraction", daemon=True)
         self._thread.start()
 
@@ -294,16 +292,13 @@ class ExtractorProcess:
                     self.problem = "crashed"
                 return
             yield message
-        if time.monotonic() > self._deadline:
-            self.problem = "time"
-        elif _resident_bytes(self._process.pid) > MEMORY_LIMIT_BYTES:
-            self.problem = "memory"
+        self.problem = self._monitor.exceeded_limit()
         if self.problem:
             self.kill()
 
     def reset_deadline(self) -> None:
         """Allow the process another full timeout, starting now."""
-        self._deadline = time.monotonic() + self._timeout_s
+        self._monitor = ResourceMonitor(self._process.pid, self._limits, wall_clock_factor=1)
 
     def kill(self) -> None:
         """Kill the process and discard its unread messages."""
@@ -333,10 +328,3 @@ class ExtractorProcess:
             self._process.kill()
         finally:
             self._messages.put(None)
-
-
-def _resident_bytes(pid: int) -> int:
-    try:
-        return int(psutil.Process(pid).memory_info().rss)
-    except psutil.Error:
-        return 0

@@ -7,7 +7,6 @@ tokenizer, chat template and safetensors weights. Anything that could execute co
 
 import json
 import math
-import os
 import re
 import shutil
 import tempfile
@@ -607,8 +606,7 @@ def _copy(source: Path, folder: Path, total: int, progress: ProgressCallback | N
                 done += len(chunk)
                 if progress is not None:
                     progress(done, total)
-            writer.flush()
-            os.fsync(writer.fileno())
+            filesystem.fsync(writer)
 
 
 def _write_checksums(folder: Path) -> None:

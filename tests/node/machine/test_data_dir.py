@@ -1,7 +1,5 @@
 """The data folder must be local and exclusively locked, and its small files are written atomically."""
 
-import os
-import stat
 import subprocess
 import sys
 from dataclasses import dataclass
@@ -14,7 +12,6 @@ from lms_desktop.node.machine.data_dir import (
     DataDirectory,
     quarantine_file,
     reject_network_path,
-    write_atomically,
 )
 from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 
@@ -87,20 +84,6 @@ def test_roaming_profile_is_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyP
     assert "outside the roaming profile" in failure.value.hint
     assert not (tmp_path / "Roaming").exists()
     DataDirectory.open(tmp_path / "Local").close()
-
-
-def test_a_file_is_replaced_with_its_mode_whatever_the_umask(tmp_path: Path) -> None:
-    path = tmp_path / "link.json"
-    before = os.umask(0o077)
-    try:
-        write_atomically(path, b"one", 0o644)
-        write_atomically(path, b"two", 0o644)
-    finally:
-        os.umask(before)
-    assert path.read_bytes() == b"two"
-    assert list(tmp_path.iterdir()) == [path]
-    if os.name == "posix":
-        assert stat.S_IMODE(path.stat().st_mode) == 0o644
 
 
 def test_files_quarantined_in_the_same_second_do_not_collide(tmp_path: Path) -> None:

@@ -281,7 +281,7 @@ def test_malformed_subprocess_output_is_rejected(
 def test_subprocess_cannot_exceed_memory_limit() -> None:
     script = (
         "from lms_desktop.documents import text_extractor\n"
-        "text_extractor._set_resource_limits()\n"
+        "text_extractor.limit_this_process(text_extractor.MEMORY_LIMIT_BYTES, text_extractor.TIME_LIMIT_S)\n"
         "bytearray(text_extractor.MEMORY_LIMIT_BYTES)"
     )
     process = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=60)
