@@ -23,8 +23,9 @@ from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import ActiveAlarm, CatchUp
 from lms_desktop.protocol.peers import GetReadIndex
 from lms_desktop.wire import WireError, decode, encode
-from tests.node.endpoints import WAIT_S, connected_endpoints
+from tests.node.endpoints import connected_endpoints
 from tests.node.transport.test_local_server import serving
+from tests.support.timeouts import WAIT_S
 
 MISSING = translatable("Entry {index} is missing from the backup", index=1200)
 MISSING_IN_FRENCH = "L’entrée 1\u202f200 est absente de la sauvegarde"

@@ -24,8 +24,8 @@ from tests.bench import coldstart_room
 from tests.bench.failover import LmsCluster
 from tests.campaign.lab import Lab
 from tests.campaign.network import Network
-from tests.e2e.lab import eventually
 from tests.node.raft.cluster import Cluster, FixedTimeouts
+from tests.support.polling import eventually
 
 NODE_COUNT = 3
 BOOT_WINDOW_S = 3.0

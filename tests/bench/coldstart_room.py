@@ -30,7 +30,9 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from tests.bench.learners import SimulatedLearners
 from tests.client import pdfs
-from tests.node.processes import NodeProcess, ProcessCluster, until
+from tests.node.launcher import node_command
+from tests.node.processes import NodeProcess, ProcessCluster
+from tests.support.polling import until
 
 STORAGE_NODES, OTHERS, SIMULATED = "ABC", "DEFGHIJ", 80
 STUDENT_MACHINES = "DJ"
@@ -149,7 +151,7 @@ def _cold_start(
     for machine in reversed(school.machines):  # Storage nodes last.
         if machine is not dead:
             started_at = time.monotonic()
-            machine.start(ahead_ms=clocks.get(machine, 0))
+            machine.start(command=node_command(ahead_ms=clocks.get(machine, 0)))
 
     async def all_students() -> list[tuple[float, float]]:
         return await asyncio.gather(

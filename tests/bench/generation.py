@@ -104,7 +104,7 @@ def add_model(tutor_dir: Path) -> None:
     """Download the model unless it is cached, then install and activate it."""
     from huggingface_hub import snapshot_download
 
-    from tests.tutor.convert_gguf import convert
+    from tests.tutor.tools.convert_gguf import convert
 
     fetched = snapshot_download(MODEL, allow_patterns=["*.json", "model.safetensors"], ignore_patterns="*/*")
     with tempfile.TemporaryDirectory(prefix="lms-bench-") as name:

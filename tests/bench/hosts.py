@@ -19,7 +19,6 @@ from pathlib import Path
 from lms_desktop.node.tutoring.streams import TERMINAL_UPDATES
 from lms_desktop.trust.tutor_messages import TutorQuestion
 from tests.bench.generation import COURSE, SEED, add_model, questions
-from tests.node.endpoints import until
 from tests.node.tutoring.cluster import (
     TutorCluster,
     TutorNode,
@@ -29,6 +28,7 @@ from tests.node.tutoring.cluster import (
     wait_finished,
 )
 from tests.node.tutoring.test_generated import wait_for_model
+from tests.support.polling import eventually
 from tests.tutor import evaluation
 
 CLIENT_MACHINE, HOSTS = 6, (2, 4)
@@ -87,13 +87,13 @@ async def _time_answers(setup: TutorCluster, cores: Mapping[int, int], texts: Se
     await setup.nodes.leader()
     for number in HOSTS:
         setup.set_gpu_host(number, enabled=number in cores)
-    await until(lambda: {*client.tutoring.candidates(0)} == {*cores})
+    await eventually(lambda: {*client.tutoring.candidates(0)} == {*cores})
     for number, core in cores.items():
         host = setup.node(number)
         os.sched_setaffinity(0, {core})  # The next worker inherits this and sizes its thread pool to it.
         first = host.worker_pid
         host.tutoring._supervisor.restart()
-        await until(partial(_has_new_worker, host, first))
+        await eventually(partial(_has_new_worker, host, first))
     for number in cores:
         host = setup.node(number)
         await wait_for_model(host)

@@ -27,7 +27,8 @@ from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.keyring import derive_join_keys
 from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes
 from tests.bench.processes import ROOT
-from tests.node.processes import NodeProcess, ProcessCluster, process_cluster, until
+from tests.node.processes import NodeProcess, ProcessCluster, process_cluster
+from tests.support.polling import until
 
 LEARNERS = 200
 RATE = 50

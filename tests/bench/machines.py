@@ -41,7 +41,7 @@ def _measure(seconds: float, program: Sequence[str]) -> dict[str, float]:
         school = ProcessCluster(Path(folder), "A")
         try:
             (node,) = school.machines
-            school.create_school(node.start("--embedded", program=program))
+            school.create_school(node.start("--embedded", command=(*program, "node") if program else ()))
             with SimulatedLearners(school, node, MACHINES) as peers:
                 requests, unanswered = _query_peers(node, peers.numbers, seconds)
                 memory = _memory(node)

@@ -25,7 +25,8 @@ from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.protocol.local import ItemState
-from tests.e2e.lab import Classroom, eventually, new_assignment, temporary_classroom
+from tests.e2e.lab import Classroom, new_assignment, temporary_classroom
+from tests.support.polling import eventually
 
 STUDENTS = 30
 FILES, SIZE = 100, 200_000

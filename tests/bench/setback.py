@@ -18,7 +18,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from lms_desktop.protocol.local import JoinSchool
-from tests.node.processes import NodeProcess, ProcessCluster, process_cluster, until
+from tests.node.processes import NodeProcess, ProcessCluster, process_cluster
 from tests.node.test_correlated_disk_failures import (
     all_have,
     reported_survivor,
@@ -26,6 +26,7 @@ from tests.node.test_correlated_disk_failures import (
     run_one_day,
     start,
 )
+from tests.support.polling import until
 
 TRIALS, QUICK_TRIALS = 8, 1
 ROLLED_BACK = "ABV"

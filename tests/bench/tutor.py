@@ -35,8 +35,9 @@ from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.receipts import FileEntry
 from tests.bench.processes import Client
 from tests.node.blobs.files import store_blob
-from tests.node.endpoints import Endpoint, until
+from tests.node.endpoints import Endpoint
 from tests.node.tutoring.cluster import TutorCluster, TutorNode, tutor_cluster
+from tests.support.polling import eventually
 from tests.tutor.pdfs import with_random_prose
 
 STUDENT_MACHINE, OTHER_MACHINE = 6, 4
@@ -171,7 +172,7 @@ async def _measure_worker(node: TutorNode, scenario: TutorCluster, repeats: int)
                 worker.send(
                     AuthorisedQuestion(question_id, number, course, 0, text, (), False, False, (), 60_000)
                 )
-            await until(lambda: all(reports.get(key, (0.0, 0.0))[1] for key in ids), 60)
+            await eventually(lambda: all(reports.get(key, (0.0, 0.0))[1] for key in ids), timeout_s=60)
             return [reports[key] for key in ids]
 
         await ask(3)
@@ -197,7 +198,7 @@ async def _measure_indexing(node: TutorNode, scenario: TutorCluster, pages: int)
         scenario.school.instructor, MaterialPublish(scenario.school.course, Material("Long", files))
     )
     node.tutoring.wake()
-    await until(lambda: node.is_ready, 30)
+    await eventually(lambda: node.is_ready, timeout_s=30)
     worst = 0.0
 
     async def watch() -> None:
@@ -217,7 +218,7 @@ async def _measure_indexing(node: TutorNode, scenario: TutorCluster, pages: int)
         ]
         return bool(matches) and matches[0].state == "ready" and matches[0].total == 3
 
-    await until(is_indexed, 600)
+    await eventually(is_indexed, timeout_s=600)
     seconds = time.perf_counter() - started_at
     monitor.cancel()
     assert node.worker_pid is not None

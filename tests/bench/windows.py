@@ -30,7 +30,7 @@ from lms_desktop.client.machines import machines, setup
 from lms_desktop.demo.nodes import DemoNode, reserve_ports
 from lms_desktop.demo.school import DemoSchool
 from tests.bench.frozen import DEADLINE_S, stub_node
-from tests.e2e.gui_driver import x_server
+from tests.e2e.gui.driver import x_server
 from tests.windows.computer import ROOT, Computer, windows_path
 
 STARTS, STARTS_QUICK = 7, 3

@@ -8,7 +8,8 @@ import psutil
 
 from lms_desktop.protocol.local import GetCommandResult, Submit
 from lms_desktop.school.people.people import WrappedKeysSet
-from tests.node.processes import WAIT_S, ProcessCluster
+from tests.node.processes import ProcessCluster
+from tests.support.timeouts import WAIT_S
 
 
 def measure_writes(school: ProcessCluster, until: Callable[[], bool]) -> dict[str, float]:

@@ -3,7 +3,6 @@
 import os
 import shutil
 import signal
-import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -12,6 +11,7 @@ from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.node.storage import log_storage
 from tests.campaign.disks import Disk
 from tests.campaign.network import Network
+from tests.node.launcher import node_command
 
 SNAPSHOT_INTERVAL = 100
 
@@ -55,8 +55,8 @@ class Machine(DemoNode):
 
     def set_clock(self, ahead_ms: int) -> None:
         """Skew the clock forward from the next start."""
-        node = "-m", "tests.node.launch_snapshots", str(SNAPSHOT_INTERVAL), str(ahead_ms)
-        self.command = (*self.network.command_prefix(self.index), sys.executable, *node)
+        node = node_command(snapshot_interval=SNAPSHOT_INTERVAL, ahead_ms=ahead_ms)
+        self.command = (*self.network.command_prefix(self.index), *node)
 
     def mount(self) -> None:
         """Put the data folder on its own `Disk`."""

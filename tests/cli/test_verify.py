@@ -28,9 +28,9 @@ from lms_desktop.protocol.local import CatchUp, ItemState
 from lms_desktop.school.machines.lifecycle import ClockCorrectionRow
 from lms_desktop.trust.receipts import FileEntry, FileReceipt, file_commitment
 from lms_desktop.wire import encode
-from tests.node.endpoints import until
 from tests.node.in_process import in_process_cluster
 from tests.node.outbox import helpers as work
+from tests.support.polling import eventually
 
 FILE, OTHER = b"%PDF-1.7 the work that was handed in", b"print('hello')"
 FILES = (
@@ -56,12 +56,12 @@ def original(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, FileReceip
                 commitment=file_commitment(work.NONCE, FILES),
             )
             item = await node.work._dispatcher.submit(envelope.raw, name, "essay")
-            await until(lambda: item.state is ItemState.DURABLE, 20)
+            await eventually(lambda: item.state is ItemState.DURABLE, timeout_s=20)
             stored = await node.work._receipts.receipt(item.key)
             assert stored is not None
             parts.append(stored[0])
             applied = node.ledger.applied
-            await until(lambda: all(peer.ledger.applied >= applied for peer in nodes.running.values()))
+            await eventually(lambda: all(peer.ledger.applied >= applied for peer in nodes.running.values()))
 
     asyncio.run(scenario())
     return folder, FileReceipt(parts[0], work.NONCE, FILES)

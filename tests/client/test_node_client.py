@@ -5,7 +5,7 @@ import gc
 import json
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
@@ -21,6 +21,7 @@ from lms_desktop.protocol.local import MAX_REPLY_BYTES, VERSION, Changed, GetSta
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, encode_call, encode_reply
 from lms_desktop.school.outcomes import Changes
 from tests.client.stub_node import Echo, Exit, Publish, Reject, Wait, Zeros
+from tests.support.polling import eventually
 
 ROOT = Path(__file__).parents[2]
 TIMEOUT_S = 60.0
@@ -42,15 +43,6 @@ async def connect(
         yield link, events
     finally:
         link.close()
-
-
-async def wait_until(condition: Callable[[], bool]) -> None:
-    """Wait for a condition with a deadline."""
-    async with asyncio.timeout(TIMEOUT_S):
-        while True:
-            if condition():
-                return
-            await asyncio.sleep(0.01)
 
 
 def kill_server(server: subprocess.Popen[bytes]) -> None:
@@ -80,9 +72,9 @@ def test_calls_events_and_errors(tmp_path: Path) -> None:
             with pytest.raises(NodeRequestError) as caught:
                 await link.call(GetStatus())
             assert caught.value.code == "unknown_request"
-            await wait_until(lambda: link.connected)
+            await eventually(lambda: link.connected)
             await link.call(Publish())
-            await wait_until(lambda: Changed(Changes.MATERIALS, 17) in events)
+            await eventually(lambda: Changed(Changes.MATERIALS, 17) in events)
             assert events[0] == ConnectionChanged(connected=True)
 
     asyncio.run(run())
@@ -111,9 +103,9 @@ def test_in_flight_call_survives_node_restart(tmp_path: Path) -> None:
         async with connect(tmp_path) as (link, events):
             first = (await link.hello(timeout_s=TIMEOUT_S)).machine_name
             call = asyncio.create_task(link.call(Wait(), timeout_s=TIMEOUT_S))
-            await wait_until((tmp_path / "waiting").exists)
+            await eventually((tmp_path / "waiting").exists)
             kill_server(server)
-            await wait_until(lambda: ConnectionChanged(connected=False) in events)
+            await eventually(lambda: ConnectionChanged(connected=False) in events)
             (tmp_path / "answer").touch()
             server = start_server(tmp_path)
             assert await call == "answered"
@@ -124,7 +116,7 @@ def test_in_flight_call_survives_node_restart(tmp_path: Path) -> None:
                 ConnectionChanged(connected=True),
             ]
             await link.call(Publish())
-            await wait_until(lambda: Changed(Changes.MATERIALS, 17) in events)
+            await eventually(lambda: Changed(Changes.MATERIALS, 17) in events)
         return server
 
     server = start_server(tmp_path)
@@ -195,7 +187,7 @@ def test_cancelled_call_is_released_before_its_timeout(tmp_path: Path) -> None:
         async with connect(tmp_path) as (link, _):
             with pytest.raises(TimeoutError):
                 await asyncio.wait_for(link.call(request, timeout_s=10 * TIMEOUT_S), 0.01)
-            await wait_until(is_released)
+            await eventually(is_released)
 
     asyncio.run(run())
 
@@ -219,7 +211,7 @@ def test_stale_link_file_does_not_count_as_connected(tmp_path: Path) -> None:
     server = start_server(tmp_path)
 
     async def run() -> None:
-        await wait_until((tmp_path / "link.json").exists)
+        await eventually((tmp_path / "link.json").exists)
         kill_server(server)
         async with connect(tmp_path) as (link, events):
             with pytest.raises(NodeUnreachableError):
@@ -233,7 +225,7 @@ def test_hung_node_is_retried_until_it_responds(tmp_path: Path, server: subproce
     hanging = psutil.Process(server.pid)
 
     async def run() -> None:
-        await wait_until((tmp_path / "link.json").exists)
+        await eventually((tmp_path / "link.json").exists)
         hanging.suspend()
         async with connect(tmp_path, ClientTimeouts(handshake_s=0.1)) as (link, _):
             with pytest.raises(NodeUnreachableError):

@@ -18,7 +18,8 @@ from lms_desktop.doctor.checks import run_checks
 from lms_desktop.school.audit.audit import CheckpointRow, get_latest_checkpoint
 from lms_desktop.school.machines.lifecycle import SchoolEdit
 from lms_desktop.school.people.people import Role
-from tests.node.processes import ProcessCluster, process_cluster, until
+from tests.node.processes import ProcessCluster, process_cluster
+from tests.support.polling import until
 
 T = TypeVar("T")
 RENAME = SchoolEdit("Lake College", "Europe/Oslo")

@@ -1,11 +1,11 @@
 """Classrooms on real node processes. Each test gets its own copy."""
 
-import sys
 from collections.abc import Iterator
 
 import pytest
 
 from tests.e2e.lab import ONE_NODE, THREE_NODES, Classroom, copy_classroom
+from tests.node.launcher import node_command
 from tests.support.templates import Templates
 
 
@@ -26,6 +26,6 @@ def lab(templates: Templates) -> Iterator[Classroom]:
 @pytest.fixture
 def faulty_lab(templates: Templates) -> Iterator[Classroom]:
     """Like `lab`, on nodes that can kill or suspend processes at named trace points."""
-    command = (sys.executable, "-m", "tests.e2e.fault_injecting_node")
+    command = node_command(inject_faults=True)
     with copy_classroom(templates, THREE_NODES, command=command) as copy:
         yield copy

@@ -27,6 +27,7 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, ge
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.trust.manifest import Manifest
 from tests.support.name_order import sort_by_first_name
+from tests.support.polling import eventually
 from tests.support.templates import Template, Templates
 from tests.support.timeouts import WAIT_S as WAIT_S
 
@@ -178,15 +179,6 @@ async def edit_from_revision(staff: Session, base: AssignmentRow, title: str, du
         replaces=base.revision,
         content=replace(base.content, title=title, due=due_ms),
     )
-
-
-async def eventually(probe: Callable[[], Awaitable[T | None]], *, timeout_s: float = WAIT_S) -> T:
-    """Poll until `probe` returns a truthy value, and return it. Raises TimeoutError."""
-    async with asyncio.timeout(timeout_s):
-        while True:
-            if result := await probe():
-                return result
-            await asyncio.sleep(0.05)
 
 
 def has_blob(machine: DemoNode, manifest: bytes) -> bool:

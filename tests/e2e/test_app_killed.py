@@ -12,7 +12,9 @@ from lms_desktop.client.session import Session
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.system.subprocesses import subprocess_environment
 from tests.client import pdfs
-from tests.e2e.lab import WAIT_S, Classroom, eventually, new_assignment, submit_file
+from tests.e2e.lab import Classroom, new_assignment, submit_file
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 
 def test_grade_draft_survives_app_kill(classroom: Classroom, tmp_path: Path) -> None:
@@ -63,7 +65,7 @@ def _start(data: Path, user_data: Path, inputs: str) -> "subprocess.Popen[str]":
         "LMS_DESKTOP_USER_DATA": str(user_data),
     }
     app = subprocess.Popen(
-        [sys.executable, "-m", "tests.e2e.scripted_grading_app", "--data", str(data), "--attach"],
+        [sys.executable, "-m", "tests.e2e.apps.type_grade", "--data", str(data), "--attach"],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         env=environment,

@@ -34,7 +34,8 @@ from lms_desktop.school.grading.grades import GradeDraft
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonAdd, Role
 from tests.client import pdfs
-from tests.e2e.lab import HOUR_MS, POINTS, Classroom, eventually, new_assignment, submit_file
+from tests.e2e.lab import HOUR_MS, POINTS, Classroom, new_assignment, submit_file
+from tests.support.polling import eventually
 
 MIA = STUDENTS[0].username
 

@@ -18,8 +18,9 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit
 from lms_desktop.school.courses.announcements import Announcement
 from tests.client import pdfs
-from tests.e2e.lab import DAY_MS, Classroom, eventually, new_assignment, temporary_classroom
+from tests.e2e.lab import DAY_MS, Classroom, new_assignment, temporary_classroom
 from tests.support.disk_scan import find_secrets, samples
+from tests.support.polling import eventually
 
 STUDENT = NewPerson("quentin.quartz", "Quentin Quartz of 4b")
 NAMES = {"a name": STUDENT.name.encode(), "a username": STUDENT.username.encode()}

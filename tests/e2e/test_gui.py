@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.gui_driver import missing_tools, run_gui_scenario
+from tests.e2e.gui.driver import missing_tools, run_gui_scenario
 
 TIMEOUT_S = 500
 
@@ -16,15 +16,15 @@ pytestmark = [
 
 
 def test_submit_and_grade_in_real_windows(tmp_path: Path) -> None:
-    output = run_gui_scenario("tests.e2e.gui_submit_and_grade", tmp_path, timeout_s=TIMEOUT_S)
+    output = run_gui_scenario("tests.e2e.gui.submit_and_grade", tmp_path, timeout_s=TIMEOUT_S)
     assert len(output.splitlines()) == 5
 
 
 def test_a_scratch_class_and_a_python_class_from_starter_file_to_returned_file(tmp_path: Path) -> None:
-    output = run_gui_scenario("tests.e2e.gui_starter_files", tmp_path, timeout_s=TIMEOUT_S)
+    output = run_gui_scenario("tests.e2e.gui.starter_files", tmp_path, timeout_s=TIMEOUT_S)
     assert len(output.splitlines()) == 2
 
 
 def test_python_lesson_on_five_nodes_survives_the_loss_of_a_computer(tmp_path: Path) -> None:
-    output = run_gui_scenario("tests.e2e.gui_python_lesson", tmp_path, timeout_s=TIMEOUT_S)
+    output = run_gui_scenario("tests.e2e.gui.python_lesson", tmp_path, timeout_s=TIMEOUT_S)
     assert len(output.splitlines()) == 3

@@ -10,7 +10,8 @@ from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.latest_values import ValueWriter, put_value, read_values
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.latest_values import ValueAck
-from tests.e2e.lab import Classroom, eventually
+from tests.e2e.lab import Classroom
+from tests.support.polling import eventually
 
 
 def writer(session: Session, slot: bytes = b"") -> ValueWriter:

@@ -2,7 +2,7 @@
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from types import MappingProxyType
 
@@ -18,8 +18,6 @@ from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes
 
 TEST_CLUSTER_ID = bytes(range(32))
 LOOPBACK_ANY_PORT = "tcp://127.0.0.1:*"
-WAIT_S = 90.0
-"""Deadline for anything that is expected to happen, however busy the machine is."""
 
 
 class LoopTime:
@@ -120,15 +118,6 @@ def connect_all(endpoints: list[Endpoint]) -> None:
     for endpoint in endpoints:
         endpoint.authenticator.set_allow_list(allowed)
         endpoint.transport.set_peers({peer.number: peer.peer() for peer in endpoints if peer is not endpoint})
-
-
-async def until(condition: Callable[[], object], seconds: float = WAIT_S) -> None:
-    """Wait for a condition, with a deadline."""
-    started_at = time.monotonic()
-    while not condition():
-        waited = time.monotonic() - started_at
-        assert waited < seconds, "timed out waiting for the condition"
-        await asyncio.sleep(0.005 if waited < 0.2 else 0.02)
 
 
 def raise_failure(error: Exception) -> None:

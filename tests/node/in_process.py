@@ -26,8 +26,9 @@ from lms_desktop.protocol.local import Event, ItemChanged
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.people import Role
 from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes
-from tests.node.endpoints import Endpoint, connect_all, now_ms, raise_failure, until
+from tests.node.endpoints import Endpoint, connect_all, now_ms, raise_failure
 from tests.node.log_builder import Author, LogBuilder
+from tests.support.polling import eventually
 
 VOTERS = (2, 4, 6)
 
@@ -163,7 +164,7 @@ class InProcessCluster:
             leaders = {node.host.leader for node in self.running.values()}
             return len(leaders) == 1 and leaders <= self.running.keys()
 
-        await until(agreed)
+        await eventually(agreed)
         (number,) = {node.host.leader for node in self.running.values()}
         assert number is not None
         return self.running[number]

@@ -13,9 +13,10 @@ from lms_desktop.node.replication.maintenance import LogMaintenance
 from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.trust.envelope import Envelope, encode_payload
 from lms_desktop.trust.primitives import SigningKey, random_bytes
-from tests.node.endpoints import connect_all, now_ms, until
+from tests.node.endpoints import connect_all, now_ms
 from tests.node.in_process import VOTERS, InProcessNode, SeededSchool, _make_identity
 from tests.node.log_builder import Author
+from tests.support.polling import eventually
 
 TICK_S = 0.2
 
@@ -87,7 +88,7 @@ class LearnerCluster:
             leaders = {node.host.leader for node in self.nodes.values()}
             return len(leaders) == 1 and leaders <= self.nodes.keys()
 
-        await until(agreed)
+        await eventually(agreed)
         return self.nodes[next(iter(self.nodes.values())).host.leader or 0]
 
     async def write(self, count: int = 1) -> int:
@@ -115,7 +116,7 @@ class LearnerCluster:
     async def wait_for_applied(self, index: int, numbers: Sequence[int] | None = None) -> None:
         """Wait until the given nodes (default: all) have applied `index`, and check that they agree."""
         nodes = [self.nodes[number] for number in numbers or self.nodes]
-        await until(lambda: all(node.host.applied >= index for node in nodes))
+        await eventually(lambda: all(node.host.applied >= index for node in nodes))
         assert len({node.ledger.digest_at(index) for node in nodes}) == 1
 
     async def leave_behind(self, number: int, count: int = 1) -> int:
@@ -129,7 +130,7 @@ class LearnerCluster:
 async def _wait_for_outcome(leader: ReplicatingNode, command: Envelope) -> None:
     """Wait until the leader has applied the command or its term has ended."""
     key, term = (command.author, command.client_session, command.seq), leader.host.raft.term
-    await until(lambda: leader.ledger.outcome(*key) is not None or leader.host.raft.term != term)
+    await eventually(lambda: leader.ledger.outcome(*key) is not None or leader.host.raft.term != term)
 
 
 @asynccontextmanager

@@ -4,11 +4,10 @@ import json
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from itertools import count
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 import zmq
@@ -43,10 +42,10 @@ from lms_desktop.trust.keyring import PersonKeys, derive_join_keys
 from lms_desktop.trust.primitives import CurveKeys, EncryptionKey, SigningKey, random_bytes
 from lms_desktop.trust.signed import SignedRequest
 from lms_desktop.wire import encode
+from tests.support.polling import until
+from tests.support.timeouts import WAIT_S
 
-WAIT_S = 90.0
 POLL_MS = 200
-T = TypeVar("T")
 
 
 class CallRejectedError(Exception):
@@ -56,11 +55,13 @@ class CallRejectedError(Exception):
 class NodeProcess:
     """One machine's data directory, ports and node subprocess, optionally launched through `module`."""
 
-    def __init__(self, folder: Path, context: "zmq.Context[zmq.Socket[bytes]]", module: str = "") -> None:
+    def __init__(
+        self, folder: Path, context: "zmq.Context[zmq.Socket[bytes]]", command: Sequence[str] = ()
+    ) -> None:
         self.data = folder / "machine"
         self.data.mkdir(parents=True)
         self.name = folder.name
-        self._module = module
+        self._command = command
         self.host = "127.0.0.1"
         self.port, self.files_port = reserve_ports(2)
         self._context = context
@@ -69,24 +70,16 @@ class NodeProcess:
         self._link = b""
         self._call_ids = count(1)
 
-    def start(
-        self, *extra_args: str, ahead_ms: int = 0, module: str = "", program: Sequence[str] = ()
-    ) -> "NodeProcess":
+    def start(self, *extra_args: str, command: Sequence[str] = ()) -> "NodeProcess":
         """Start the node.
 
         Args:
             extra_args: Additional command-line arguments.
-            ahead_ms: The skew to add to its wall clock.
-            module: An alternative launcher module.
-            program: The command line of an alternative `lms-desktop` executable.
+            command: Replaces `lms-desktop node` for this start. See `tests.node.launcher`.
         """
         if self._process is not None:  # Remove only our own stale file, not another node's.
             filesystem.remove(self.data / "link.json", missing_ok=True)
-        launcher = (
-            ["-m", "tests.node.launch_skewed", str(ahead_ms)] if ahead_ms else ["-m", "lms_desktop", "node"]
-        )
-        launcher = ["-m", module or self._module] if module or self._module else launcher
-        command = [*program, "node"] if program else [sys.executable, *launcher]
+        command = command or self._command or (sys.executable, "-m", "lms_desktop", "node")
         self._process = subprocess.Popen(
             [*command, *self.arguments, *extra_args],
             stdin=subprocess.PIPE,
@@ -233,11 +226,11 @@ class NodeProcess:
 class ProcessCluster:
     """A school that runs on node subprocesses, with its administrator's keys."""
 
-    def __init__(self, folder: Path, names: str, module: str = "") -> None:
+    def __init__(self, folder: Path, names: str, command: Sequence[str] = ()) -> None:
         self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         self.folder = folder
-        self._module = module
-        self.machines = [NodeProcess(folder / name, self.context, module) for name in names]
+        self._command = command
+        self.machines = [NodeProcess(folder / name, self.context, command) for name in names]
         self.keys = PersonKeys.generate()
         self.genesis: Genesis | None = None
 
@@ -248,7 +241,7 @@ class ProcessCluster:
 
     def add(self, name: str) -> NodeProcess:
         """Add a machine without starting it."""
-        process = NodeProcess(self.folder / name, self.context, self._module)
+        process = NodeProcess(self.folder / name, self.context, self._command)
         self.machines.append(process)
         return process
 
@@ -343,19 +336,10 @@ class ProcessCluster:
 
 
 @contextmanager
-def process_cluster(folder: Path, names: str, module: str = "") -> Iterator[ProcessCluster]:
+def process_cluster(folder: Path, names: str, command: Sequence[str] = ()) -> Iterator[ProcessCluster]:
     """Run a school with one node per letter in `names`."""
-    cluster = ProcessCluster(folder, names, module)
+    cluster = ProcessCluster(folder, names, command)
     try:
         yield cluster.open()
     finally:
         cluster.close()
-
-
-def until(condition: Callable[[], T | None], seconds: float = WAIT_S) -> T:
-    """Poll `condition` and return its first truthy result, or fail after `seconds`."""
-    deadline = time.monotonic() + seconds
-    while not (result := condition()):
-        assert time.monotonic() < deadline, "timed out waiting for the condition"
-        time.sleep(0.02)
-    return result

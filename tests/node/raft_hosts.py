@@ -13,7 +13,8 @@ from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState, Server
 from tests.bench.opaque import OpaqueStateMachine, chain_hash
-from tests.node.endpoints import Endpoint, connect_all, raise_failure, until
+from tests.node.endpoints import Endpoint, connect_all, raise_failure
+from tests.support.polling import eventually
 
 
 class HostNode:
@@ -86,7 +87,7 @@ async def wait_for_leader(nodes: list[HostNode]) -> HostNode:
     def is_followed(leader: HostNode) -> bool:
         return all(node.host.leader == leader.endpoint.number for node in nodes)
 
-    await until(lambda: any(map(is_followed, nodes)))
+    await eventually(lambda: any(map(is_followed, nodes)))
     return next(node for node in nodes if node.host.is_leader)
 
 

@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.protocol.local import JoinSchool, ListMachines
-from tests.node.processes import NodeProcess, process_cluster, until
+from tests.node.processes import NodeProcess, process_cluster
+from tests.support.polling import until
 
 pytestmark = pytest.mark.slow
 

@@ -19,10 +19,11 @@ from lms_desktop.protocol.rpc import Request, ResponseT
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.trust.receipts import Receipt, StorageAttestation
-from tests.node.endpoints import WAIT_S, until
 from tests.node.in_process import InProcessNode, in_process_cluster
 from tests.node.log_builder import Author
 from tests.node.outbox.helpers import make_submission, run, small_command, wait_for_outcome
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 
 def count_submissions(node: InProcessNode) -> int:
@@ -64,7 +65,7 @@ def test_submission_becomes_durable_with_a_valid_receipt(tmp_path: Path) -> None
             item = await node.work._dispatcher.submit(envelope.raw, name, "essay")
             assert item.state is ItemState.SAVED
             await wait_for_outcome(nodes, envelope)
-            await until(lambda: item.state is ItemState.DURABLE)
+            await eventually(lambda: item.state is ItemState.DURABLE)
             assert node.states()[-2:] == ["accepted", "durable"]
             others = sorted(set(nodes.running) - {node.number})
             assert sorted(item.attestations) == others
@@ -96,7 +97,7 @@ def test_submission_survives_leader_failure(tmp_path: Path) -> None:
             await wait_for_outcome(nodes, envelope)
             nodes.start(leader.number)
             await wait_for_outcome(nodes, envelope)
-            await until(lambda: item.state is ItemState.DURABLE)
+            await eventually(lambda: item.state is ItemState.DURABLE)
             assert [count_submissions(peer) for peer in nodes.running.values()] == [1, 1, 1]
 
     run(scenario())
@@ -121,7 +122,7 @@ def test_commands_wait_for_a_quorum_across_a_restart(tmp_path: Path) -> None:
                 nodes.start(other)
             for command in waiting:
                 await wait_for_outcome(nodes, command)
-            await until(lambda: node.outbox.items == {})
+            await eventually(lambda: node.outbox.items == {})
 
     run(scenario())
 
@@ -133,7 +134,7 @@ def test_dropped_item_leaves_its_session_usable(tmp_path: Path) -> None:
             others = [number for number in nodes.running if number != node.number]
             for number in others:
                 await nodes.stop(number)
-            await until(lambda: node.host.leader is None)  # so that nothing is proposed
+            await eventually(lambda: node.host.leader is None)  # so that nothing is proposed
             alice = nodes.school.alice
             first, second = small_command(nodes.school, alice, 1), small_command(nodes.school, alice, 2)
             for command in (first, second):
@@ -147,7 +148,7 @@ def test_dropped_item_leaves_its_session_usable(tmp_path: Path) -> None:
             await wait_for_outcome(nodes, second)
             outcome = node.ledger.outcome(void.author, void.client_session, void.seq)
             assert outcome is not None
-            await until(lambda: node.outbox.items == {})
+            await eventually(lambda: node.outbox.items == {})
             assert "dropped" in node.states()
             with pytest.raises(OutboxError) as late:
                 node.work._dispatcher.drop(void.raw)
@@ -170,7 +171,7 @@ def test_rejected_command_stays_visible_to_its_author(tmp_path: Path) -> None:
             )
             envelope = nodes.school.sign(nodes.school.alice, grade)
             item = await node.work._dispatcher.submit(envelope.raw, None, "grade")
-            await until(lambda: item.state is ItemState.REJECTED)
+            await eventually(lambda: item.state is ItemState.REJECTED)
             assert item.code == Outcome.NOT_STAFF
             assert item.key in node.outbox.items
             following = small_command(nodes.school, nodes.school.alice, 1)
@@ -184,7 +185,7 @@ def test_unknown_authors_and_forgeries_are_not_queued(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with in_process_cluster(tmp_path, 2) as nodes:
             node = nodes.running[2]
-            await until(lambda: node.ledger.applied >= len(nodes.school.entries))
+            await eventually(lambda: node.ledger.applied >= len(nodes.school.entries))
             alice = nodes.school.alice
             forged = small_command(
                 nodes.school, Author(alice.number, nodes.school.bob.key, alice.client_session), 1
@@ -219,7 +220,7 @@ def test_command_after_a_gap_is_rejected_or_expires(tmp_path: Path) -> None:
                 )
             await outbox.close()
             node = nodes.start(number)
-            await until(lambda: {item.code for item in node.outbox.items.values()} == {Outcome.SEQ_GAP})
+            await eventually(lambda: {item.code for item in node.outbox.items.values()} == {Outcome.SEQ_GAP})
             assert node.work.unsynced_count() == 0
             await node.work._dispatcher.submit(lost.raw, None, "keys")
             await wait_for_outcome(nodes, lost)
@@ -239,12 +240,12 @@ def test_submission_becomes_durable_when_offline_storage_node_returns(tmp_path: 
             await nodes.stop(absent)
             envelope, name = make_submission(nodes.school, node, nodes.school.alice, bytes(500_000))
             item = await node.work._dispatcher.submit(envelope.raw, name, "essay")
-            await until(lambda: item.state is ItemState.ACCEPTED)
+            await eventually(lambda: item.state is ItemState.ACCEPTED)
             stored = await node.work._receipts.receipt(item.key)
             assert stored is not None
             assert stored[1] is False
             nodes.start(absent)
-            await until(lambda: item.state is ItemState.DURABLE)
+            await eventually(lambda: item.state is ItemState.DURABLE)
             for peer in nodes.running.values():  # the student may sign in anywhere
                 stored = await peer.work._receipts.receipt(item.key)
                 assert stored is not None
@@ -265,11 +266,11 @@ def test_full_storage_node_is_reported_and_retried(tmp_path: Path) -> None:
                 nodes.school, node, nodes.school.alice, random.Random(4).randbytes(3_000_000)
             )
             item = await node.work._dispatcher.submit(envelope.raw, name, "film")
-            await until(lambda: [step.full for step in item.as_record().progress] == [True, True])
+            await eventually(lambda: [step.full for step in item.as_record().progress] == [True, True])
             assert item.is_pending
             for peer, quota in zip(others, quotas, strict=True):
                 peer.store._quota = quota
-            await until(lambda: item.state is ItemState.DURABLE)
+            await eventually(lambda: item.state is ItemState.DURABLE)
             assert [step.full for step in item.as_record().progress] == [False, False]
 
     run(scenario())
@@ -290,7 +291,7 @@ def test_crashed_upload_is_retried(tmp_path: Path) -> None:
             node.endpoint.transport.request = break_once  # type: ignore[method-assign, assignment]
             envelope, name = make_submission(nodes.school, node, nodes.school.alice, bytes(500_000))
             item = await node.work._dispatcher.submit(envelope.raw, name, "essay")
-            await until(lambda: item.state is ItemState.DURABLE)
+            await eventually(lambda: item.state is ItemState.DURABLE)
             assert len(broken) == 2
 
     run(scenario())
@@ -311,7 +312,7 @@ def test_unauthorised_submission_gets_no_attestation_and_is_rejected(tmp_path: P
                 )
             assert raised.value.code == "rejected"
             await wait_for_outcome(nodes, envelope, Outcome.NOT_ENROLLED)
-            await until(lambda: item.state is ItemState.REJECTED)
+            await eventually(lambda: item.state is ItemState.REJECTED)
             assert item.code == Outcome.NOT_ENROLLED
             assert item.attestations == {}
             assert count_submissions(node) == 0
@@ -415,7 +416,7 @@ def test_backdated_receipt_is_rejected(tmp_path: Path) -> None:
 
             leader.endpoint.transport.on_request(SignReceipt, lie)
             item = await node.work._dispatcher.submit(envelope.raw, name, "essay")
-            await until(lambda: item.state is ItemState.DURABLE)
+            await eventually(lambda: item.state is ItemState.DURABLE)
             assert request_count
             stored = await node.work._receipts.receipt(item.key)
             assert stored is not None
@@ -434,7 +435,7 @@ def test_attestation_from_non_storage_node_is_ignored(tmp_path: Path) -> None:
             node = await nodes.follower()
             envelope, name = make_submission(nodes.school, node, nodes.school.alice, bytes(1000))
             item = await node.work._dispatcher.submit(envelope.raw, name, "essay")
-            await until(lambda: item.state is ItemState.DURABLE)
+            await eventually(lambda: item.state is ItemState.DURABLE)
             alice = nodes.school.alice
             own = nodes.school.attestation(envelope, alice, 1)
             signed = node.work._receipts._sign(item.key, [own])

@@ -21,7 +21,9 @@ from lms_desktop.protocol.peers import GetKnownBoot, Header
 from lms_desktop.protocol.rpc import Request, encode_call
 from lms_desktop.trust.primitives import CurveKeys, random_bytes
 from lms_desktop.wire import encode
-from tests.node.processes import WAIT_S, NodeProcess, ProcessCluster, until
+from tests.node.processes import NodeProcess, ProcessCluster
+from tests.support.polling import until
+from tests.support.timeouts import WAIT_S
 
 pytestmark = pytest.mark.slow
 

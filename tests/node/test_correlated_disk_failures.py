@@ -26,8 +26,10 @@ from lms_desktop.protocol.local import (
 )
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.trust.primitives import random_bytes
-from tests.node.processes import CallRejectedError, NodeProcess, ProcessCluster, process_cluster, until
+from tests.node.launcher import node_command
+from tests.node.processes import CallRejectedError, NodeProcess, ProcessCluster, process_cluster
 from tests.node.test_disk_rollback import number_of, people, wipe_all, wipe_ledger
+from tests.support.polling import until
 
 pytestmark = pytest.mark.slow
 
@@ -35,7 +37,7 @@ pytestmark = pytest.mark.slow
 @pytest.fixture(params=[3, 5], ids=["three storage nodes", "five"])
 def cluster(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[ProcessCluster]:
     """A cluster of 3 or 5 voting storage nodes, followed by the workstation W."""
-    with process_cluster(tmp_path, "ABC", "tests.node.launch_fake_hardware") as cluster:
+    with process_cluster(tmp_path, "ABC", node_command(fake_hardware=True)) as cluster:
         first = cluster.machines[0]
         file = cluster.provisioning(first)
         for name in "DE"[: request.param - 3]:
@@ -280,7 +282,7 @@ def test_rolled_back_nodes_are_never_reported_as_survivors(
         assert not names & {machine.name for machine in rolled_back}
         return next((machine for machine in cluster.machines if names == {machine.name}), None)
 
-    survivor = until(named_by_all, CATCH_UP_TIMEOUT_S / 2)
+    survivor = until(named_by_all, timeout_s=CATCH_UP_TIMEOUT_S / 2)
     recover_from(cluster, survivor, [number for item, number in numbers.items() if item is not survivor])
     until(lambda: all_have(cluster, latest))
 
@@ -322,7 +324,7 @@ def replace_storage_node(
 
 def test_stranded_machine_raises_alarm_and_can_rejoin(tmp_path: Path) -> None:
     """All storage nodes it knew were replaced. Detecting that takes the one-minute isolation timeout."""
-    with process_cluster(tmp_path, "ABC", "tests.node.launch_fake_hardware") as cluster:
+    with process_cluster(tmp_path, "ABC", node_command(fake_hardware=True)) as cluster:
         away, *others = cluster.machines
         old = number_of(away)
         stop([away])
@@ -335,6 +337,6 @@ def test_stranded_machine_raises_alarm_and_can_rejoin(tmp_path: Path) -> None:
         permit_rejoin(away.data, file)
         with pytest.raises(CallRejectedError, match="already belongs to a school"):
             away.call(JoinSchool(file))
-        until(lambda: "admin join" in away.alarm, 180)
+        until(lambda: "admin join" in away.alarm, timeout_s=180)
         away.call(JoinSchool(file))
         until(lambda: away.number not in (None, old) and "since" in people(away))

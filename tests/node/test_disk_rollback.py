@@ -11,7 +11,9 @@ from lms_desktop.node.machine import boots, identity
 from lms_desktop.node.storage import log_storage
 from lms_desktop.protocol.local import GetIdentity
 from lms_desktop.school.people.people import list_people
-from tests.node.processes import NodeProcess, ProcessCluster, until
+from tests.node.launcher import node_command
+from tests.node.processes import NodeProcess, ProcessCluster
+from tests.support.polling import until
 
 pytestmark = pytest.mark.slow
 
@@ -169,7 +171,7 @@ def test_disk_on_other_hardware_gets_new_identity(three_nodes: ProcessCluster) -
     clone = three_nodes.add("K")
     shutil.rmtree(clone.data)
     shutil.copytree(copy, clone.data)
-    clone.start(module="tests.node.launch_fake_hardware")
+    clone.start(command=node_command(fake_hardware=True))
     until(lambda: number_of(clone) not in (0, number))
     assert number_of(machine) == number
     three_nodes.add_person(clone, "fromclone")

@@ -3,7 +3,8 @@
 import pytest
 
 from lms_desktop.school.people.people import list_people
-from tests.node.processes import ProcessCluster, until
+from tests.node.processes import ProcessCluster
+from tests.support.polling import until
 
 
 @pytest.mark.smoke

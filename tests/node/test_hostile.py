@@ -12,11 +12,12 @@ from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.receipts import FileEntry, Receipt
 from lms_desktop.trust.signed import CommitAnnouncement
 from tests.node.blobs.files import store_blob
-from tests.node.endpoints import WAIT_S, until
 from tests.node.in_process import VOTERS, InProcessCluster, SeededSchool, in_process_cluster
 from tests.node.learner_cluster import ReplicatingNode, learner_cluster
 from tests.node.log_builder import Author
 from tests.node.outbox.helpers import make_submission, run, small_command, wait_for_outcome
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 
 def test_forged_commands_cannot_block_a_client_session(tmp_path: Path) -> None:
@@ -28,7 +29,7 @@ def test_forged_commands_cannot_block_a_client_session(tmp_path: Path) -> None:
             forged = [small_command(nodes.school, impostor, number) for number in range(3)]
             genuine = [small_command(nodes.school, alice, number) for number in range(3)]
             payloads = [encode_payload(item.raw) for item in (*forged, *genuine)]
-            await until(
+            await eventually(
                 lambda: hostile.endpoint.transport.send(leader.number, ForwardedCommands(tuple(payloads)))
             )
             for item in genuine:  # These are never retried.
@@ -105,7 +106,7 @@ def test_unsigned_progress_claims_are_not_trusted(tmp_path: Path) -> None:
             voter = next(
                 item for item in cluster.nodes.values() if not item.host.is_leader and item.host.is_voter
             )
-            await until(lambda: voter.gossip.verified_indexes().get(learner, 0) >= index)
+            await eventually(lambda: voter.gossip.verified_indexes().get(learner, 0) >= index)
             honest, hostile = voter.gossip.verified_indexes()[learner], cluster.nodes[learner]
             await hostile.client.close()
             hostile._tick_task.cancel()
@@ -120,8 +121,8 @@ def test_unsigned_progress_claims_are_not_trusted(tmp_path: Path) -> None:
                 status = MachineStatus(
                     1 << 40, bytes(32), bytes(32), "voter", 0, 0, "1", 0, "127.0.0.1", 1, 1, (), announcement
                 )
-                await until(partial(hostile.endpoint.transport.send, voter.number, status))
-                await until(partial(_has_reported, voter, learner, announcement))
+                await eventually(partial(hostile.endpoint.transport.send, voter.number, status))
+                await eventually(partial(_has_reported, voter, learner, announcement))
                 assert voter.gossip.verified_indexes().get(learner, 0) <= honest
                 assert voter.gossip.applied_index(learner) == voter.ledger.applied, (
                     "no machine may appear to lag behind a false claim"

@@ -42,14 +42,9 @@ from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.signed import SignedRequest
 from lms_desktop.wire import decode, encode
 from tests.node.blobs.files import manifest_of
-from tests.node.processes import (
-    WAIT_S,
-    CallRejectedError,
-    NodeProcess,
-    ProcessCluster,
-    process_cluster,
-    until,
-)
+from tests.node.processes import CallRejectedError, NodeProcess, ProcessCluster, process_cluster
+from tests.support.polling import until
+from tests.support.timeouts import WAIT_S
 
 
 @pytest.fixture

@@ -1,5 +1,6 @@
 """Rolling upgrades: mixed versions work together, and an outdated node halts at rules it lacks."""
 
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -12,13 +13,14 @@ from lms_desktop.school.courses.announcements import Announcement, AnnouncementP
 from lms_desktop.school.machines.lifecycle import RulesUpgrade, SchoolEdit, get_school
 from lms_desktop.school.outcomes import Outcome
 from tests.node.next_version import NEXT, VERSION, NewSchoolEdit, Note
-from tests.node.processes import NodeProcess, ProcessCluster, process_cluster, until
+from tests.node.processes import NodeProcess, ProcessCluster, process_cluster
+from tests.support.polling import until
 
 
 def update(process: NodeProcess) -> None:
     """Install the next version on a machine."""
     process.stop()
-    process.start(module="tests.node.next_version")
+    process.start(command=(sys.executable, "-m", "tests.node.next_version"))
 
 
 def name_on(machine: NodeProcess) -> str:

@@ -33,7 +33,9 @@ from lms_desktop.protocol.local import (
 from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.trust.primitives import SigningKey
-from tests.node.processes import CallRejectedError, NodeProcess, ProcessCluster, process_cluster, until
+from tests.node.launcher import node_command
+from tests.node.processes import CallRejectedError, NodeProcess, ProcessCluster, process_cluster
+from tests.support.polling import until
 
 pytestmark = pytest.mark.slow
 
@@ -136,7 +138,7 @@ def test_node_with_fast_clock_cannot_advance_cluster_time(three_nodes: ProcessCl
     leader = three_nodes.leader()
     leader.kill()
     other = three_nodes.leader()
-    leader.start(ahead_ms=TWO_HOURS_MS)
+    leader.start(command=node_command(ahead_ms=TWO_HOURS_MS))
     three_nodes.wait_for_convergence()
     until(lambda: "clock" in leader.alarm)
     until(lambda: leader.status.ahead_ms == -TWO_HOURS_MS)  # Its users see cluster time.
@@ -159,7 +161,9 @@ def test_two_voters_with_skewed_clocks_recover_from_unreplicated_entry(tmp_path:
     hour = TWO_HOURS_MS // 2
     cluster = ProcessCluster(tmp_path, "ABC")
     try:
-        first, *others = [machine.start(ahead_ms=-off_h * hour) for machine in cluster.machines]
+        first, *others = [
+            machine.start(command=node_command(ahead_ms=-off_h * hour)) for machine in cluster.machines
+        ]
         cluster.create_school(first)
         file = cluster.provisioning(first)
         for machine in others:
@@ -177,7 +181,7 @@ def test_two_voters_with_skewed_clocks_recover_from_unreplicated_entry(tmp_path:
         for machine in cluster.machines:
             machine.kill()
         leader.start()
-        others[0].start(ahead_ms=-5 * hour)
+        others[0].start(command=node_command(ahead_ms=-5 * hour))
         cluster.add_person(others[0], "goeson")
     finally:
         cluster.close()

@@ -20,9 +20,9 @@ from lms_desktop.protocol.local import FetchRows, RowsPage, RunQuery
 from lms_desktop.school.people.people import PersonRow, list_people
 from lms_desktop.school.queries import QUERIES
 from lms_desktop.wire import encode
-from tests.node.endpoints import until
 from tests.node.in_process import InProcessNode, in_process_cluster
 from tests.node.outbox.helpers import run
+from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
 PEOPLE = RunQuery("list_people", Raw(encode(())))
@@ -33,7 +33,7 @@ async def one_row_pages(folder: Path) -> AsyncIterator[tuple[InProcessNode, Quer
     """Run a node without a quorum, which never commits its open transaction unprompted."""
     async with in_process_cluster(folder, 2, timeouts=Timeouts(flush_delay_s=600.0)) as nodes:
         node = nodes.running[2]
-        await until(lambda: node.ledger.applied == len(nodes.school.entries))
+        await eventually(lambda: node.ledger.applied == len(nodes.school.entries))
         node.work._queries._page_bytes = 1
         yield node, node.work._queries
 
@@ -90,7 +90,7 @@ def test_erasure_during_a_query_reaches_the_result_and_the_disk(
         async with one_row_pages(tmp_path) as (node, service):
             rename_everyone(node, "Secret name")
             result = asyncio.create_task(service.run(PEOPLE))
-            await until(reading.is_set)
+            await eventually(reading.is_set)
             rename_everyone(node, "Erased")
             node.storage.erase(2, node.school.entries[1].payload)
             service.on_purge()

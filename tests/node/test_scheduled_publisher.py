@@ -10,9 +10,10 @@ from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.schema import encode_compact
 from lms_desktop.trust.item_encryption import wrap_item_key
 from lms_desktop.wire import encode
-from tests.node.endpoints import now_ms, until
+from tests.node.endpoints import now_ms
 from tests.node.in_process import InProcessCluster, InProcessNode, SeededSchool, in_process_cluster
 from tests.node.outbox.helpers import run, wait_for_outcome
+from tests.support.polling import eventually
 
 HOUR_MS = 3_600_000
 ANNOUNCEMENT = Announcement("No class", "On Friday.")
@@ -55,7 +56,7 @@ async def tick_until_published(nodes: InProcessCluster, *publishers: InProcessNo
             node.work.scheduled_publisher.tick()
         return all(announcements(node) for node in nodes.running.values())
 
-    await until(published)
+    await eventually(published)
 
 
 def test_concurrent_publishers_publish_once(tmp_path: Path) -> None:
@@ -107,7 +108,7 @@ def test_fast_clock_does_not_publish_early(tmp_path: Path) -> None:
                 sql = "SELECT 1 FROM school_audit WHERE author = ? AND code <> 0"
                 return bool(node.storage.db.execute(sql, (node.number,)).fetchone())
 
-            await until(is_rejected)
+            await eventually(is_rejected)
             assert announcements(node) == []
             assert node.storage.db.execute("SELECT count(*) FROM school_drafts").fetchone() == (1,)
 

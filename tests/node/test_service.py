@@ -19,7 +19,10 @@ from lms_desktop.client.node_client import NodeClient, version_mismatch_notice
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.node.machine import identity
 from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
-from tests.node.processes import WAIT_S, NodeProcess, process_cluster, until
+from tests.node.launcher import node_command
+from tests.node.processes import NodeProcess, process_cluster
+from tests.support.polling import until
+from tests.support.timeouts import WAIT_S
 
 pytestmark = pytest.mark.slow
 
@@ -45,10 +48,12 @@ def context() -> Iterator["zmq.Context[zmq.Socket[bytes]]"]:
     zmq_context.destroy(linger=0)
 
 
-def run(*arguments: str, module: str = "lms_desktop", **environment: str) -> subprocess.Popen[str]:
+def run(
+    *arguments: str, program: tuple[str, ...] = (sys.executable, "-m", "lms_desktop"), **environment: str
+) -> subprocess.Popen[str]:
     """Start a node as a service manager would."""
     return subprocess.Popen(
-        [sys.executable, "-m", module, *arguments],
+        [*program, *arguments],
         cwd=ROOT,
         env={**os.environ, **environment},
         stdin=subprocess.DEVNULL,
@@ -139,7 +144,7 @@ def test_app_with_other_version_connects_or_reports_incompatibility(tmp_path: Pa
     ):
         data = tmp_path / str(number)
         arguments = ("--data", str(data), "--host", "127.0.0.1", "--port", "0", "--files-port", "0")
-        node = run(str(low), str(high), "9.9.9", *arguments, module="tests.node.launch_version")
+        node = run(*arguments, program=node_command(protocols=(low, high), version="9.9.9"))
         try:
             until((data / "link.json").exists)
             if expected == "Update the older":

@@ -15,7 +15,8 @@ from lms_desktop.protocol.local import GetIdentity, JoinSchool
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.people import list_people
 from tests.campaign.network import RoutedNetwork, can_use_namespaces, execute
-from tests.node.processes import NodeProcess, ProcessCluster, until
+from tests.node.processes import NodeProcess, ProcessCluster
+from tests.support.polling import until
 
 pytestmark = pytest.mark.slow
 
@@ -79,7 +80,7 @@ def test_workstation_joins_and_fails_over_across_subnets(
     execute(*network.command_prefix(3), "ip", "route", "add", "default", "via", "192.168.9.1")
     for index, node in enumerate(cluster.machines):
         _add_interface(network, index, "docker0", "172.17.0.1/16")
-        node.start(program=(*network.command_prefix(index), sys.executable, "-m", "lms_desktop"))
+        node.start(command=(*network.command_prefix(index), sys.executable, "-m", "lms_desktop", "node"))
     cluster.create_school(first)
     file = Provisioning.from_json(cluster.provisioning(first))
     file = replace(file, seeds=(replace(file.seeds[0], host=first.call(GetIdentity()).host),))

@@ -33,16 +33,9 @@ from lms_desktop.demo import programming
 from lms_desktop.demo.launcher import DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.resources import resource
-from tests.e2e.gui_driver import (
-    GuiDriver,
-    missing_tools,
-    raise_window,
-    run_in_qt_loop,
-    until,
-    x_server,
-    xdotool,
-)
-from tests.e2e.gui_starter_files import FakeFileManager, open_workspace
+from tests.e2e.gui.driver import GuiDriver, missing_tools, raise_window, run_in_qt_loop, x_server, xdotool
+from tests.e2e.gui.starter_files import FakeFileManager, open_workspace
+from tests.support.polling import eventually
 from tests.views.school import WINDOW_SIZE, open_window
 
 FILM = "film.webp"
@@ -186,7 +179,7 @@ class Lesson:
         assert power is not None
         await self._caption("... just as the cluster's leader loses power.")
         await zofia.click_on(power)
-        await until(lambda: not leader.is_alive, "the power cut")
+        await eventually(lambda: not leader.is_alive, "the power cut")
         await asyncio.sleep(0.5)
         await zofia.activate()
         await zofia.click_on(submit)
@@ -204,7 +197,7 @@ class Lesson:
         while omar.page._row.name != "Zofia Nowak":
             await omar.press_keys("j")
             await omar.settle()
-        await until(lambda: omar.page.reader.pages > 0, "the submission")
+        await eventually(lambda: omar.page.reader.pages > 0, "the submission")
         await self._caption("He grades with a rubric, one key per criterion, and releases the grade.")
         for key in ("1", "1", "c"):
             await omar.press_keys(key)

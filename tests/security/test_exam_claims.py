@@ -26,9 +26,10 @@ from lms_desktop.school.quizzes.quizzes import AttemptStart
 from lms_desktop.school.records import list_records
 from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import encode
-from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, eventually
+from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom
 from tests.school.world import fake_encrypted_item
 from tests.support.exams import open_exam, write_essay
+from tests.support.polling import eventually
 from tests.support.templates import Templates
 
 

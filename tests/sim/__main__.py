@@ -21,7 +21,7 @@ from multiprocessing import get_context
 from tests.sim.campaign import Coverage, try_seed
 from tests.sim.catastrophe import Catastrophe
 from tests.sim.flood import Flood
-from tests.sim.mutants import CORNERS, FLOODS, OUTSIDERS, ROLLBACKS, TRAITORS, violated_invariant
+from tests.sim.mutants import FLOODS, OUTSIDERS, RAFT_RULES, ROLLBACKS, TRAITORS, violated_invariant
 from tests.sim.world import Report, World
 
 WORLDS = {"faults": World, "catastrophe": Catastrophe, "flood": Flood}
@@ -58,7 +58,7 @@ def main() -> int:
             outcomes = pool.map(run, seeds) if options.jobs > 1 else map(run, seeds)
             return 1 if print_results(seeds, iter(outcomes)) else 0
         uncaught = 0
-        for name, switch in {**CORNERS, **OUTSIDERS, **TRAITORS, **ROLLBACKS, **FLOODS}.items():
+        for name, switch in {**RAFT_RULES, **OUTSIDERS, **TRAITORS, **ROLLBACKS, **FLOODS}.items():
             caught_by = Counter(filter(None, pool.map(violated_invariant, repeat(switch), seeds)))
             print(
                 f"{name}: caught in {caught_by.total()} of {len(seeds)} seeds, by {dict(caught_by)}",

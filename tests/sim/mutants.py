@@ -57,98 +57,98 @@ def _mutant(
     return Mutant((Change(function, original, replacement),), seed, world)
 
 
-CORNERS: dict[str, Mutant] = {
-    "01 term and vote are one durable write": _mutant(
+RAFT_RULES: dict[str, Mutant] = {
+    "term and vote are one durable write": _mutant(
         Raft._build_update, "election.voted_for, commit", "0, commit"
     ),
-    "01 votes and acknowledgements wait for the fsync": _mutant(
+    "votes and acknowledgements wait for the fsync": _mutant(
         DeferredMessages.finish_step, "if is_durable:", "if True:"
     ),
-    "02 a leader counts itself for what is durable": _mutant(
+    "a leader counts itself for what is durable": _mutant(
         Leader.quorum_index, "stable = self._log.stable_index", "stable = self._log.last.index"
     ),
-    "03 commit what this append verified": _mutant(
+    "commit what this append verified": _mutant(
         Replica.try_append,
         "min(append.commit, result.match_index)",
         "min(append.commit, self.log.last.index)",
         seed=1,
     ),
-    "04 matching entries are never truncated": _mutant(
+    "matching entries are never truncated": _mutant(
         reconcile_append,
         "_verify_and_truncate(log, prev_index, entries, matched)",
         "_verify_and_truncate(log, prev_index, entries, 0)",
     ),
-    "04 a short append truncates nothing": _mutant(
+    "a short append truncates nothing": _mutant(
         _verify_and_truncate,
         "if new_entries and new_entries[0].index <= log.last.index:\n"
         "        truncated_from = new_entries[0].index",
         "if prev_index + matched < log.last.index:\n        truncated_from = prev_index + matched + 1",
     ),
-    "05 count only for entries of this term": _mutant(
+    "count only for entries of this term": _mutant(
         Leader.quorum_index, "return index if index >= self.term_start_index else 0", "return index", seed=1
     ),
-    "06 replies from earlier terms are ignored": _mutant(
+    "replies from earlier terms are ignored": _mutant(
         Leader.on_append_reply, "peer is None or reply.term != self.term", "peer is None", seed=2
     ),
-    "06 messages from earlier boots are ignored": Mutant(
+    "messages from earlier boots are ignored": Mutant(
         (
             Change(Raft._accept_boot, "boot.boot <= current.boot", "False"),
             Change(BootRegistry.observe, "history.latest.supersedes(record)", "False"),
         ),
         5,
     ),
-    "07 a read waits for a commit of the term": _mutant(
+    "a read waits for a commit of the term": _mutant(
         Leader.read_index, "if commit < self.term_start_index:", "if False:"
     ),
-    "07 a read waits for a round of its own": _mutant(Leader.read_index, "self._round += 1", "pass", seed=14),
-    "08 no change before a commit of the term": _mutant(
+    "a read waits for a round of its own": _mutant(Leader.read_index, "self._round += 1", "pass", seed=14),
+    "no change before a commit of the term": _mutant(
         Leader.propose_configuration, "if commit < self.term_start_index:", "if False:", seed=61
     ),
-    "08 only one change is pending at a time": _mutant(
+    "only one change is pending at a time": _mutant(
         Leader.propose_configuration, "if configurations.index > commit:", "if False:"
     ),
-    "09 a change adds or removes one voter": _mutant(
+    "a change adds or removes one voter": _mutant(
         validate_change, "if len(changed) > 1:", "if False:", seed=8
     ),
-    "09 a configuration takes effect when appended": _mutant(
+    "a configuration takes effect when appended": _mutant(
         Raft._on_configuration_changed, "if self._leader_state is not None:", "if False:"
     ),
-    "10 truncating a configuration restores the previous one": _mutant(
+    "truncating a configuration restores the previous one": _mutant(
         ConfigurationHistory.truncate, "self._history[-1][0] >= from_index", "False"
     ),
-    "11 a leader without a vote does not count itself": _mutant(
+    "a leader without a vote does not count itself": _mutant(
         Leader.reconfigure,
         "self.is_voter = self._server in configuration.voters",
         "self.is_voter = True",
         seed=8,
     ),
-    "12 nobody deposes a healthy leader": _mutant(
+    "nobody deposes a healthy leader": _mutant(
         Election.on_request_vote, "if has_leader and not request.transfer:", "if False:", seed=12
     ),
-    "13 segments discard a suffix that conflicts": _mutant(
+    "segments discard a suffix that conflicts": _mutant(
         RaftLog.install, "if self.submitted_index > base.index:", "if False:", seed=7
     ),
-    "13 stale segments roll nothing back": _mutant(
+    "stale segments roll nothing back": _mutant(
         Follower.on_segments_fetched, "if not result:", "if True:", seed=4
     ),
-    "13 a follower behind the compacted log catches up": _mutant(
+    "a follower behind the compacted log catches up": _mutant(
         Follower.on_install_segments, "self.fetch = position", "pass", seed=13
     ),
-    "14 a stale fsync does not cover replaced entries": _mutant(
+    "a stale fsync does not cover replaced entries": _mutant(
         RaftLog._mark_unstable_after, "(seq, min(last_index, index))", "(seq, last_index)", seed=2
     ),
-    "15 what was acknowledged is remembered": _mutant(
+    "what was acknowledged is remembered": _mutant(
         MatchTracker.get, "self._matches.get(machine, NO_MATCH)", "NO_MATCH", seed=8
     ),
-    "15 peers' boots are remembered": _mutant(
+    "peers' boots are remembered": _mutant(
         BootRegistry.observe, "history.latest.supersedes(record)", "False", seed=4
     ),
-    "15 a rolled-back disk cannot overtake a known boot": _mutant(
+    "a rolled-back disk cannot overtake a known boot": _mutant(
         BootRecord.supersedes, " or other.confirmed_boot < self.confirmed_boot", "", seed=8
     ),
-    "15 a resumed node listens before campaigning": _mutant(Raft.step, "self._on_stall(now)", "pass", seed=1),
+    "a resumed node listens before campaigning": _mutant(Raft.step, "self._on_stall(now)", "pass", seed=1),
 }
-"""Mutants for the fifteen corner cases, one per rule."""
+"""One mutant for each rule that Raft implementations commonly get wrong."""
 
 OUTSIDERS: dict[str, Mutant] = {
     "an unsolicited append reply does not depose the leader": _mutant(

@@ -6,10 +6,10 @@
 import pytest
 
 from tests.sim.mutants import (
-    CORNERS,
     CORRUPTION,
     FLOODS,
     OUTSIDERS,
+    RAFT_RULES,
     ROLLBACKS,
     TRAITORS,
     Mutant,
@@ -30,78 +30,9 @@ def assert_detected(name: str, mutant: Mutant, capsys: pytest.CaptureFixture[str
     pytest.fail(f"{MAX_SEEDS} seeds did not detect: {name}")
 
 
-def assert_corner_detected(number: int, capsys: pytest.CaptureFixture[str]) -> None:
-    for name, mutant in CORNERS.items():
-        if name.startswith(f"{number:02} "):
-            assert_detected(name, mutant, capsys)
-
-
-def test_corner_01_term_and_vote_are_one_durable_write(capsys: pytest.CaptureFixture[str]) -> None:
-    assert_corner_detected(1, capsys)
-
-
-def test_corner_02_no_acknowledged_write_disappears_in_a_power_cut(
-    capsys: pytest.CaptureFixture[str],
-) -> None:
-    assert_corner_detected(2, capsys)
-
-
-def test_corner_03_commit_what_this_append_verified(capsys: pytest.CaptureFixture[str]) -> None:
-    assert_corner_detected(3, capsys)
-
-
-def test_corner_04_matching_entries_are_never_truncated(capsys: pytest.CaptureFixture[str]) -> None:
-    assert_corner_detected(4, capsys)
-
-
-def test_corner_05_only_current_term_entries_commit_by_counting(capsys: pytest.CaptureFixture[str]) -> None:
-    assert_corner_detected(5, capsys)
-
-
-def test_corner_06_replies_from_earlier_terms_and_boots_are_ignored(
-    capsys: pytest.CaptureFixture[str],
-) -> None:
-    assert_corner_detected(6, capsys)
-
-
-def test_corner_07_reads_wait_for_the_term_and_their_own_round(capsys: pytest.CaptureFixture[str]) -> None:
-    assert_corner_detected(7, capsys)
-
-
-def test_corner_08_membership_change_waits_for_a_commit_in_the_term(
-    capsys: pytest.CaptureFixture[str],
-) -> None:
-    assert_corner_detected(8, capsys)
-
-
-def test_corner_09_quorums_intersect(capsys: pytest.CaptureFixture[str]) -> None:
-    assert_corner_detected(9, capsys)
-
-
-def test_corner_10_truncating_a_configuration_restores_the_previous_one(
-    capsys: pytest.CaptureFixture[str],
-) -> None:
-    assert_corner_detected(10, capsys)
-
-
-def test_corner_11_a_leader_without_a_vote_does_not_count_itself(capsys: pytest.CaptureFixture[str]) -> None:
-    assert_corner_detected(11, capsys)
-
-
-def test_corner_12_healthy_leader_is_not_deposed(capsys: pytest.CaptureFixture[str]) -> None:
-    assert_corner_detected(12, capsys)
-
-
-def test_corner_13_segments_discard_a_conflicting_suffix(capsys: pytest.CaptureFixture[str]) -> None:
-    assert_corner_detected(13, capsys)
-
-
-def test_corner_14_stale_fsync_does_not_cover_replaced_entries(capsys: pytest.CaptureFixture[str]) -> None:
-    assert_corner_detected(14, capsys)
-
-
-def test_corner_15_rolled_back_voter_is_not_counted(capsys: pytest.CaptureFixture[str]) -> None:
-    assert_corner_detected(15, capsys)
+@pytest.mark.parametrize("name", RAFT_RULES)
+def test_broken_raft_rule_is_detected(name: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert_detected(name, RAFT_RULES[name], capsys)
 
 
 @pytest.mark.parametrize("name", OUTSIDERS)

@@ -7,7 +7,7 @@ from string import ascii_lowercase
 import gguf
 import numpy as np
 
-from tests.tutor.convert_gguf import add_hyperparameters, save
+from tests.tutor.tools.convert_gguf import add_hyperparameters, save
 
 CHAT_TEMPLATE = "{% for message in messages %}{{ message['role'] }}: {{ message['content'] }}\n{% endfor %}"
 

@@ -5,7 +5,7 @@ import queue
 import sqlite3
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
@@ -33,6 +33,7 @@ from lms_desktop.tutor import worker
 from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
+from tests.support.polling import until
 from tests.tutor import scans
 from tests.tutor.courses import make_question
 
@@ -45,13 +46,6 @@ def index_command(course: int, *texts: str, more: bool = False, revision: int = 
         Document(course * 100 + index, "assignment", "Essay", text) for index, text in enumerate(texts)
     )
     return IndexCourse(course, revision, tuple(documents), more)
-
-
-def wait_until(condition: Callable[[], object], seconds: float = 90.0) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, "timed out"
-        time.sleep(0.005)
 
 
 class RunningIndexer:
@@ -80,7 +74,7 @@ def running(tmp_path: Path, encoder: Encoder) -> Iterator[RunningIndexer]:
 def test_multipart_document_list_is_reassembled(running: RunningIndexer) -> None:
     running.thread.submit(index_command(1, REEF, more=True))
     running.thread.submit(IndexCourse(1, 1, (Document(199, "assignment", "Heaps", HEAP),), False))
-    wait_until(lambda: running.ready(1))
+    until(lambda: running.ready(1))
     assert (running.ready(1)[0].done, running.ready(1)[0].total) == (2, 2)
     course = running.thread.get_snapshot(1)
     assert course is not None
@@ -91,14 +85,14 @@ def test_multipart_document_list_is_reassembled(running: RunningIndexer) -> None
 def test_new_revision_discards_incomplete_document_list(running: RunningIndexer) -> None:
     running.thread.submit(index_command(1, REEF, HEAP, more=True))
     running.thread.submit(index_command(1, HEAP, revision=2))
-    wait_until(lambda: running.ready(1))
+    until(lambda: running.ready(1))
     (ready,) = running.ready(1)
     assert (ready.revision, ready.done, ready.total) == (2, 1, 1)
 
 
 def test_previous_snapshot_is_served_during_reindex(running: RunningIndexer) -> None:
     running.thread.submit(index_command(1, REEF))
-    wait_until(lambda: running.ready(1))
+    until(lambda: running.ready(1))
     earlier = running.thread.get_snapshot(1)
     assert earlier is not None
     running.thread.submit(index_command(1, HEAP))
@@ -116,11 +110,11 @@ def test_unused_snapshot_is_evicted_and_reloaded(
     monkeypatch.setattr(worker, "MAX_SNAPSHOT_BYTES", 0)
     for course, text in ((1, REEF), (2, HEAP)):
         running.thread.submit(index_command(course, text))
-        wait_until(lambda course=course: running.ready(course))  # type: ignore[misc]
+        until(lambda course=course: running.ready(course))  # type: ignore[misc]
     assert running.thread.get_snapshot(1) is None
     assert running.thread.get_snapshot(2) is not None
     running.thread.prioritize(1)
-    wait_until(lambda: running.thread.get_snapshot(1) is not None)
+    until(lambda: running.thread.get_snapshot(1) is not None)
     assert running.thread.get_snapshot(2) is None
 
 
@@ -128,22 +122,22 @@ def test_ocr_does_not_block_other_courses(running: RunningIndexer, tmp_path: Pat
     path = scans.write_pdf(tmp_path / "scan.pdf", [scans.render_page(HEAP)] * 30)
     scan = DocumentFile(0, str(path), hashlib.sha256(path.read_bytes()).digest())
     running.thread.submit(IndexCourse(1, 1, (Document(1, "material", "Heaps", REEF, (scan,)),), False))
-    wait_until(lambda: (course := running.thread.get_snapshot(1)) is not None and course.is_text_indexed)
+    until(lambda: (course := running.thread.get_snapshot(1)) is not None and course.is_text_indexed)
     course = running.thread.get_snapshot(1)
     assert course is not None
     assert not course.is_complete
     running.thread.submit(index_command(2, REEF))
-    wait_until(lambda: running.ready(2))
+    until(lambda: running.ready(2))
     assert not running.ready(1)
 
 
 def test_corrupt_index_is_rebuilt(running: RunningIndexer, tmp_path: Path) -> None:
     running.thread.submit(index_command(1, REEF))
-    wait_until(lambda: running.ready(1))
+    until(lambda: running.ready(1))
     with closing(sqlite3.connect(tmp_path / "index.db")) as db:
         db.execute("DROP TABLE passages")
     running.thread.submit(index_command(2, REEF))
-    wait_until(lambda: len(running.ready(1)) > 1)
+    until(lambda: len(running.ready(1)) > 1)
     assert running.thread.get_snapshot(1) is not None
 
 
@@ -182,7 +176,7 @@ def test_question_waits_if_partial_index_cannot_answer(
     reports: queue.Queue[QuestionUpdate] = queue.Queue()
     indexer = running.thread
     indexer.submit(index_command(7, "Explain what a heap is, and where its smallest value stands."))
-    wait_until(lambda: indexer.get_snapshot(7))
+    until(lambda: indexer.get_snapshot(7))
     full = indexer.get_snapshot(7)
     assert full is not None
     snapshots = [replace(full, is_text_indexed=False, is_complete=False)]
@@ -206,7 +200,7 @@ def test_repeated_solution_request_gets_next_hint(running: RunningIndexer) -> No
             7, 1, (Document(1, "assignment", "Sheet", HEAP), Document(2, "material", "Heaps", HEAP)), False
         )
     )
-    wait_until(lambda: (course := indexer.get_snapshot(7)) and course.is_text_indexed)
+    until(lambda: (course := indexer.get_snapshot(7)) and course.is_text_indexed)
     retrieval = RetrievalThread(indexer, None, reports.put)
     retrieval.start()
     history = (("do it for me", "[1]"), ("what is a heap", "A tree."))
@@ -237,16 +231,16 @@ def test_blocked_generation_loop_counts_as_step_time(tmp_path: Path, encoder: En
     (tmp_path / "endpoint.json").write_text('{"address": "http://127.0.0.1:9", "model": "any"}')
     generation = GenerationThread(tmp_path / "endpoint.json", block_on_update)
     generation.start()
-    wait_until(lambda: reports)
+    until(lambda: reports)
     ready = reports.pop()
     assert isinstance(ready, Ready)
     assert ready.engine == "generative"
     generation.submit(make_question("Why?"), GroundingChecker([SOURCE], encoder, {}), time.monotonic() + 60)
     try:
-        wait_until(lambda: time.monotonic() - (generation.step_started_at or 0) > 2 * worker.POLL_INTERVAL_S)
+        until(lambda: time.monotonic() - (generation.step_started_at or 0) > 2 * worker.POLL_INTERVAL_S)
     finally:
         released_at = time.monotonic()
         release.set()
-    wait_until(lambda: (generation.step_started_at or 0) > released_at)
+    until(lambda: (generation.step_started_at or 0) > released_at)
     generation.close()
     assert not generation.is_alive()

@@ -21,8 +21,8 @@ from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.viewer.pdf_canvas import PdfCanvas
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.tasks import LatestTask, ReloadTimer
+from tests.support.polling import POLL_S, eventually
 from tests.support.timeouts import WAIT_S
-from tests.views.runner import POLL_S, poll
 
 LAYOUT_DEPTH = 6
 """Qt passes a layout request up by one scroll area or container per iteration of its event loop."""
@@ -58,7 +58,7 @@ async def wait_for_layout() -> None:
 
 async def wait_until_shown(condition: Callable[[], object]) -> None:
     """Wait until `condition()` is true and the widgets are laid out."""
-    await poll(condition)
+    await eventually(condition)
     await wait_for_layout()
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from typing import TypeVar
@@ -13,10 +12,10 @@ from PySide6.QtWidgets import QLabel, QWidget
 
 from lms_desktop.views.shell.event_loop import MAX_TIMER_S, QtEventLoop
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
+from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
 T = TypeVar("T")
-POLL_S = 0.02
 
 
 @contextmanager
@@ -43,14 +42,6 @@ async def _cancel_tasks() -> None:
         await asyncio.wait(tasks, timeout=WAIT_S)
 
 
-async def poll(condition: Callable[[], object], *, timeout_s: float = WAIT_S) -> None:
-    """Wait until `condition()` is true."""
-    deadline = time.monotonic() + timeout_s
-    while not condition():
-        assert time.monotonic() < deadline, "timed out waiting for the condition"
-        await asyncio.sleep(POLL_S)
-
-
 class Runner:
     """Runs awaitables to completion on a `running_loop`, with timeouts."""
 
@@ -68,7 +59,7 @@ class Runner:
 
     def until(self, condition: Callable[[], object], *, timeout_s: float = WAIT_S) -> None:
         """Let the app run until `condition()` is true."""
-        self(poll(condition, timeout_s=timeout_s), timeout_s=None)
+        self(eventually(condition, timeout_s=timeout_s), timeout_s=None)
 
 
 def visible_text(root: QWidget) -> str:

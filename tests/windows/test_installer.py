@@ -25,9 +25,10 @@ from lms_desktop.demo.nodes import DemoNode, release_ports, reserve_ports
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import GetStatus, ListOutbox, NodeStatus
 from lms_desktop.school.courses.assignments import get_assignment
-from tests.e2e.gui_driver import x_server
-from tests.e2e.lab import COURSE, Classroom, create_classroom, eventually
+from tests.e2e.gui.driver import x_server
+from tests.e2e.lab import COURSE, Classroom, create_classroom
 from tests.packaging import tutor_sample
+from tests.support.polling import eventually
 from tests.support.programs import EXPECTED_REPORT, write_class
 from tests.windows.computer import ROOT, Computer, Screen, windows_path
 

@@ -78,7 +78,7 @@ class Features(NamedTuple):
     bias: float = 1.0
 
 
-# Logistic regression weights, fitted by `python -m tests.tutor.fit` on the tuning split of
+# Logistic regression weights, fitted by `python -m tests.tutor.tools.fit_relevance` on the tuning split of
 # `tests/tutor/evaluation`.
 _RELEVANCE_WEIGHTS: Final = Features(8.07, 11.47, 0.28, 11.99, 2.40, 1.95, -0.80, -6.84)
 _FOLLOW_UP_WEIGHTS: Final = Features(-7.11, 0.00, 0.00, 0.00, -1.27, 0.00, -3.52, 8.79)

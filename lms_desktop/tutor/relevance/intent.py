@@ -1,7 +1,7 @@
 """Intent classification: subject question, question about records, request for a solution, chat and so on.
 
 The model is a softmax regression over the question's embedding and its hashed character n-grams, as in
-fastText (Joulin et al., 2017). `python -m tests.tutor.fit_encoder` trains it on examples in 17 languages.
+fastText (Joulin et al., 2017). `tests.tutor.tools.fit_encoder` trains it on examples in 17 languages.
 """
 
 import re

@@ -1,7 +1,7 @@
 """The classifier of the safety check: does a message suggest suicidal intent, self-harm, abuse or danger?
 
 It sees the message alone, never the course or the conversation. Each segment's embedding is scored by a
-support vector machine with an RBF kernel, fitted by `python -m tests.tutor.fit_safety`.
+support vector machine with an RBF kernel, fitted by `python -m tests.tutor.tools.fit_safety`.
 """
 
 import re

@@ -18,6 +18,7 @@ from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.documents import pdf_converter
 from lms_desktop.system.limited_process import ResourceLimits
 from tests.client import pdfs
+from tests.support.polling import eventually
 
 SCRIPTS = "Hello World\nΩμέγα\nЖивёт\nשלום עולם\nمرحبا"
 NAMES = (
@@ -237,8 +238,7 @@ def test_cancelling_stops_the_subprocess_and_leaves_no_output(tmp_path: Path) ->
         work = asyncio.create_task(
             pdf_conversion.convert_to_pdf("word " * 39_000, name="w", folder=tmp_path / "private")
         )
-        while not (tmp_path / "private").exists():  # noqa: ASYNC110, created before the subprocess starts
-            await asyncio.sleep(0.01)
+        await eventually((tmp_path / "private").exists)  # created before the subprocess starts
         work.cancel()
         with pytest.raises(asyncio.CancelledError):
             await work

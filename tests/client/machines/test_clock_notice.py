@@ -10,7 +10,9 @@ from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.doctor.checks import run_checks
 from lms_desktop.protocol.local import GetStatus
-from tests.node.processes import NodeProcess, process_cluster, until
+from tests.node.launcher import node_command
+from tests.node.processes import NodeProcess, process_cluster
+from tests.support.polling import until
 
 TWO_HOURS_MS = 7_200_000
 
@@ -32,12 +34,12 @@ def test_notice_reports_clock_ahead_and_its_correction(tmp_path: Path) -> None:
         (machine,) = cluster.machines
         assert clock_notice(machine) == ClockNotice()
         machine.stop()
-        machine.start(ahead_ms=TWO_HOURS_MS)
+        machine.start(command=node_command(ahead_ms=TWO_HOURS_MS))
         cluster.add_person(machine, "ahead")
         assert "ahead" in clock_notice(machine).message
         assert clock_notice(machine).is_ahead, "by this computer's own clock"
         machine.stop()
-        machine.start(ahead_ms=1)
+        machine.start(command=node_command(ahead_ms=1))
         until(lambda: machine.status.timestamp_ms < time.time() * 1000 + TWO_HOURS_MS / 2)
         notice = clock_notice(machine)
         assert not notice.is_ahead

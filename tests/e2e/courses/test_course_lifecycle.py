@@ -22,7 +22,8 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.deadlines import DeadlineSource
 from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
-from tests.e2e.lab import DAY_MS, POINTS, Classroom, eventually, new_assignment, read_single_file, submit_file
+from tests.e2e.lab import DAY_MS, POINTS, Classroom, new_assignment, read_single_file, submit_file
+from tests.support.polling import eventually
 
 
 async def page_of(session: Session, classroom: Classroom) -> CourseDetails:

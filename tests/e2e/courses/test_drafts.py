@@ -1,7 +1,6 @@
 """Drafts are visible only to staff, and scheduled drafts are published on time without their author."""
 
 import asyncio
-import sys
 from pathlib import Path
 
 import pytest
@@ -24,7 +23,9 @@ from lms_desktop.school.courses.assignments import (
 )
 from lms_desktop.school.courses.courses import Course
 from tests.client import pdfs
-from tests.e2e.lab import DAY_MS, HOUR_MS, POINTS, Classroom, eventually, read_single_file, submit_file
+from tests.e2e.lab import DAY_MS, HOUR_MS, POINTS, Classroom, read_single_file, submit_file
+from tests.node.launcher import node_command
+from tests.support.polling import eventually
 
 
 async def essay(session: Session, title: str) -> Assignment:
@@ -106,7 +107,7 @@ def test_scheduled_draft_is_published_after_outage_and_author_removal(lab: Class
         for machine in machines:
             await lab.school.kill(machine)
         for machine in machines:  # two hours later
-            machine.command = (sys.executable, "-m", "tests.node.launch_skewed", str(2 * HOUR_MS))
+            machine.command = node_command(ahead_ms=2 * HOUR_MS)
             await lab.school.restart(machine)
         row = await eventually(lambda: find_assignment(student, "Monday's test"))
         assert row.published >= publish_at

@@ -18,7 +18,6 @@ from lms_desktop.school.courses.materials import RECENT_FILES, Material, Materia
 from lms_desktop.school.submissions.submissions import list_student_submissions
 from lms_desktop.trust.manifest import Manifest
 from tests.e2e.lab import (
-    eventually,
     has_blob,
     new_assignment,
     read_single_file,
@@ -26,6 +25,7 @@ from tests.e2e.lab import (
     submit_file,
     temporary_classroom,
 )
+from tests.support.polling import eventually
 
 
 @pytest.mark.slow

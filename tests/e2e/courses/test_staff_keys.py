@@ -11,7 +11,8 @@ from lms_desktop.client.grading import grades
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.courses import CourseSetStaff
 from lms_desktop.school.machines.lifecycle import get_school
-from tests.e2e.lab import Classroom, eventually, new_assignment
+from tests.e2e.lab import Classroom, new_assignment
+from tests.support.polling import eventually
 
 
 async def rotate_course_key(

@@ -49,13 +49,13 @@ from tests.e2e.lab import (
     classroom_template,
     copy_classroom,
     edit_from_revision,
-    eventually,
     new_assignment,
     read_single_file,
     sign_in,
     submit_file,
 )
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.polling import eventually
 from tests.support.templates import Templates
 
 NAMES = ("=HYPERLINK(1)", "محمد بن عبد الله", "<b>Zoë & Co</b>")

@@ -32,8 +32,9 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
 from tests.client import pdfs
-from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, eventually, new_assignment, submit_file
+from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
 from tests.support.orphans import abandoned_history, session_at
+from tests.support.polling import eventually
 
 
 async def load(room: Classroom, session: Session | None = None) -> Gradebook:

@@ -25,8 +25,9 @@ from lms_desktop.school.gradebook.transfers import GradeOffer, TransferMapping
 from lms_desktop.school.records import get_records, list_records
 from tests.client import pdfs
 from tests.e2e.gradebook.test_gradebook import add_column, paste, percents, release, set_scheme
-from tests.e2e.lab import HOUR_MS, Classroom, eventually, new_assignment, sign_in, submit_file
+from tests.e2e.lab import HOUR_MS, Classroom, new_assignment, sign_in, submit_file
 from tests.support.orphans import abandoned_history, session_at
+from tests.support.polling import eventually
 
 
 async def move_mia(old: Classroom) -> Classroom:

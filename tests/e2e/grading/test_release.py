@@ -10,7 +10,8 @@ from lms_desktop.client.grading import grades
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
-from tests.e2e.lab import Classroom, eventually, new_assignment, submit_file
+from tests.e2e.lab import Classroom, new_assignment, submit_file
+from tests.support.polling import eventually
 
 
 def test_a_grade_written_after_the_preview_is_not_released_by_it(

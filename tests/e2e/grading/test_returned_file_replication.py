@@ -10,7 +10,8 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.grading.grades import get_grade_file
 from tests.client import pdfs
-from tests.e2e.lab import Classroom, eventually, has_blob, new_assignment, read_single_file, submit_file
+from tests.e2e.lab import Classroom, has_blob, new_assignment, read_single_file, submit_file
+from tests.support.polling import eventually
 
 
 def test_returned_file_reaches_all_storage_nodes_and_opens_on_another_machine(

@@ -15,7 +15,8 @@ from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.courses.courses import Course
 from tests.client import pdfs
-from tests.e2e.lab import eventually, read_single_file, submit_file, temporary_classroom
+from tests.e2e.lab import read_single_file, submit_file, temporary_classroom
+from tests.support.polling import eventually
 
 
 def test_reinvitation_by_outside_instructor_requires_staff_approval(tmp_path: Path) -> None:

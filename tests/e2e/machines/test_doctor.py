@@ -14,7 +14,8 @@ from lms_desktop.client.machines import diagnostics, machines
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
 from tests.client import pdfs
-from tests.e2e.lab import Classroom, eventually, submit_file, temporary_classroom
+from tests.e2e.lab import Classroom, submit_file, temporary_classroom
+from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
 

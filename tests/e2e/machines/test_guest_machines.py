@@ -21,7 +21,8 @@ from lms_desktop.school.machines.machines import MachineRow as SchoolMachine
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
-from tests.e2e.lab import Classroom, eventually, submit_file, temporary_classroom
+from tests.e2e.lab import Classroom, submit_file, temporary_classroom
+from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
 

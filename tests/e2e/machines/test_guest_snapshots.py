@@ -1,7 +1,6 @@
 """A guest that starts from a snapshot does everything but recovery and backups."""
 
 import asyncio
-import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -22,8 +21,10 @@ from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.protocol.local import GetRecoveryPreview, ItemState
 from lms_desktop.school.tutor.tutor import list_author_exchanges
 from tests.client import pdfs
-from tests.e2e.lab import create_classroom, eventually, sign_in, submit_file
+from tests.e2e.lab import create_classroom, sign_in, submit_file
 from tests.e2e.machines.test_guest_machines import boot
+from tests.node.launcher import node_command
+from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -31,7 +32,7 @@ pytestmark = pytest.mark.slow
 def test_guest_reads_and_erases_what_predates_its_snapshot(tmp_path: Path) -> None:
     school = DemoSchool(tmp_path / "school", ("A",))
     (voter,), (guest,) = school.nodes, create_demo_nodes(tmp_path / "guest", ("G",))
-    voter.command = sys.executable, "-m", "tests.node.launch_snapshots", "10", "0"
+    voter.command = node_command(snapshot_interval=10)
 
     async def is_in_step() -> bool:
         return (await guest.status()).digest == (await voter.status()).digest

@@ -15,7 +15,9 @@ from lms_desktop.protocol.local import ItemState, MachineInfo, StopNode
 from lms_desktop.school.audit.audit import AuditFilter
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Outcome
-from tests.e2e.lab import WAIT_S, Classroom, eventually, new_assignment
+from tests.e2e.lab import Classroom, new_assignment
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 
 async def row_of(lab: Classroom, name: str) -> MachineInfo:

@@ -13,7 +13,8 @@ from lms_desktop.client.submissions import submit
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.node.recovery.archive import permit_rejoin
 from tests.client import pdfs
-from tests.e2e.lab import Classroom, eventually, temporary_classroom
+from tests.e2e.lab import Classroom, temporary_classroom
+from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -31,16 +31,9 @@ from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from tests.client import pdfs
-from tests.e2e.lab import (
-    POINTS,
-    Classroom,
-    create_classroom,
-    eventually,
-    new_assignment,
-    read_single_file,
-    submit_file,
-)
+from tests.e2e.lab import POINTS, Classroom, create_classroom, new_assignment, read_single_file, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.polling import eventually
 
 
 async def back_up(session: Session, folder: Path) -> CompletedBackup:

@@ -13,7 +13,8 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.demo.nodes import close_nodes, create_demo_nodes
 from lms_desktop.node.recovery.archive import count_unsynced_work
 from lms_desktop.protocol.local import ItemState
-from tests.e2e.lab import eventually, has_blob, submit_file, temporary_classroom
+from tests.e2e.lab import has_blob, submit_file, temporary_classroom
+from tests.support.polling import eventually
 
 
 @pytest.mark.parametrize("still_in_outbox", [True, False])

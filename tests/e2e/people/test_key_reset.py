@@ -13,7 +13,8 @@ from lms_desktop.client.people import people
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from tests.client import pdfs
-from tests.e2e.lab import Classroom, eventually, new_assignment, submit_file
+from tests.e2e.lab import Classroom, new_assignment, submit_file
+from tests.support.polling import eventually
 
 
 async def grade(classroom: Classroom, assignment: int, points: int, *, version: int) -> None:

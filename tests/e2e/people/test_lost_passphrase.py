@@ -24,12 +24,12 @@ from tests.client import pdfs
 from tests.e2e.lab import (
     DAY_MS,
     Classroom,
-    eventually,
     new_assignment,
     read_single_file,
     submit_file,
     temporary_classroom,
 )
+from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
 

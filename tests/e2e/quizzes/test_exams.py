@@ -44,8 +44,10 @@ from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.people.people import list_accounts
 from lms_desktop.school.quizzes.quizzes import QuizRow
-from tests.e2e.lab import WAIT_S, Classroom, eventually, has_blob, sign_in
+from tests.e2e.lab import Classroom, has_blob, sign_in
 from tests.support.exams import SkippingClock, open_exam, write_essay
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 
 def texts(history: AttemptHistory) -> list[str]:

@@ -23,9 +23,10 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import list_accounts
 from lms_desktop.school.quizzes.quiz_records import QuizMark, QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizRow
-from tests.e2e.lab import Classroom, eventually
+from tests.e2e.lab import Classroom
 from tests.support.exams import open_exam, write_essay
 from tests.support.orphans import abandoned_history, session_at
+from tests.support.polling import eventually
 from tests.support.quiz_items import sample_quiz
 
 

@@ -10,9 +10,11 @@ from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.assignments import Assignment, get_assignment
 from lms_desktop.school.courses.materials import Material, Solutions, list_materials
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode, list_stored_tutor_settings
-from tests.e2e.lab import DAY_MS, WAIT_S, Classroom, eventually, submit_file, temporary_classroom
+from tests.e2e.lab import DAY_MS, Classroom, submit_file, temporary_classroom
 from tests.e2e.recovery.test_orphans import wait_for_lost_changes
 from tests.support.orphans import abandoned_history, session_at
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 
 async def essay(staff: Session) -> Assignment:

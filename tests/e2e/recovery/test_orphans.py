@@ -32,7 +32,7 @@ from lms_desktop.school.grading.grades import GradeDraft
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import Trait
-from tests.e2e.lab import WAIT_S, eventually, has_blob, read_single_file, temporary_classroom
+from tests.e2e.lab import has_blob, read_single_file, temporary_classroom
 from tests.support.orphans import (
     ESSAY,
     MARKED,
@@ -42,7 +42,9 @@ from tests.support.orphans import (
     session_at,
     write_sample_changes,
 )
+from tests.support.polling import eventually
 from tests.support.templates import Templates
+from tests.support.timeouts import WAIT_S
 
 Recovered = tuple[DemoSchool, OrphanedIds]
 ORPHANS = 18

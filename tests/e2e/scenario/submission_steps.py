@@ -22,10 +22,10 @@ from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.system.subprocesses import subprocess_environment
 from tests.client.pdfs import grow_pdf, unique
+from tests.e2e.apps.submit_file import COMMAND
 from tests.e2e.lab import read_single_file, sha256_of
 from tests.e2e.scenario.setup_steps import MATERIAL
 from tests.e2e.scenario.state import ScenarioError, ScenarioState, expect
-from tests.e2e.submit_client import COMMAND
 
 MIA, YUSUF, ZOFIA = (student.username for student in STUDENTS)
 BIG_BYTES = 24 * 1024 * 1024

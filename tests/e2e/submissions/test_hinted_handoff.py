@@ -13,7 +13,8 @@ from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.views.submissions.sync_status import sync_state_text
 from tests.client import pdfs
-from tests.e2e.lab import create_classroom, eventually, submit_file
+from tests.e2e.lab import create_classroom, submit_file
+from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -21,17 +21,10 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from tests.client import pdfs
 from tests.client.pdfs import grow_pdf
-from tests.e2e.fault_injecting_node import TRIGGER_FILE
-from tests.e2e.lab import (
-    DAY_MS,
-    WAIT_S,
-    Classroom,
-    edit_from_revision,
-    eventually,
-    new_assignment,
-    sha256_of,
-    submit_file,
-)
+from tests.e2e.lab import DAY_MS, Classroom, edit_from_revision, new_assignment, sha256_of, submit_file
+from tests.node.launcher import TRIGGER_FILE
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 
 def test_without_a_quorum_writes_wait_and_then_take_effect_once(lab: Classroom, tmp_path: Path) -> None:

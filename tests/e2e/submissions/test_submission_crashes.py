@@ -20,9 +20,10 @@ from lms_desktop.demo.school import STUDENTS, wait_for_voters
 from lms_desktop.system.subprocesses import subprocess_environment
 from tests.client import pdfs
 from tests.client.pdfs import grow_pdf
-from tests.e2e.fault_injecting_node import TRIGGER_FILE
-from tests.e2e.lab import Classroom, assert_submitted_once, eventually, new_assignment
-from tests.e2e.submit_client import COMMAND, FAST_KDF_ARGUMENT
+from tests.e2e.apps.submit_file import COMMAND, FAST_KDF_ARGUMENT
+from tests.e2e.lab import Classroom, assert_submitted_once, new_assignment
+from tests.node.launcher import TRIGGER_FILE
+from tests.support.polling import eventually
 
 SEED = 20_260_102
 CHUNKS = 6

@@ -26,8 +26,9 @@ from lms_desktop.school.discussions.discussions import ReplyRow, ThreadState
 from lms_desktop.school.tutor.tutor import TutorMode, list_course_exchanges
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.ingest.chunking import normalize_whitespace
-from tests.e2e.lab import Classroom, classroom_template, copy_classroom, eventually
+from tests.e2e.lab import Classroom, classroom_template, copy_classroom
 from tests.e2e.scenario.tutor_steps import worker_pid
+from tests.support.polling import eventually
 from tests.support.templates import Templates
 from tests.tutor.quotes import is_verbatim
 

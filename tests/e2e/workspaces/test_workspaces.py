@@ -32,10 +32,11 @@ from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.school.people.people import list_accounts
 from lms_desktop.trust.manifest import manifest_hash
-from tests.e2e.lab import Classroom, eventually, has_blob, new_assignment
+from tests.e2e.lab import Classroom, has_blob, new_assignment
 from tests.e2e.quizzes.test_exams import wait_for_quorum
 from tests.support.exams import SkippingClock
 from tests.support.orphans import abandoned_history
+from tests.support.polling import eventually
 
 STARTER = {"main.py": "start", "data.txt": "1 2 3"}
 

@@ -15,7 +15,8 @@ from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.protocol.local import SchoolBackup
 from lms_desktop.protocol.peers import BackupRecord, CompareBackups
 from lms_desktop.school import rules
-from tests.node.endpoints import Endpoint, connected_endpoints, until
+from tests.node.endpoints import Endpoint, connected_endpoints
+from tests.support.polling import eventually
 
 NAMES = {1: "A", 2: "B", 3: "C"}
 DAY = 86_400_000
@@ -73,7 +74,7 @@ def test_latest_backup_propagates_and_persists(
                     member.tick()
                 return a.latest == b.latest == c.latest == backup
 
-            await until(all_know)
+            await eventually(all_know)
             assert c.summary() == SchoolBackup("B", backup.ms)
             for member in (a, b, c):
                 await member.close()

@@ -15,7 +15,7 @@ from lms_desktop.node.machine.timeouts import Timeouts
 from tests.node.blob_peers import connected_blob_peers
 from tests.node.blobs.files import store_blob
 from tests.node.blobs.test_swarm import run
-from tests.node.endpoints import until
+from tests.support.polling import eventually
 
 
 def test_required_blobs_are_downloaded_and_repaired(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
@@ -38,17 +38,17 @@ def test_required_blobs_are_downloaded_and_repaired(tmp_path: Path, caplog: pyte
             )
             assert reconciler.complete_index(40) == 40
             reconciler.start()
-            await until(lambda: reconciler.has_blob(material))
+            await eventually(lambda: reconciler.has_blob(material))
             referenced += [(unavailable, 7), (submission, 9)]
             assert reconciler.complete_index(41) == 6
             reconciler.wake()
-            await until(lambda: reconciler.has_blob(submission))
+            await eventually(lambda: reconciler.has_blob(submission))
             assert reconciler.complete_index(41) == 6, "an earlier submission is still missing"
             assert "Turn on" in caplog.text
             late, _ = store_blob(source, b"late", 1_000)
             referenced.append((late, 12))
             reconciler.wake()
-            await until(lambda: reconciler.has_blob(late))
+            await eventually(lambda: reconciler.has_blob(late))
 
             (tmp_path / "2/blobs/chunks").rename(tmp_path / "lost")  # the disk lost all chunks
             (tmp_path / "2/blobs/chunks").mkdir()
@@ -59,7 +59,7 @@ def test_required_blobs_are_downloaded_and_repaired(tmp_path: Path, caplog: pyte
             (damaged / digits).write_bytes(original[:-1] + bytes([original[-1] ^ 1]))
             assert store.chunk(sent.hashes[0]) is None, "reading detects the corruption"
             reconciler.wake()
-            await until(lambda: store.missing_chunks(sent) == [])
+            await eventually(lambda: store.missing_chunks(sent) == [])
             assert store.damaged_chunks(sent) == []
             await reconciler.close()
             for swarm in swarms:
@@ -85,10 +85,10 @@ def test_unreferenced_blob_is_no_longer_missing(tmp_path: Path, caplog: pytest.L
                 lambda: [1],
             )
             reconciler.start()
-            await until(lambda: "could not download blob" in caplog.text)
+            await eventually(lambda: "could not download blob" in caplog.text)
             assert reconciler.complete_index(40) == 6
             referenced.clear()
-            await until(lambda: reconciler.complete_index(41) == 41)
+            await eventually(lambda: reconciler.complete_index(41) == 41)
             await reconciler.close()
             await swarm.close()
 
@@ -117,7 +117,7 @@ def test_corrupt_manifest_does_not_block_garbage_collection_forever(
                 store, swarms[1], lambda after: RequiredBlobs([], []), lambda: {referenced}, lambda: [1]
             )
             reconciler.start()
-            await until(lambda: store.used_bytes == len(b"named") + len(manifest.encode()))
+            await eventually(lambda: store.used_bytes == len(b"named") + len(manifest.encode()))
             assert store.manifest(referenced) == manifest
             await reconciler.close()
             for swarm in swarms:
@@ -139,7 +139,7 @@ def test_restart_does_not_query_the_ledger_for_each_stored_blob(tmp_path: Path) 
 
             reconciler = BlobReconciler(machine.store, swarms[1], required, lambda: digests, lambda: [1])
             reconciler.start()
-            await until(lambda: all(map(reconciler.has_blob, digests)))
+            await eventually(lambda: all(map(reconciler.has_blob, digests)))
             assert machine.store.complete_blobs(digests) == set(digests)
             assert len(scans) < 5
             await reconciler.close()

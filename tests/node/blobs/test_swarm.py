@@ -18,7 +18,7 @@ from lms_desktop.protocol.rpc import Request, ResponseT
 from lms_desktop.trust.manifest import Manifest
 from tests.node.blob_peers import BlobPeer, connected_blob_peers
 from tests.node.blobs.files import store_blob
-from tests.node.endpoints import until
+from tests.support.polling import eventually
 
 DATA = random.Random(7).randbytes(300_000)
 CHUNK = 10_000
@@ -42,7 +42,7 @@ def wait_for_all_bitmaps(machine: BlobPeer, holders: int) -> None:
 
     async def delayed_request(holder: int, rpc: Request[ResponseT], timeout_s: float) -> ResponseT:
         if isinstance(rpc, GetChunk):
-            await until(lambda: len(responded) == holders)
+            await eventually(lambda: len(responded) == holders)
         response = await request(holder, rpc, timeout_s)
         if isinstance(rpc, GetChunkBitmap):
             responded.add(holder)

@@ -19,10 +19,10 @@ from lms_desktop.school import rules
 from lms_desktop.school.audit.audit import Checkpoint
 from lms_desktop.school.machines.lifecycle import RulesUpgrade
 from lms_desktop.school.outcomes import Outcome
-from tests.node.endpoints import until
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.node.raft_hosts import HostNode, host_cluster, wait_for_leader
 from tests.node.replication.fake_gossip import make_gossipers
+from tests.support.polling import eventually
 
 DAY_MS = 24 * 3_600_000
 
@@ -94,7 +94,7 @@ def test_even_split_stops_writes_until_resolved(tmp_path: Path, count: int, wron
             gossipers, ledgers = make_gossipers(nodes)
             leader = await wait_for_leader(nodes)
             await leader.propose(b"before")
-            await until(lambda: len({node.state_machine.applied for node in nodes}) == 1)
+            await eventually(lambda: len({node.state_machine.applied for node in nodes}) == 1)
             for ledger in ledgers[:wrong]:
                 ledger.is_divergent = True
 
@@ -103,12 +103,12 @@ def test_even_split_stops_writes_until_resolved(tmp_path: Path, count: int, wron
                     gossip.tick()
                 return [node for node in nodes if kind in node.host.alarms]
 
-            await until(lambda: len(nodes_with_alarm(Alarm.VOTERS_SPLIT)) == count)
-            await until(lambda: not any(node.host.is_leader for node in nodes))
+            await eventually(lambda: len(nodes_with_alarm(Alarm.VOTERS_SPLIT)) == count)
+            await eventually(lambda: not any(node.host.is_leader for node in nodes))
             assert not any(node.host.health.can_apply for node in nodes)
             for ledger in ledgers[:wrong]:
                 ledger.is_divergent = False
-            await until(lambda: not nodes_with_alarm(Alarm.VOTERS_SPLIT))
+            await eventually(lambda: not nodes_with_alarm(Alarm.VOTERS_SPLIT))
             assert not nodes_with_alarm(Alarm.STATE_DIVERGED)
             await (await wait_for_leader(nodes)).propose(b"after")
 
@@ -123,7 +123,7 @@ def test_claim_from_before_rebuild_is_discarded(tmp_path: Path) -> None:
             (right, wrong), ledgers = make_gossipers(nodes)
             leader = await wait_for_leader(nodes)
             await leader.propose(b"x")
-            await until(lambda: len({node.state_machine.applied for node in nodes}) == 1)
+            await eventually(lambda: len({node.state_machine.applied for node in nodes}) == 1)
             ledgers[1].is_divergent = True
 
             def split(applied: int) -> bool:
@@ -132,9 +132,9 @@ def test_claim_from_before_rebuild_is_discarded(tmp_path: Path) -> None:
                     gossip.tick()
                 return Alarm.VOTERS_SPLIT in nodes[0].host.alarms
 
-            await until(lambda: split(2))
-            await until(lambda: split(99) and right.reports[2].status.applied == 99)
-            await until(lambda: not split(0))
+            await eventually(lambda: split(2))
+            await eventually(lambda: split(99) and right.reports[2].status.applied == 99)
+            await eventually(lambda: not split(0))
 
     asyncio.run(main())
 
@@ -154,7 +154,7 @@ def test_only_the_divergent_voter_stops_applying(tmp_path: Path) -> None:
                     1 in item.divergent for item in gossipers[1:]
                 )
 
-            await until(is_detected)
+            await eventually(is_detected)
             assert all(node.host.health.can_apply for node in nodes[1:])
 
     asyncio.run(main())
@@ -166,7 +166,7 @@ def test_conflict_with_leader_stops_nothing_and_majority_clears_it(tmp_path: Pat
             gossipers, ledgers = make_gossipers(nodes)
             leader = await wait_for_leader(nodes)
             await leader.propose(b"x")
-            await until(lambda: len({node.state_machine.applied for node in nodes}) == 1)
+            await eventually(lambda: len({node.state_machine.applied for node in nodes}) == 1)
             index = leader.state_machine.applied
             for node in nodes:
                 node.host.health.on_divergence(Divergence(1, 1, index, bytes(32), bytes(32)))
@@ -178,7 +178,7 @@ def test_conflict_with_leader_stops_nothing_and_majority_clears_it(tmp_path: Pat
                     gossip.tick()
                 return not any(Alarm.LOG_DIVERGED in node.host.alarms for node in nodes[1:])
 
-            await until(cleared)
+            await eventually(cleared)
             assert Alarm.LOG_DIVERGED in nodes[0].host.alarms, "the majority disagrees with this node"
 
     asyncio.run(main())

@@ -25,8 +25,9 @@ from lms_desktop.protocol.consensus import (
 )
 from lms_desktop.wire import decode
 from tests.bench.opaque import chain_hash
-from tests.node.endpoints import Endpoint, LoopTime, until
+from tests.node.endpoints import Endpoint, LoopTime
 from tests.node.raft_hosts import HostNode, host_cluster, run, wait_for_leader
+from tests.support.polling import eventually
 
 
 def limit_pages(node: HostNode, more: int | None) -> None:
@@ -46,9 +47,9 @@ def test_proposals_complete_once_in_order_and_apply_everywhere(tmp_path: Path) -
             assert [item.index for item in applied] == sorted({item.index for item in applied})
             assert [item.timestamp for item in applied] == sorted(item.timestamp for item in applied)
             expected = [b"%d" % n for n in range(200)]
-            await until(lambda: all(node.rows() == expected for node in nodes))
+            await eventually(lambda: all(node.rows() == expected for node in nodes))
             index = applied[-1].index
-            await until(lambda: all(len(node.host.voters_with_entry(index)) == 3 for node in nodes))
+            await eventually(lambda: all(len(node.host.voters_with_entry(index)) == 3 for node in nodes))
             assert all(node.host.entry(index) == leader.host.entry(index) for node in nodes)
 
     run(main)
@@ -59,7 +60,7 @@ def test_follower_rejects_proposal_with_leader_hint(tmp_path: Path) -> None:
         async with host_cluster(tmp_path, 3) as nodes:
             leader = await wait_for_leader(nodes)
             follower = next(node for node in nodes if node is not leader)
-            await until(lambda: follower.host.leader is not None)
+            await eventually(lambda: follower.host.leader is not None)
             result = await follower.propose(b"x")
             assert result == ProposalDropped("not the leader", leader.endpoint.number)
 
@@ -73,13 +74,15 @@ def test_high_term_is_adopted_but_implausible_term_is_dropped(tmp_path: Path) ->
             attacker = next(node for node in nodes if node is not leader)
             leader_id, transport = leader.endpoint.number, leader.endpoint.transport
             last, far = (1 << 63) - 1, 1 << 40
-            await until(
+            await eventually(
                 lambda: attacker.endpoint.transport.send(leader_id, VoteReply(last, False, False, NO_MATCH))
             )
-            await until(lambda: transport.dropped.senders[IMPLAUSIBLE_TERM] == {attacker.endpoint.number})
+            await eventually(
+                lambda: transport.dropped.senders[IMPLAUSIBLE_TERM] == {attacker.endpoint.number}
+            )
             assert leader.host.raft.term < far
             assert attacker.endpoint.transport.send(leader_id, VoteReply(far, False, False, NO_MATCH))
-            await until(lambda: all(node.host.raft.term > far for node in nodes))
+            await eventually(lambda: all(node.host.raft.term > far for node in nodes))
             result = await (await wait_for_leader(nodes)).propose(b"x")
             assert isinstance(result, ProposalApplied)
 
@@ -108,7 +111,7 @@ def test_isolated_leader_steps_down_without_committing(tmp_path: Path) -> None:
                 await node.endpoint.transport.close()
             done: list[ProposalResult] = []
             leader.host.propose(b"alone", done.append)
-            await until(lambda: not leader.host.is_leader)
+            await eventually(lambda: not leader.host.is_leader)
             assert not leader.rows()
             assert not [result for result in done if isinstance(result, ProposalApplied)]
 
@@ -126,7 +129,7 @@ def test_unsynced_state_is_reapplied_after_crash(tmp_path: Path) -> None:
             node.crash()
             node.open()
             assert node.state_machine.applied < 12
-            await until(lambda: node.rows() == rows)
+            await eventually(lambda: node.rows() == rows)
 
     run(main)
 
@@ -138,7 +141,7 @@ def test_applied_state_is_flushed_when_idle(tmp_path: Path) -> None:
             for number in range(10):
                 await node.propose(b"%d" % number)
             with closing(sqlite3.connect(node.storage.path)) as reader:
-                await until(lambda: reader.execute("SELECT count(*) FROM opaque").fetchone() == (10,))
+                await eventually(lambda: reader.execute("SELECT count(*) FROM opaque").fetchone() == (10,))
 
     run(main)
 
@@ -160,8 +163,8 @@ def test_full_disk_raises_alarm_and_recovers_without_loss(tmp_path: Path) -> Non
             assert isinstance(rejected, ProposalDropped)
             assert "disk is full" in rejected.reason
             limit_pages(node, None)
-            await until(lambda: not node.host.is_disk_full)
-            await until(lambda: node.host.is_leader)
+            await eventually(lambda: not node.host.is_disk_full)
+            await eventually(lambda: node.host.is_leader)
             results.append(await node.propose(b"after"))
             assert Alarm.DISK_FULL not in node.host.alarms
             rows = node.rows()
@@ -180,13 +183,13 @@ def test_a_follower_with_a_full_disk_catches_up(tmp_path: Path) -> None:
             leader = await wait_for_leader(nodes)
             await leader.propose(b"before")
             follower = next(node for node in nodes if node is not leader)
-            await until(lambda: follower.rows() == [b"before"])
+            await eventually(lambda: follower.rows() == [b"before"])
             limit_pages(follower, 2)
             for _ in range(20):
                 assert isinstance(await leader.propose(bytes(4000)), ProposalApplied)
-            await until(lambda: follower.host.is_disk_full)
+            await eventually(lambda: follower.host.is_disk_full)
             limit_pages(follower, None)
-            await until(lambda: follower.rows() == leader.rows())
+            await eventually(lambda: follower.rows() == leader.rows())
 
     run(main)
 
@@ -196,10 +199,10 @@ def test_step_down_transfers_leadership(tmp_path: Path) -> None:
         async with host_cluster(tmp_path, 3) as nodes:
             leader = await wait_for_leader(nodes)
             others = [node for node in nodes if node is not leader]
-            await until(lambda: all(node.host.leader is not None for node in others))
+            await eventually(lambda: all(node.host.leader is not None for node in others))
             await leader.host.step_down(timeout_s=60.0)
             assert not leader.host.is_leader
-            await until(lambda: any(node.host.is_leader for node in others))
+            await eventually(lambda: any(node.host.is_leader for node in others))
 
     run(main)
 
@@ -227,7 +230,7 @@ def test_promotion_of_non_storage_node_is_rejected(tmp_path: Path) -> None:
             leader = await wait_for_leader(nodes)
             await leader.propose(b"x")
             others = [node for node in nodes if node is not leader]
-            await until(
+            await eventually(
                 lambda: all(node.state_machine.applied == leader.state_machine.applied for node in nodes)
             )
             for node in others:
@@ -237,12 +240,12 @@ def test_promotion_of_non_storage_node_is_rejected(tmp_path: Path) -> None:
             leader.host.propose_configuration(
                 Configuration.of([*current.voters, outsider], current.learners), lambda result: None
             )
-            await until(
+            await eventually(
                 lambda: any(
                     "promotes machine 9" in active.message for node in others for active in node.host.alarms
                 )
             )
-            await until(lambda: any(node.host.is_leader for node in others))
+            await eventually(lambda: any(node.host.is_leader for node in others))
             assert all(9 not in node.host.voters for node in others)
 
     run(main)
@@ -264,7 +267,7 @@ def test_leader_clock_skew_is_tolerated_only_up_to_limit(tmp_path: Path, ahead_s
             done: list[ProposalResult] = []
             leader.host.propose(b"ahead", done.append)
             if ahead_s == 60:
-                await until(lambda: done and isinstance(done[0], ProposalApplied))
+                await eventually(lambda: done and isinstance(done[0], ProposalApplied))
                 return
             others = [node for node in nodes if node is not leader]
             term = leader.host.raft.term
@@ -276,12 +279,12 @@ def test_leader_clock_skew_is_tolerated_only_up_to_limit(tmp_path: Path, ahead_s
                     )  # It was re-elected, and stays leader until it writes again.
                 return any(node.host.is_leader for node in others)
 
-            await until(another_leads)
+            await eventually(another_leads)
             new_leader = next(node for node in others if node.host.is_leader)
             result = await new_leader.propose(b"right")
             assert isinstance(result, ProposalApplied)
             assert abs(result.timestamp - SYSTEM_CLOCK.utc_ms()) < 60_000
-            await until(lambda: all(node.rows() == [b"x", b"right"] for node in nodes))
+            await eventually(lambda: all(node.rows() == [b"x", b"right"] for node in nodes))
 
     run(main)
 
@@ -292,12 +295,12 @@ def test_append_is_validated_when_its_predecessor_is_still_queued(tmp_path: Path
             leader = await wait_for_leader(nodes)
             follower = next(node for node in nodes if node is not leader)
             await leader.propose(b"x")
-            await until(lambda: follower.rows() == [b"x"])
+            await eventually(lambda: follower.rows() == [b"x"])
             received: list[tuple[Sender, AppendEntries]] = []
             follower.endpoint.transport.on_message(
                 AppendEntries, lambda sender, append: received.append((sender, append))
             )
-            await until(lambda: received)
+            await eventually(lambda: received)
             sender, heartbeat = received[-1]
             term, last = heartbeat.term, follower.host.raft.log.last
             for timestamp in (SYSTEM_CLOCK.utc_ms(), SYSTEM_CLOCK.utc_ms() + 2 * MAX_FUTURE_MS):
@@ -306,7 +309,7 @@ def test_append_is_validated_when_its_predecessor_is_still_queued(tmp_path: Path
                 append = AppendEntries(term, heartbeat.round, last.index, term, last.head, 0, (), (entry,))
                 follower.host._receive(sender, append)
                 last = entry.position
-            await until(lambda: follower.host.raft.log.last.index >= last.index - 1)
+            await eventually(lambda: follower.host.raft.log.last.index >= last.index - 1)
             assert follower.host.raft.log.last.index == last.index - 1
             assert any("s ahead" in active.message for active in follower.host.alarms)
 
@@ -340,7 +343,7 @@ def test_cluster_time_is_corrected_once_clocks_are_fixed(tmp_path: Path, machine
             result = await leader.propose(b"right")
             assert isinstance(result, ProposalApplied)
             assert abs(result.timestamp - SYSTEM_CLOCK.utc_ms()) < MAX_FUTURE_MS
-            await until(lambda: all(node.rows() == leader.rows() for node in nodes))
+            await eventually(lambda: all(node.rows() == leader.rows() for node in nodes))
             last = nodes[-1].host
             log = [last.entry(index) for index in range(1, last.raft.log.last.index + 1)]
             (payload,) = [item.payload for item in log if item is not None and item.type == EntryType.CLOCK]

@@ -11,10 +11,10 @@ from lms_desktop.node.transport.peer_transport import MALFORMED, RATE_LIMITED, S
 from lms_desktop.node.transport.usage import USAGE_LIMIT
 from lms_desktop.protocol.peers import MAX_FORWARDED_COMMANDS, ForwardedCommands
 from lms_desktop.trust.envelope import encode_payload
-from tests.node.endpoints import until
 from tests.node.in_process import VOTERS, InProcessNode, in_process_cluster
 from tests.node.log_builder import Author
 from tests.node.outbox.helpers import run, small_command
+from tests.support.polling import eventually
 
 CHECKS_PER_SLICE = 4
 
@@ -45,7 +45,7 @@ class Leader:
         )
 
     async def drain(self) -> None:
-        await until(lambda: not self.proposals._ready)
+        await eventually(lambda: not self.proposals._ready)
 
 
 def test_senders_share_one_time_slice_per_loop_iteration(

@@ -10,7 +10,6 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.protocol.local import CatchUp
 from lms_desktop.trust.primitives import CurveKeys
-from tests.node.endpoints import WAIT_S, until
 from tests.node.replication.test_maintenance import (
     MaintainedNode,
     commit_many,
@@ -18,6 +17,8 @@ from tests.node.replication.test_maintenance import (
     wait_for_leader,
 )
 from tests.node.transport.test_local_server import RawClient
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 
 def make_reader(node: MaintainedNode, folder: Path) -> tuple[LinearizableReads, LocalServer]:
@@ -59,7 +60,7 @@ def test_read_barrier_works_on_every_node_and_requires_quorum(
                 node.host.close()
             first = await waiting
             assert all(isinstance(item, int | PeerError) for item in first)
-            await until(lambda: not leader.host.is_leader)
+            await eventually(lambda: not leader.host.is_leader)
             with pytest.raises(PeerError) as error:
                 await readers[nodes.index(leader)][0].read_barrier(0.3)
             assert error.value.code == "timeout"

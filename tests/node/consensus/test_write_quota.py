@@ -10,10 +10,10 @@ from lms_desktop.node.consensus.proposals import DAY_S, QUOTA_BYTES, WriteQuota
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.protocol.peers import ForwardedCommands
 from lms_desktop.trust.envelope import encode_payload
-from tests.node.endpoints import until
 from tests.node.in_process import in_process_cluster
 from tests.node.log_builder import Author
 from tests.node.outbox.helpers import run, small_command, wait_for_outcome
+from tests.support.polling import eventually
 
 
 def test_quota_refills_in_one_day() -> None:
@@ -68,7 +68,7 @@ def test_forged_commands_are_charged_to_forwarding_machine(
             genuine = small_command(school, school.alice, 1)
             before = leader.ledger.applied
             payloads = [encode_payload(envelope.raw) for envelope in (*forged, genuine)]
-            await until(
+            await eventually(
                 lambda: hostile.endpoint.transport.send(leader.number, ForwardedCommands(tuple(payloads)))
             )
             await wait_for_outcome(nodes, genuine)

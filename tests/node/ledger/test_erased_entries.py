@@ -21,11 +21,12 @@ from lms_desktop.school.records import RecordSave
 from lms_desktop.trust.envelope import ErasedPayload, Tombstone, encode_payload, erase_payload
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.wire import encode
-from tests.node.endpoints import connected_endpoints, until
+from tests.node.endpoints import connected_endpoints
 from tests.node.ledger.test_purge import FakeHost, SignedLog, make_monitor, scenario
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.school.test_authorisation import Scenario
 from tests.school.world import ADMIN
+from tests.support.polling import eventually
 
 __all__ = ["scenario"]
 
@@ -122,7 +123,7 @@ def test_withheld_content_is_fetched_from_a_peer() -> None:
                 assert ErasedPayload.parse(replicas[0].log[index].payload), "the purge may still arrive"
                 monitors[0].tick()
             assert f"Log entry {index}" in hosts[0].alarms[Alarm.CONTENT_MISSING].message
-            await until(lambda: replicas[0].log[index] == original)
+            await eventually(lambda: replicas[0].log[index] == original)
             replicas[0].apply([replicas[0].log[index]])
             monitors[0].tick()
             assert replicas[0].ledger.applied == index

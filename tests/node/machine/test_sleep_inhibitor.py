@@ -12,8 +12,8 @@ import pytest
 
 from lms_desktop.node.machine import sleep_inhibitor
 from lms_desktop.node.machine.sleep_inhibitor import SleepInhibitor
-from tests.node.endpoints import WAIT_S
-from tests.node.processes import until
+from tests.support.polling import until
+from tests.support.timeouts import WAIT_S
 
 FAKE = """#!/bin/sh
 echo $$ "$@" > {log}

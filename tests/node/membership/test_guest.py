@@ -12,7 +12,9 @@ from lms_desktop.protocol.peers import PeerObservation
 from lms_desktop.school.machines.machines import GuestTokenAdd, list_machines
 from lms_desktop.trust.keyring import derive_join_keys
 from lms_desktop.trust.primitives import random_bytes
-from tests.node.processes import NodeProcess, ProcessCluster, process_cluster, until
+from tests.node.launcher import node_command
+from tests.node.processes import NodeProcess, ProcessCluster, process_cluster
+from tests.support.polling import until
 
 HOUR_MS = 3_600_000
 
@@ -70,7 +72,7 @@ def test_running_guest_takes_a_new_identity_before_expiry(tmp_path: Path) -> Non
         (first,) = cluster.machines
         guest_node = cluster.add("G")
         (guest_node.data / PROVISIONING_FILE).write_bytes(guest_provisioning_file(cluster, first))
-        guest_node.start(ahead_ms=24 * HOUR_MS - HOUR_MS // 2)
+        guest_node.start(command=node_command(ahead_ms=24 * HOUR_MS - HOUR_MS // 2))
         until(lambda: guest_node.role == "learner")
         before = guest_node.number
         assert before is not None

@@ -19,8 +19,9 @@ from lms_desktop.school.machines.machines import MachineAddress
 from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.trust.envelope import Envelope, encode_payload
 from lms_desktop.trust.primitives import CurveKeys, random_bytes
-from tests.node.endpoints import Endpoint, connect_all, now_ms, raise_failure, until
+from tests.node.endpoints import Endpoint, connect_all, now_ms, raise_failure
 from tests.node.log_builder import LogBuilder
+from tests.support.polling import eventually
 
 FIRST, OTHERS = 2, (4, 6)
 
@@ -94,7 +95,7 @@ def test_peers_not_yet_in_the_ledger_are_retained(tmp_path: Path) -> None:
     async def main() -> None:
         async with storage_nodes(tmp_path, remembered=(5, 99)) as (_, (first, *_others)):
             assert {*first.endpoint.transport.peers} == {*OTHERS, 5, 99}
-            await until(lambda: first.ledger.is_enrolled(OTHERS[-1]))
+            await eventually(lambda: first.ledger.is_enrolled(OTHERS[-1]))
             assert {*first.endpoint.transport.peers} == {*OTHERS, 99}
 
     asyncio.run(main())
@@ -103,7 +104,9 @@ def test_peers_not_yet_in_the_ledger_are_retained(tmp_path: Path) -> None:
 def test_storage_node_is_promoted_only_once_it_holds_all_submissions(tmp_path: Path) -> None:
     async def main() -> None:
         async with storage_nodes(tmp_path) as (membership, (first, *others)):
-            await until(lambda: first.host.is_leader and first.host.applied == first.host.raft.commit_index)
+            await eventually(
+                lambda: first.host.is_leader and first.host.applied == first.host.raft.commit_index
+            )
             ledger = first.host.applied
             for node in others:
                 node.holds_upto = lambda: ledger - 1
@@ -118,7 +121,7 @@ def test_storage_node_is_promoted_only_once_it_holds_all_submissions(tmp_path: P
                     news = first.gossip.reports
                     return all(machine in news and news[machine].received_ms > since for machine in OTHERS)
 
-                await until(has_gossiped)
+                await eventually(has_gossiped)
                 membership.tick()
 
             for _ in range(STABILIZATION_TICKS + 3):
@@ -138,7 +141,7 @@ def test_storage_node_is_promoted_only_once_it_holds_all_submissions(tmp_path: P
 def test_a_newly_committed_address_replaces_one_learned_earlier(tmp_path: Path) -> None:
     async def main() -> None:
         async with storage_nodes(tmp_path) as (_, (first, other, _third)):
-            await until(lambda: first.host.is_leader and first.ledger.is_enrolled(OTHERS[-1]))
+            await eventually(lambda: first.host.is_leader and first.ledger.is_enrolled(OTHERS[-1]))
             number, identity = other.endpoint.number, other.endpoint.identity
             assert first.endpoint.transport.peers[number].port == other.endpoint.port
             assert first.ledger.cluster_id is not None
@@ -148,6 +151,6 @@ def test_a_newly_committed_address_replaces_one_learned_earlier(tmp_path: Path) 
             signed = envelope.sign(first.ledger.cluster_id, identity.signing)
             first.host.propose(encode_payload(signed.raw), lambda _: None)
 
-            await until(lambda: first.endpoint.transport.peers[number].port == 9)
+            await eventually(lambda: first.endpoint.transport.peers[number].port == 9)
 
     asyncio.run(main())

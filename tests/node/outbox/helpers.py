@@ -9,9 +9,9 @@ from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.receipts import file_commitment
 from tests.node.blobs.files import store_blob
-from tests.node.endpoints import until
 from tests.node.in_process import InProcessCluster, InProcessNode, SeededSchool
 from tests.node.log_builder import Author
+from tests.support.polling import eventually
 
 NONCE = bytes([1]) * 32
 
@@ -63,4 +63,4 @@ async def wait_for_outcome(nodes: InProcessCluster, envelope: Envelope, code: in
         outcomes = [node.ledger.outcome(*key) for node in nodes.running.values()]
         return all(outcome is not None and outcome.code == code for outcome in outcomes)
 
-    await until(settled)
+    await eventually(settled)

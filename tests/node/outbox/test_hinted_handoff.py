@@ -19,11 +19,12 @@ from lms_desktop.school.people.people import WrappedKeysSet
 from lms_desktop.trust.envelope import MAX_ATTESTATION_BYTES, MAX_ATTESTATIONS, Envelope, envelope_hash
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.wire import WireError, decode, encode
-from tests.node.endpoints import WAIT_S, until
 from tests.node.in_process import InProcessCluster, SeededSchool, in_process_cluster
 from tests.node.log_builder import Author
 from tests.node.outbox.helpers import make_submission, run
 from tests.support import disk_scan
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 HOLDER, SENDER = 2, 4
 Attestations = tuple[tuple[int, bytes], ...]
@@ -35,7 +36,7 @@ async def without_quorum(
 ) -> AsyncIterator[InProcessCluster]:
     """Run only one of three voters."""
     async with in_process_cluster(folder, HOLDER, timeouts=timeouts) as nodes:
-        await until(lambda: nodes.running[HOLDER].ledger.applied == len(nodes.school.entries))
+        await eventually(lambda: nodes.running[HOLDER].ledger.applied == len(nodes.school.entries))
         yield nodes
 
 
@@ -106,7 +107,7 @@ def test_per_author_limit_leaves_space_for_others(tmp_path: Path, monkeypatch: p
                 assert await hand_off(nodes, small_command(school, author))
             await nodes.stop(HOLDER)
             restarted = nodes.start(HOLDER)  # the counts survive a restart
-            await until(lambda: restarted.ledger.applied == len(school.entries))
+            await eventually(lambda: restarted.ledger.applied == len(school.entries))
             await assert_rejected("busy", hand_off(nodes, small_command(school, author)))
             await assert_rejected(
                 "busy", hand_off(nodes, small_command(school, school.new_session(school.alice)))
@@ -172,12 +173,12 @@ def test_held_item_is_erased_from_disk_once_committed(tmp_path: Path) -> None:
             nodes.start(6)
             await nodes.leader()
             await sender.work._dispatcher.submit(envelope.raw, None, "work")
-            await until(
+            await eventually(
                 lambda: (
                     holder.ledger.outcome(envelope.author, envelope.client_session, envelope.seq) is not None
                 )
             )
-            await until(lambda: not disk_scan.find_secrets(folder, {"the command": secret}))
+            await eventually(lambda: not disk_scan.find_secrets(folder, {"the command": secret}))
             assert not held(nodes)
 
     run(scenario())
@@ -198,7 +199,7 @@ def test_author_is_notified_of_handoff_copies(tmp_path: Path, monkeypatch: pytes
 
             monkeypatch.setattr(holder.endpoint.transport, "request", request)
             monkeypatch.setattr(holder.endpoint.transport, "online_peers", lambda: [SENDER])
-            await until(lambda: item.copies == {SENDER})
+            await eventually(lambda: item.copies == {SENDER})
             published = [event.item for event in holder.events if isinstance(event, ItemChanged)]
             assert sent == [SENDER, SENDER]
             assert published[-1].copies == (SENDER,)
@@ -223,7 +224,7 @@ def test_void_replaces_the_held_command(tmp_path: Path) -> None:
             nodes.start(4)
             nodes.start(6)
             command_id = envelope.author, envelope.client_session, envelope.seq
-            await until(lambda: holder.ledger.outcome(*command_id) is not None)
+            await eventually(lambda: holder.ledger.outcome(*command_id) is not None)
             outcome = holder.ledger.outcome(*command_id)
             assert outcome is not None
             assert outcome.envelope_hash == envelope_hash(void.raw)
@@ -245,10 +246,10 @@ def test_void_is_sent_to_every_holder(tmp_path: Path, monkeypatch: pytest.Monkey
             monkeypatch.setattr(holder.endpoint.transport, "request", request)
             monkeypatch.setattr(holder.endpoint.transport, "online_peers", lambda: online)
             item = await holder.work._dispatcher.submit(small_command(nodes.school, author).raw, None, "keys")
-            await until(lambda: item.copies == {4, 6})
+            await eventually(lambda: item.copies == {4, 6})
             online[:0] = [8, 10, 12]
             void = await holder.work._dispatcher.drop(nodes.school.sign(author, Void(), seq=0).raw)
-            await until(lambda: void.copies == {8, 10, 4, 6})
+            await eventually(lambda: void.copies == {8, 10, 4, 6})
 
     run(scenario())
 
@@ -296,11 +297,13 @@ def test_held_item_is_delivered_while_one_after_a_gap_expires(tmp_path: Path) ->
             assert await hand_off(nodes, good)
             nodes.start(4)
             nodes.start(6)
-            await until(lambda: holder.ledger.outcome(good.author, good.client_session, good.seq) is not None)
-            await until(lambda: held(nodes) == [gap.raw])
+            await eventually(
+                lambda: holder.ledger.outcome(good.author, good.client_session, good.seq) is not None
+            )
+            await eventually(lambda: held(nodes) == [gap.raw])
             assert not holder.outbox.items
             holder.host.timeouts = replace(timeouts, handoff_expiry_delay_s=0.0, handoff_retention_ms=-1)
-            await until(lambda: not held(nodes))
+            await eventually(lambda: not held(nodes))
 
     run(scenario())
 
@@ -321,7 +324,7 @@ def test_handoff_survives_transient_disk_errors(tmp_path: Path, monkeypatch: pyt
         async with without_quorum(tmp_path, timeouts=timeouts) as nodes:
             assert await hand_off(nodes, small_command(nodes.school, nodes.school.alice))
             nodes.start(4)
-            await until(lambda: not failures and not held(nodes))
+            await eventually(lambda: not failures and not held(nodes))
             task = nodes.running[HOLDER].work._handoff._task
             assert task is not None
             assert not task.done()

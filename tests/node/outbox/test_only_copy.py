@@ -11,9 +11,9 @@ from lms_desktop.school.courses.materials import FileSet, Material, MaterialPubl
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.receipts import FileEntry
 from tests.node.blobs.files import store_blob
-from tests.node.endpoints import until
 from tests.node.in_process import VOTERS, InProcessNode, in_process_cluster
 from tests.node.outbox.helpers import run
+from tests.support.polling import eventually
 
 
 def material(node: InProcessNode) -> tuple[Envelope, bytes]:
@@ -36,9 +36,9 @@ def test_shutting_down_is_unsafe_until_a_published_file_is_replicated(tmp_path: 
                         patch.object(other.store, "put_manifest", side_effect=disk_full_error(tmp_path))
                     )
                 item = await node.work._dispatcher.submit(envelope.raw, None, "Slides")
-                await until(lambda: item.state is ItemState.ACCEPTED)
+                await eventually(lambda: item.state is ItemState.ACCEPTED)
                 assert node.work.unsynced_count() == 1
-            await until(lambda: not node.outbox.items)
+            await eventually(lambda: not node.outbox.items)
             assert not any(other.work._missing(name) for other in nodes.running.values())
 
     run(scenario())
@@ -48,10 +48,10 @@ def test_garbage_collection_spares_a_material_that_waits_for_a_quorum(tmp_path: 
     async def scenario() -> None:
         async with in_process_cluster(tmp_path, VOTERS[0]) as nodes:
             (node,) = nodes.running.values()
-            await until(lambda: node.ledger.applied == len(nodes.school.entries))
+            await eventually(lambda: node.ledger.applied == len(nodes.school.entries))
             envelope, name = material(node)
             await node.work._dispatcher.submit(envelope.raw, None, "Slides")
-            await until(lambda: node.work._referenced() is not None)  # Autosaves load in a thread.
+            await eventually(lambda: node.work._referenced() is not None)  # Autosaves load in a thread.
             assert node.work._referenced() == {name}
 
     run(scenario())

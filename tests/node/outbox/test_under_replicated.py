@@ -5,9 +5,9 @@ from unittest.mock import patch
 
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.protocol.local import ItemState
-from tests.node.endpoints import until
 from tests.node.in_process import VOTERS, in_process_cluster
 from tests.node.outbox.helpers import make_submission, run
+from tests.support.polling import eventually
 
 
 def test_no_new_receipt_is_requested_until_there_is_another_copy(tmp_path: Path) -> None:
@@ -19,14 +19,14 @@ def test_no_new_receipt_is_requested_until_there_is_another_copy(tmp_path: Path)
             envelope, manifest = make_submission(nodes.school, node, nodes.school.alice, b"essay")
             item = await node.work._dispatcher.submit(envelope.raw, manifest, "essay")
             jobs, receipts = node.work._replicator._jobs, node.work._receipts
-            await until(lambda: item in jobs and jobs[item]._receipt_attestations)
+            await eventually(lambda: item in jobs and jobs[item]._receipt_attestations)
             with patch.object(receipts, "refresh", wraps=receipts.refresh) as refresh:
                 for _ in range(5):
                     jobs[item].wakeup.set()
-                    await until(lambda: not jobs[item].wakeup.is_set())
+                    await eventually(lambda: not jobs[item].wakeup.is_set())
                 refresh.assert_not_called()
             assert not item.as_record().finished
             nodes.start(VOTERS[2])
-            await until(lambda: item.state is ItemState.DURABLE)
+            await eventually(lambda: item.state is ItemState.DURABLE)
 
     run(scenario())

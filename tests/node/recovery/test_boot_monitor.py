@@ -19,7 +19,8 @@ from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.recovery.boot_monitor import BootMonitor
 from lms_desktop.protocol.peers import KnownBoot
 from lms_desktop.trust.primitives import CurveKeys, SigningKey
-from tests.node.endpoints import WAIT_S, until
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 ME, BOOT = 1, 7
 LATER_NONCE = bytes([9]) * 16
@@ -76,7 +77,7 @@ def test_voter_cannot_inflate_the_boot_counter(
         restarted = asyncio.Event()
         monitor = make_monitor(tmp_path, responses, restarted.set)
         monitor.start()
-        await until(restarted.is_set)
+        await eventually(restarted.is_set)
         await monitor.close()
         assert identities.read_next_boot(tmp_path) == known + 1
 
@@ -103,7 +104,7 @@ def test_remaining_voters_decide_when_most_are_gone(tmp_path: Path) -> None:
             tmp_path, {ME: None, 2: 12, 3: 10, 4: None, 5: None}, restarted.set, timeouts=timeouts
         )
         monitor.start()
-        await until(restarted.is_set)
+        await eventually(restarted.is_set)
         await monitor.close()
         assert identities.read_next_boot(tmp_path) == 12 + 1
 
@@ -117,7 +118,7 @@ def test_unconfirmed_boot_rejected_by_the_leader_takes_new_incarnation(tmp_path:
         restarted = asyncio.Event()
         monitor = make_monitor(tmp_path, {ME: None, 2: 12, 3: BOOT}, restarted.set, timeouts=timeouts)
         monitor.start()
-        await until(restarted.is_set)
+        await eventually(restarted.is_set)
         await monitor.close()
         after = identities.start_boot(tmp_path, ())
         assert after.boot == 12 + 1
@@ -145,7 +146,7 @@ def test_confirmed_boot_restarts_for_a_required_voter(tmp_path: Path, leader: in
         monitor, host = await confirmed_monitor(tmp_path, restarted, timeouts=timeouts)
         host.leader, host.transport.responses[2] = leader, None
         monitor.start()
-        await until(restarted.is_set)
+        await eventually(restarted.is_set)
         await monitor.close()
         after = identities.start_boot(tmp_path, ())
         assert (after.boot, after.incarnation) == (BOOT + 1, IDENTITY.incarnation)
@@ -208,7 +209,7 @@ def test_polling_and_saving_survive_a_full_disk(tmp_path: Path, monkeypatch: pyt
         monitor = make_monitor(tmp_path, {2: 12, 3: 12}, lambda: None, timeouts=timeouts)
         monkeypatch.setattr(monitor, "_reset_peer_alarm", fail)
         monitor.start()
-        await until(lambda: len(tries) == 3 and len(saves) >= 3)
+        await eventually(lambda: len(tries) == 3 and len(saves) >= 3)
         await monitor.close()
 
     asyncio.run(scenario())

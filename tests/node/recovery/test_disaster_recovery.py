@@ -47,8 +47,8 @@ from lms_desktop.school.people.people import PersonAdd, PersonSetActive, Role
 from lms_desktop.trust.envelope import Envelope, encode_payload, entry_head, envelope_hash
 from lms_desktop.trust.primitives import CurveKeys, SigningKey
 from tests.node.consensus.test_validation import FakeRegistry
-from tests.node.endpoints import until
 from tests.node.log_builder import LedgerReplica, LogBuilder
+from tests.support.polling import eventually
 
 MACHINE = SigningKey(bytes([5]) * 32)
 INCARNATION = bytes([6]) * 16
@@ -244,7 +244,7 @@ def test_notices_repeat_and_survive_errors(replica: LedgerReplica) -> None:
 
     async def run() -> None:
         notifier.start()
-        await until(lambda: len(notified) >= 6)
+        await eventually(lambda: len(notified) >= 6)
         await notifier.close()
 
     asyncio.run(run())

@@ -8,9 +8,9 @@ from lms_desktop.node.outbox import epoch_migration
 from lms_desktop.node.storage import log_storage
 from lms_desktop.node.storage.segment_files import SEGMENTS_DIR
 from lms_desktop.protocol.local import ItemState
-from tests.node.endpoints import until
 from tests.node.in_process import VOTERS, in_process_cluster
 from tests.node.outbox.helpers import make_submission
+from tests.support.polling import eventually
 
 
 def test_lost_durable_submission_is_resubmitted(tmp_path: Path) -> None:
@@ -20,7 +20,7 @@ def test_lost_durable_submission_is_resubmitted(tmp_path: Path) -> None:
             data = random.Random(1).randbytes(5_000)
             envelope, name = make_submission(nodes.school, node, nodes.school.alice, data)
             item = await node.work._dispatcher.submit(envelope.raw, name, "essay")
-            await until(lambda: item.state is ItemState.DURABLE)
+            await eventually(lambda: item.state is ItemState.DURABLE)
             proof = await node.work._receipts.receipt(item.key)
             assert proof is not None
             for number in VOTERS:
@@ -41,7 +41,7 @@ def test_lost_durable_submission_is_resubmitted(tmp_path: Path) -> None:
             )
             for number in set(VOTERS) - {node.number}:
                 nodes.start(number)
-            await until(lambda: item.state is ItemState.DURABLE)
+            await eventually(lambda: item.state is ItemState.DURABLE)
             outcome = restarted.ledger.outcome(*item.key)
             assert outcome is not None
             assert outcome.code == 0

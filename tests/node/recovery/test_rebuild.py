@@ -18,9 +18,9 @@ from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Server
 from lms_desktop.protocol.local import Rebuild
 from lms_desktop.protocol.peers import StaysVoter
-from tests.node.endpoints import until
 from tests.node.raft_hosts import HostNode, host_cluster, wait_for_leader
 from tests.node.replication.fake_gossip import FakeLedgerState, make_gossipers
+from tests.support.polling import eventually
 
 LONG_TIMEOUTS = Timeouts(rebuild_request_timeout_s=60.0)  # slow responses never time out
 
@@ -63,10 +63,10 @@ async def running_cluster(
     async with host_cluster(folder, count, timeouts=LONG_TIMEOUTS) as nodes:
         cluster = Cluster(nodes)
         await (await wait_for_leader(nodes)).propose(b"x")
-        await until(lambda: len({node.state_machine.applied for node in nodes}) == 1)
+        await eventually(lambda: len({node.state_machine.applied for node in nodes}) == 1)
         gossip_task = asyncio.create_task(cluster.gossip_forever())
         try:
-            await until(lambda: all(len(gossip.reports) == count - 1 for gossip in cluster.gossips))
+            await eventually(lambda: all(len(gossip.reports) == count - 1 for gossip in cluster.gossips))
             yield cluster
         finally:
             gossip_task.cancel()
@@ -142,12 +142,12 @@ def test_diverged_peer_counts_only_if_this_node_is_the_outlier(
         async with running_cluster(tmp_path, 3, monkeypatch) as cluster:
             wrong: FakeLedgerState = cluster.digests[0]
             wrong.is_divergent = True
-            await until(lambda: 1 in cluster.gossips[-1].divergent)
+            await eventually(lambda: 1 in cluster.gossips[-1].divergent)
             cluster.nodes[2].host.timeouts = replace(LONG_TIMEOUTS, rebuild_quorum_timeout_s=0.0)
             with pytest.raises(RequestRejectedError, match="Not enough storage computers"):
                 await cluster.rebuild(3)
             wrong.is_divergent, cluster.digests[-1].is_divergent = False, True
-            await until(lambda: Alarm.STATE_DIVERGED in cluster.nodes[-1].host.alarms)
+            await eventually(lambda: Alarm.STATE_DIVERGED in cluster.nodes[-1].host.alarms)
             await cluster.rebuild(3)
             assert cluster.restarted == [3]
 

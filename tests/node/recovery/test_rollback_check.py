@@ -15,8 +15,8 @@ from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.recovery import rollback_check
 from lms_desktop.node.recovery.rollback_check import RollbackCheck
 from lms_desktop.protocol.peers import GetRollbackEvidence, RollbackEvidence
-from tests.node.endpoints import until
 from tests.node.recovery.test_boot_monitor import BOOT, IDENTITY, LATER_NONCE, ME
+from tests.support.polling import eventually
 
 SECOND, THIRD, WORKSTATION = 2, 3, 4
 UNAWARE = RollbackEvidence(BOOT, IDENTITY.nonce, None, majority_rolled_back=False)
@@ -109,7 +109,7 @@ def test_voter_keeps_its_vote_only_after_a_majority_rollback(
     async def scenario() -> bool:
         machine = FakeHost(tmp_path, responses, timeouts=timeouts)
         machine.rollback_check.start()
-        await until(lambda: machine.restarted.is_set() or not machine.health.is_checking_rollback)
+        await eventually(lambda: machine.restarted.is_set() or not machine.health.is_checking_rollback)
         await machine.rollback_check.close()
         return machine.restarted.is_set()
 

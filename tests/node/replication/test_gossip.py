@@ -7,9 +7,9 @@ from msgspec.structs import replace
 
 from lms_desktop.node.replication.gossip import PeerReport
 from lms_desktop.protocol.alarms import Alarm
-from tests.node.endpoints import until
 from tests.node.raft_hosts import host_cluster, wait_for_leader
 from tests.node.replication.fake_gossip import make_gossipers
+from tests.support.polling import eventually
 
 
 def test_status_rejections_and_addresses_reach_every_node(tmp_path: Path) -> None:
@@ -28,7 +28,7 @@ def test_status_rejections_and_addresses_reach_every_node(tmp_path: Path) -> Non
                     gossip.tick()
                 return all(len(gossip.reports) == 2 and gossip.rejected_attempts() for gossip in gossipers)
 
-            await until(has_propagated)
+            await eventually(has_propagated)
             assert {attempt.address for gossip in gossipers for attempt in gossip.rejected_attempts()} == {
                 "10.1.1.1"
             }
@@ -52,11 +52,11 @@ def test_gossip_corrects_a_wrong_peer_address(tmp_path: Path) -> None:
                 gossipers[0].tick()
                 return [report.machine for report in moved].count(1) >= count
 
-            await until(lambda: has_propagated(2))
+            await eventually(lambda: has_propagated(2))
             transport = nodes[1].endpoint.transport
             right = transport.peers[1]
             transport.set_peers({**transport.peers, 1: replace(right, port=9)})
-            await until(lambda: has_propagated(3))
+            await eventually(lambda: has_propagated(3))
             assert moved[-1].address == (right.host, right.port, right.files_port)
 
     asyncio.run(main())
@@ -68,7 +68,7 @@ def test_divergent_leader_transfers_leadership(tmp_path: Path) -> None:
             leader = await wait_for_leader(nodes)
             await leader.propose(b"x")
             others = [node for node in nodes if node is not leader]
-            await until(
+            await eventually(
                 lambda: all(node.state_machine.applied == leader.state_machine.applied for node in others)
             )
             gossipers, ledgers = make_gossipers(nodes)
@@ -79,7 +79,7 @@ def test_divergent_leader_transfers_leadership(tmp_path: Path) -> None:
                     gossip.tick()
                 return any(node.host.is_leader for node in others) and not leader.host.is_leader
 
-            await until(succeeded)
+            await eventually(succeeded)
             assert Alarm.STATE_DIVERGED in leader.host.alarms
 
     asyncio.run(main())
@@ -100,7 +100,7 @@ def test_only_node_that_differs_from_majority_halts(tmp_path: Path) -> None:
                     3 in gossip.divergent for gossip in gossipers[:2]
                 )
 
-            await until(is_detected)
+            await eventually(is_detected)
             assert all(Alarm.STATE_DIVERGED not in node.host.alarms for node in nodes[:2])
             assert all(list(gossip.suspects) == [3] for gossip in gossipers), (
                 "the divergent node reports only itself"

@@ -23,10 +23,12 @@ from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.signed import CommitAnnouncement
-from tests.node.endpoints import WAIT_S, now_ms, until
+from tests.node.endpoints import now_ms
 from tests.node.in_process import VOTERS
 from tests.node.learner_cluster import LearnerCluster, ReplicatingNode, learner_cluster
 from tests.node.log_builder import Author
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 
 def run(main: Callable[[], Coroutine[None, None, None]]) -> None:
@@ -56,7 +58,7 @@ def test_learners_form_a_tree_that_excludes_the_leader(
                     and all(len(node.host.voters_with_entry(node.host.applied)) >= 2 for node in learners)
                 )
 
-            await until(is_tree_formed)
+            await eventually(is_tree_formed)
             assert all(len(node.server.downstream) <= 2 for node in cluster.nodes.values())
             assert not any(node.host.is_voter for node in learners)
             assert not any(node.host.raft.configuration.learners for node in cluster.nodes.values())
@@ -78,7 +80,7 @@ def test_announcements_reach_all_learners_in_idle_cluster(
             def announcement_times() -> list[int]:
                 return [node.server.latest.timestamp if node.server.latest else 0 for node in learners]
 
-            await until(lambda: min(announcement_times()) > idle_since + 1000)
+            await eventually(lambda: min(announcement_times()) > idle_since + 1000)
             assert any(node.server.downstream for node in learners), (
                 "three learners, but only two slots on voters"
             )
@@ -121,12 +123,12 @@ def test_learner_switches_when_upstream_stops(tmp_path: Path) -> None:
             (number,) = cluster.learners
             await cluster.wait_for_applied(await cluster.write())
             client = cluster.nodes[number].client
-            await until(lambda: client.upstream)
+            await eventually(lambda: client.upstream)
             upstream = client.upstream
             assert upstream in VOTERS
             await cluster.stop(upstream)
             await cluster.wait_for_applied(await cluster.write())
-            await until(lambda: client.upstream not in (None, upstream))
+            await eventually(lambda: client.upstream not in (None, upstream))
 
     run(main)
 
@@ -163,7 +165,7 @@ def test_unresponsive_peers_cannot_starve_a_learner(tmp_path: Path, monkeypatch:
                     PullEntries, lambda *_: asyncio.sleep(60, PullRedirect(()))
                 )
             voters = [cluster.nodes[number] for number in VOTERS if number != leader.number]
-            await until(lambda: all(len(node.server.downstream) == 2 for node in voters))
+            await eventually(lambda: all(len(node.server.downstream) == 2 for node in voters))
             cluster.start(late)
             await cluster.wait_for_applied(await cluster.write())
 
@@ -197,7 +199,7 @@ def test_conflict_in_compacted_log_is_reported_to_learner(
             leader, transport = await cluster.leader(), cluster.nodes[cluster.learners[0]].endpoint.transport
             voter = next(cluster.nodes[number] for number in VOTERS if number != leader.number)
             await voter.maintenance._compact_and_purge()
-            await until(lambda: voter.host.raft.log.base.index >= 8)
+            await eventually(lambda: voter.host.raft.log.base.index >= 8)
             head = voter.storage.head_at(5)
             response = await transport.request(voter.number, PullEntries(5, head, 0, False), WAIT_S)
             assert isinstance(response, SegmentsAvailable)
@@ -352,7 +354,7 @@ def test_forging_peer_is_detected_avoided_and_reported(
                 leaders: set[int | None] = set()
                 victim.host.on_role_change(lambda: leaders.add(victim.host.leader))  # noqa: B023
                 victim.client._redirects = [attacker.number]
-                await until(lambda: victim.client.forgery_counts[attacker.number] == 1)  # noqa: B023  # awaited at once
+                await eventually(lambda: victim.client.forgery_counts[attacker.number] == 1)  # noqa: B023  # awaited at once
                 assert victim.endpoint.transport.dropped[FORGED_ENTRIES] == 1, forgery
                 assert (
                     f"Computer {attacker.number}" in victim.host.alarms[Alarm.BAD_REPLICATION_SOURCE].message
@@ -439,9 +441,9 @@ def test_leader_claim_from_non_storage_node_is_ignored(tmp_path: Path) -> None:
             leaders: set[int | None] = set()
             victim.host.on_role_change(lambda: leaders.add(victim.host.leader))
             victim.client._redirects = [impostor.number]
-            await until(lambda: len(requested) > 2)
+            await eventually(lambda: len(requested) > 2)
             await cluster.wait_for_applied(await cluster.write())
-            await until(lambda: victim.host.leader is not None)
+            await eventually(lambda: victim.host.leader is not None)
             assert impostor.number not in leaders
 
     run(main)
@@ -501,7 +503,7 @@ def test_isolated_node_does_not_trust_unknown_signer(tmp_path: Path, is_voter: b
             for number in {*VOTERS, learner.number} - {victim.number}:
                 await cluster.stop(number)
             head = victim.host.raft.log.last.head
-            await until(lambda: Alarm.STRANDED in victim.host.alarms)
+            await eventually(lambda: Alarm.STRANDED in victim.host.alarms)
             assert "can: 999." in victim.host.alarms[Alarm.STRANDED].message
             assert (victim.host.raft.commit_index, victim.host.raft.log.last.head) == (index, head)
 

@@ -28,7 +28,8 @@ from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardStat
 from lms_desktop.protocol.peers import GetSegmentPayloads
 from lms_desktop.trust.envelope import entry_head, payload_hash
 from tests.bench.opaque import OpaqueStateMachine
-from tests.node.endpoints import Endpoint, connect_all, raise_failure, until
+from tests.node.endpoints import Endpoint, connect_all, raise_failure
+from tests.support.polling import eventually
 
 SIZE = 16
 FREQUENT = Timeouts(maintenance_interval_s=0.01, scrub_interval_rounds=2)
@@ -132,7 +133,7 @@ def run(main: Callable[[], Coroutine[None, None, None]]) -> None:
 
 
 async def wait_for_leader(nodes: Sequence[MaintainedNode]) -> MaintainedNode:
-    await until(lambda: any(node.host.is_leader for node in nodes))
+    await eventually(lambda: any(node.host.is_leader for node in nodes))
     return next(node for node in nodes if node.host.is_leader)
 
 
@@ -156,14 +157,14 @@ def test_log_is_compacted_while_commands_arrive(tmp_path: Path) -> None:
     async def main() -> None:
         async with maintained_cluster(tmp_path, 1) as (node,):
             await commit_many([node], 5 * SIZE)
-            await until(lambda: node.storage.base.index == 4 * SIZE)
-            await until(lambda: not node.storage.delete_compacted(1))
-            await until(lambda: node.host.raft.log.base == node.storage.base)
+            await eventually(lambda: node.storage.base.index == 4 * SIZE)
+            await eventually(lambda: not node.storage.delete_compacted(1))
+            await eventually(lambda: node.host.raft.log.base == node.storage.base)
             assert all(node.host.entry(index) is not None for index in range(1, 5 * SIZE))
             await node.close()
             node.open()
             await commit_many([node], 2 * SIZE)
-            await until(lambda: node.storage.base.index == 6 * SIZE)
+            await eventually(lambda: node.storage.base.index == 6 * SIZE)
 
     run(main)
 
@@ -175,16 +176,16 @@ def test_wiped_node_catches_up_from_segments(tmp_path: Path) -> None:
             offline = next(node for node in nodes if not node.host.is_leader)
             await offline.close()
             await commit_many([node for node in nodes if node is not offline], 6 * SIZE)
-            await until(lambda: leader.storage.base.index >= 4 * SIZE)
+            await eventually(lambda: leader.storage.base.index >= 4 * SIZE)
             for file in sorted(offline.folder.rglob("*"), reverse=True):
                 file.unlink() if file.is_file() else file.rmdir()
             offline.open()
-            await until(lambda: offline.rows() == leader.rows())
+            await eventually(lambda: offline.rows() == leader.rows())
             assert offline.storage.base.index >= 4 * SIZE
             assert offline.storage.load_raft_state(offline.host.configuration_of).history == (
                 leader.storage.load_raft_state(leader.host.configuration_of).history
             )
-            await until(lambda: not offline.host.alarms)
+            await eventually(lambda: not offline.host.alarms)
 
     run(main)
 
@@ -193,13 +194,13 @@ async def roll_back_majority(nodes: Sequence[MaintainedNode], folder: Path, coun
     """Make all but the first node lose `count` commands and write new segments. The first stays closed."""
     survivor, *rolled_back = nodes
     await commit_many(nodes, 2)
-    await until(lambda: all(len(node.rows()) == 2 for node in nodes))
+    await eventually(lambda: all(len(node.rows()) == 2 for node in nodes))
     for node in rolled_back:
         await node.close()
         shutil.copytree(node.folder, folder / f"image of {node.folder.name}")
         node.open()
     await asyncio.gather(*(commit_command(nodes, b"forgotten %d" % number) for number in range(count)))
-    await until(lambda: len(survivor.rows()) >= 2 + count)
+    await eventually(lambda: len(survivor.rows()) >= 2 + count)
     for node in nodes:
         await node.close()
     for node in rolled_back:
@@ -207,7 +208,7 @@ async def roll_back_majority(nodes: Sequence[MaintainedNode], folder: Path, coun
         (folder / f"image of {node.folder.name}").rename(node.folder)
         node.open()
     await commit_many(rolled_back, 6 * SIZE)
-    await until(lambda: all(node.host.raft.log.base.index >= 4 * SIZE for node in rolled_back))
+    await eventually(lambda: all(node.host.raft.log.base.index >= 4 * SIZE for node in rolled_back))
 
 
 @pytest.mark.parametrize("where", ["in rows", "in a segment", "in rows that are about to move"])
@@ -232,7 +233,7 @@ def test_rolled_back_majority_does_not_overwrite_only_copy(
                 await survivor.maintenance._compact_and_purge()
             else:
                 monkeypatch.setattr(survivor.maintenance.fetcher, "_ensure_index", slowly)
-            await until(
+            await eventually(
                 lambda: Alarm.LOG_DIVERGED in survivor.host.alarms or survivor.storage.base.index > SIZE
             )
             assert [survivor.storage.entry(index) for index in range(1, len(saved) + 1)] == saved
@@ -264,16 +265,16 @@ def test_corrupt_segment_is_quarantined_until_repaired(
     async def main() -> None:
         async with maintained_cluster(tmp_path, 3) as nodes:
             await commit_many(nodes, 4 * SIZE)
-            await until(lambda: all(node.storage.base.index >= 2 * SIZE for node in nodes))
+            await eventually(lambda: all(node.storage.base.index >= 2 * SIZE for node in nodes))
             folder = nodes[0].folder / "segments"
             file = folder / "000001.data"
             original = file.read_bytes()
             corrupt = original[:-5] + bytes([original[-5] ^ 1]) + original[-4:]
             file.write_bytes(corrupt)
-            await until(lambda: content(file) == original)
-            await until(lambda: Alarm.SEGMENT_CORRUPT not in nodes[0].host.alarms)
-            await until(lambda: saved == [corrupt])
-            await until(lambda: not list(folder.glob("*.damaged-*")))
+            await eventually(lambda: content(file) == original)
+            await eventually(lambda: Alarm.SEGMENT_CORRUPT not in nodes[0].host.alarms)
+            await eventually(lambda: saved == [corrupt])
+            await eventually(lambda: not list(folder.glob("*.damaged-*")))
 
     run(main)
 
@@ -288,18 +289,18 @@ def test_segment_is_repaired_by_peer_that_has_not_compacted_it(tmp_path: Path) -
             lagging = next(node for node in nodes if not node.host.is_leader)
             others = [node for node in nodes if node is not lagging]
             await commit_many(nodes, SIZE + 2)
-            await until(lambda: len(lagging.rows()) >= SIZE + 2)
+            await eventually(lambda: len(lagging.rows()) >= SIZE + 2)
             await lagging.close()
             await commit_many(others, 4 * SIZE)
-            await until(lambda: all(node.storage.base.index >= 3 * SIZE for node in others))
+            await eventually(lambda: all(node.storage.base.index >= 3 * SIZE for node in others))
             for node in others:
                 await node.close()
                 (node.folder / "segments" / "000000.data").write_bytes(b"")
             for node in nodes:
                 node.open()
             assert lagging.storage.base.index == 0
-            await until(lambda: lagging.rows() == others[0].rows())
-            await until(lambda: not any(node.host.alarms for node in nodes))
+            await eventually(lambda: lagging.rows() == others[0].rows())
+            await eventually(lambda: not any(node.host.alarms for node in nodes))
             assert len({content(node.folder / "segments" / "000000.data") for node in nodes}) == 1
 
     run(main)
@@ -311,7 +312,7 @@ def test_unrepairable_segment_is_quarantined_only_once(tmp_path: Path) -> None:
     async def main() -> None:
         async with maintained_cluster(tmp_path, 3, timeouts=timeouts) as (node, *others):
             await commit_many([node, *others], 2 * SIZE)
-            await until(lambda: all(peer.storage.base.index >= SIZE for peer in (node, *others)))
+            await eventually(lambda: all(peer.storage.base.index >= SIZE for peer in (node, *others)))
             requests = list[GetSegmentPayloads]()
             for other in others:
                 other.endpoint.transport.on_request(
@@ -320,11 +321,11 @@ def test_unrepairable_segment_is_quarantined_only_once(tmp_path: Path) -> None:
             file = node.folder / "segments" / "000000.data"
             original = file.read_bytes()
             file.write_bytes(b"")
-            await until(lambda: len(requests) >= 8)
+            await eventually(lambda: len(requests) >= 8)
             assert len(list(file.parent.glob("*.damaged-*"))) == 2
             SegmentServer(others[0].storage, others[0].endpoint.transport)
-            await until(lambda: content(file) == original)
-            await until(lambda: not list(file.parent.glob("*.damaged-*")))
+            await eventually(lambda: content(file) == original)
+            await eventually(lambda: not list(file.parent.glob("*.damaged-*")))
 
     run(main)
 
@@ -345,7 +346,7 @@ def test_single_node_survives_transient_segment_read_error(
     async def main() -> None:
         async with maintained_cluster(tmp_path, 1, timeouts=timeouts) as (node,):
             await commit_many([node], 4 * SIZE)
-            await until(lambda: node.storage.base.index >= 2 * SIZE)
+            await eventually(lambda: node.storage.base.index >= 2 * SIZE)
 
             def read_earlier(entry: Entry) -> None:
                 if entry.payload == b"reads":
@@ -354,7 +355,7 @@ def test_single_node_survives_transient_segment_read_error(
             node.state_machine.before_apply = read_earlier
             monkeypatch.setattr(SegmentDirectory, "read", locked_read)
             await commit_command([node], b"reads")
-            await until(lambda: not node.host.alarms)
+            await eventually(lambda: not node.host.alarms)
             assert len(denied) == 3
 
     run(main)
@@ -366,9 +367,9 @@ def test_corrupt_segment_is_repaired_before_replay(tmp_path: Path) -> None:
             leader = await wait_for_leader(nodes)
             node = next(node for node in nodes if not node.host.is_leader)
             await commit_many(nodes, 4 * SIZE)
-            await until(lambda: node.storage.base.index >= 2 * SIZE)
+            await eventually(lambda: node.storage.base.index >= 2 * SIZE)
             expected = leader.rows()
-            await until(lambda: node.rows() == expected)
+            await eventually(lambda: node.rows() == expected)
             await node.maintenance.close()
             node.host.close()
             node.storage.db.execute("DELETE FROM opaque")
@@ -377,7 +378,7 @@ def test_corrupt_segment_is_repaired_before_replay(tmp_path: Path) -> None:
             file = node.folder / "segments" / "000000.data"
             file.write_bytes(file.read_bytes().replace(b"command 9", b"command 0"))
             node.open()
-            await until(lambda: node.rows() == expected)
+            await eventually(lambda: node.rows() == expected)
             assert Alarm.HALTED not in node.host.alarms
 
     run(main)
@@ -390,7 +391,7 @@ def test_corruption_detected_while_applying_is_repaired(tmp_path: Path) -> None:
     async def main() -> None:
         async with maintained_cluster(tmp_path, 3, timeouts=timeouts) as nodes:
             await commit_many(nodes, 4 * SIZE)
-            await until(lambda: all(node.storage.base.index >= 2 * SIZE for node in nodes))
+            await eventually(lambda: all(node.storage.base.index >= 2 * SIZE for node in nodes))
             node, errors = nodes[0], list[SegmentCorruptError]()
 
             def read_earlier(entry: Entry) -> None:
@@ -406,12 +407,12 @@ def test_corruption_detected_while_applying_is_repaired(tmp_path: Path) -> None:
             original = file.read_bytes()
             file.write_bytes(original[: len(original) // 8])
             await commit_command(nodes, b"reads")
-            await until(lambda: node.rows()[-1] == b"reads")
+            await eventually(lambda: node.rows()[-1] == b"reads")
             assert [error.number for error in errors] == [1]
             assert file.read_bytes() == original
             assert node.host.health.corruption is None
-            await until(lambda: all(other.rows() == node.rows() for other in nodes))
-            await until(lambda: not node.host.alarms)
+            await eventually(lambda: all(other.rows() == node.rows() for other in nodes))
+            await eventually(lambda: not node.host.alarms)
 
     run(main)
 
@@ -421,9 +422,9 @@ def test_corrupt_row_restarts_node_with_empty_log(tmp_path: Path) -> None:
         async with maintained_cluster(tmp_path, 3) as nodes:
             await commit_many(nodes, SIZE)
             node = next(node for node in nodes if not node.host.is_leader)
-            await until(lambda: node.state_machine.applied > SIZE)
+            await eventually(lambda: node.state_machine.applied > SIZE)
             node.storage.db.execute("UPDATE raft_log SET payload = x'00' WHERE idx = 7")
-            await until(lambda: node.restart_count)
+            await eventually(lambda: node.restart_count)
             await node.close()
             node.open()
             assert node.storage.quarantined_path is not None
@@ -451,7 +452,7 @@ def test_sole_voter_keeps_running_despite_corrupt_row(tmp_path: Path) -> None:
         async with maintained_cluster(tmp_path, 1) as (node,):
             await commit_many([node], 4)
             node.storage.db.execute("UPDATE raft_log SET payload = x'00' WHERE idx = 3")
-            await until(lambda: Alarm.SOLE_LEDGER_CORRUPT in node.host.alarms)
+            await eventually(lambda: Alarm.SOLE_LEDGER_CORRUPT in node.host.alarms)
             assert not node.restart_count
 
     run(main)

@@ -24,7 +24,7 @@ from lms_desktop.protocol.rpc import Request
 from lms_desktop.school.people.people import WrappedKeysSet
 from lms_desktop.trust.envelope import erase_payload
 from lms_desktop.wire import encode
-from tests.node.endpoints import Endpoint, connected_endpoints, until
+from tests.node.endpoints import Endpoint, connected_endpoints
 from tests.node.log_builder import LogBuilder
 from tests.node.storage.helpers import (
     SIZE,
@@ -37,6 +37,7 @@ from tests.node.storage.helpers import (
     run_steps,
     storage_with,
 )
+from tests.support.polling import eventually
 
 P = ParamSpec("P")
 
@@ -81,7 +82,7 @@ class Downloader:
 
     async def download_all(self) -> None:
         self.fetcher.fetch_to(TARGET)
-        await until(lambda: self.failures or (self.installed and self.installed[-1] == TARGET))
+        await eventually(lambda: self.failures or (self.installed and self.installed[-1] == TARGET))
 
 
 @asynccontextmanager
@@ -161,7 +162,7 @@ async def test_unverified_target_causes_only_short_backoff(tmp_path: Path) -> No
         downloader = Downloader(endpoints[0], storages[0], [2])
         downloader.fetcher.timeouts = Timeouts(segment_stall_timeout_s=0.3)
         assert downloader.fetcher.fetch_to(replace(TARGET, head=bytes(32)), is_verified=False)
-        await until(lambda: downloader.failures)
+        await eventually(lambda: downloader.failures)
         downloader.fetcher.timeouts = timeouts
         downloader.failures.clear()
         await downloader.download_all()
@@ -205,7 +206,7 @@ async def test_download_resumes_after_crash(tmp_path: Path) -> None:
         endpoints[1].transport.on_request(GetSegmentPayloads, serve_only_first_segment)
         downloader = Downloader(endpoints[0], storages[0], [2])
         downloader.fetcher.fetch_to(TARGET)
-        await until(lambda: downloader.installed)
+        await eventually(lambda: downloader.installed)
         await downloader.fetcher.close()
         storages[0] = crash_and_reopen(storages[0])
         assert storages[0].base.index == SIZE
@@ -334,7 +335,7 @@ async def test_node_that_missed_purge_keeps_its_applied_state(tmp_path: Path, wh
         downloader = Downloader(endpoints[0], local, [2])
         downloader.fetcher._configuration_of = lambda entry: configuration(1)
         downloader.fetcher.fetch_to(remote.base)
-        await until(lambda: downloader.failures or downloader.installed)
+        await eventually(lambda: downloader.failures or downloader.installed)
         assert downloader.installed == [remote.base]
         assert {entry.index: entry.payload for entry in read_log(local, SIZE)} == {
             index: tombstones[7] if index == 7 else original[index] for index in range(1, SIZE + 1)

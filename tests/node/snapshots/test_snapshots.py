@@ -36,9 +36,11 @@ from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.voter_chain import voter_pin
 from lms_desktop.wire import WireError
-from tests.node.endpoints import WAIT_S, Endpoint, connect_all, now_ms, until
+from tests.node.endpoints import Endpoint, connect_all, now_ms
 from tests.node.in_process import VOTERS, InProcessCluster, SeededSchool
 from tests.node.log_builder import dump_tables
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 INTERVAL = 100
 TIMEOUTS = Timeouts(snapshot_interval_entries=INTERVAL, snapshot_delay_s=0, snapshot_wait_s=WAIT_S)
@@ -130,7 +132,7 @@ class SnapshotLab(InProcessCluster):
 
     async def wait_for_snapshots(self, index: int) -> None:
         for voter in self.running:
-            await until(self.path(voter, index).exists)
+            await eventually(self.path(voter, index).exists)
             while (await self.offer(voter)).pending:  # noqa: ASYNC110  # a guest polls too
                 await asyncio.sleep(0.01)
 
@@ -139,7 +141,7 @@ class SnapshotLab(InProcessCluster):
         envelope = self.school.sign(self.school.admin, command)
         key = envelope.author, envelope.client_session, envelope.seq
         leader.host.propose(encode_payload(envelope.raw, []), lambda _: None)
-        await until(lambda: all(node.ledger.outcome(*key) for node in self.running.values()))
+        await eventually(lambda: all(node.ledger.outcome(*key) for node in self.running.values()))
         outcome = leader.ledger.outcome(*key)
         assert outcome is not None
         assert not outcome.code
@@ -200,7 +202,7 @@ async def test_voters_write_the_same_snapshot_and_a_guest_continues_from_it(lab:
 def test_school_without_guests_takes_no_snapshots(tmp_path: Path) -> None:
     async def run() -> None:
         async with snapshot_lab(tmp_path, guests=False) as lab:
-            await until(lambda: all(node.ledger.applied > INTERVAL for node in lab.running.values()))
+            await eventually(lambda: all(node.ledger.applied > INTERVAL for node in lab.running.values()))
             assert not await lab.guest().install()
             assert not lab.path(2).parent.exists()
 
@@ -267,7 +269,7 @@ async def test_erasure_replaces_older_snapshots_even_after_a_crash(lab: Snapshot
     lab.path(2, 7).write_bytes(b"torn")
     lab.start_voter(2)
     assert [manifest.position.index for manifest, _ in (await lab.offer(2)).snapshots] == [index]
-    await until(lambda: list(lab.path(2).parent.iterdir()) == [lab.path(2, index)])
+    await eventually(lambda: list(lab.path(2).parent.iterdir()) == [lab.path(2, index)])
     guest = lab.guest()
     assert await guest.install()
     assert guest.storage.snapshot_index == index
@@ -277,7 +279,7 @@ async def test_erasure_replaces_older_snapshots_even_after_a_crash(lab: Snapshot
 async def test_voters_are_proven_after_the_first_machine_is_gone(lab: SnapshotLab) -> None:
     ((_, signature),) = (await lab.offer(2)).voters[-1].signatures
     paths = [lab.running[voter].folder / VOTER_CHAIN_FILE for voter in (4, 6)]
-    await until(lambda: any(path.exists() and signature in path.read_bytes() for path in paths))
+    await eventually(lambda: any(path.exists() and signature in path.read_bytes() for path in paths))
     for voter in VOTERS:
         await lab.stop(voter)
     lab.start_voter(4)

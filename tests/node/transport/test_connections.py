@@ -13,8 +13,9 @@ from lms_desktop.node.transport.authenticator import AllowList
 from lms_desktop.node.transport.connections import IncomingConnections
 from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.protocol.peers import GetFreeSpace
-from tests.node.endpoints import connected_endpoints, until
+from tests.node.endpoints import connected_endpoints
 from tests.node.transport.test_peer_transport import Inbox, send_until_delivered
+from tests.support.polling import eventually
 
 
 @pytest.mark.parametrize("how", ["removed", "banned", "unknown on next message"])
@@ -40,7 +41,7 @@ def test_only_unwanted_peer_is_disconnected(how: str) -> None:
                 asyncio.create_task(peer.transport.request(1, GetFreeSpace(), 90))
                 for peer in (bystander, unwanted)
             )
-            await until(lambda: len(serving) == 2)
+            await eventually(lambda: len(serving) == 2)
             broken.clear()
 
             key = unwanted.identity.curve.public
@@ -54,7 +55,7 @@ def test_only_unwanted_peer_is_disconnected(how: str) -> None:
                     unwanted.transport.send(1, TimeoutNow(9))
             with pytest.raises(PeerError, match="connection to the other computer was lost"):
                 await aborted
-            await until(lambda: broken)
+            await eventually(lambda: broken)
             release.set()
             if os.name == "nt":  # The port is rebound, so the bystander has to reconnect.
                 await asyncio.gather(surviving, return_exceptions=True)

@@ -11,7 +11,8 @@ import zmq
 from lms_desktop.node.transport.sockets import DisconnectMonitor
 from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.system.zmq_loop import SocketReader
-from tests.node.endpoints import Endpoint, connect_all, until
+from tests.node.endpoints import Endpoint, connect_all
+from tests.support.polling import eventually
 
 
 def has_at_least(broken: list[int], times: int) -> bool:
@@ -30,10 +31,10 @@ def test_each_disconnection_is_reported_before_any_timeout() -> None:
             local.transport.keep_connected((4,))
             for times in (1, 2):
                 received.clear()
-                await until(lambda: local.transport.send(4, TimeoutNow(1)) and received)
+                await eventually(lambda: local.transport.send(4, TimeoutNow(1)) and received)
                 assert broken == [4] * (times - 1)
                 await remote.transport.rebind()  # all its incoming connections end
-                await until(partial(has_at_least, broken, times), seconds=2.0)
+                await eventually(partial(has_at_least, broken, times), timeout_s=2.0)
         finally:
             await local.close()
             await remote.close()
@@ -51,7 +52,7 @@ def test_locally_closed_connection_is_not_reported() -> None:
             connect_all([local, remote])
             remote.transport.on_message(TimeoutNow, lambda sender, _: received.append(sender.machine))
             local.transport.keep_connected((4,))
-            await until(lambda: local.transport.send(4, TimeoutNow(1)) and received)
+            await eventually(lambda: local.transport.send(4, TimeoutNow(1)) and received)
             local.transport.set_peers({})
             await remote.transport.rebind()
         finally:

@@ -12,7 +12,7 @@ from zeroconf.asyncio import AsyncServiceInfo, AsyncZeroconf
 from lms_desktop.node.transport import discovery as discovery_module
 from lms_desktop.node.transport.discovery import SERVICE_TYPE, DiscoveredPeer, Discovery, key_fingerprint
 from lms_desktop.trust.primitives import CurveKeys, random_bytes
-from tests.node.endpoints import until
+from tests.support.polling import eventually
 
 KEY = CurveKeys.generate().public
 LOOPBACK = "127.0.0.1"
@@ -44,7 +44,7 @@ def test_only_machines_of_same_cluster_are_discovered() -> None:
             machine(school, 4, on_found=discovered.append) as browser,
         ):
             browser.start_browsing()
-            await until(lambda: {peer.machine for peer in discovered} == {2, 6})
+            await eventually(lambda: {peer.machine for peer in discovered} == {2, 6})
             fingerprint = key_fingerprint(school, KEY)
             assert DiscoveredPeer(2, fingerprint, LOOPBACK, 4002, 5002) in discovered
             assert fingerprint != key_fingerprint(other, KEY)
@@ -62,9 +62,9 @@ def test_address_change_is_discovered() -> None:
             machine(school, 4, "127.0.0.3", discovered.append) as browser,
         ):
             browser.start_browsing()
-            await until(lambda: any(peer.host == "127.0.0.2" for peer in discovered))
+            await eventually(lambda: any(peer.host == "127.0.0.2" for peer in discovered))
             await moved.advertisement(2, KEY, "127.0.0.4", 4002, 5002)
-            await until(lambda: any(peer.host == "127.0.0.4" for peer in discovered))
+            await eventually(lambda: any(peer.host == "127.0.0.4" for peer in discovered))
 
     asyncio.run(main())
 
@@ -94,7 +94,7 @@ def test_malformed_records_are_ignored() -> None:
                 registrations = await asyncio.gather(*map(attacker.async_register_service, infos))
                 await asyncio.gather(*registrations)
                 browser.start_browsing()
-                await until(lambda: discovered)
+                await eventually(lambda: discovered)
                 await browser.stop_browsing()
                 assert {peer.machine for peer in discovered} == {8}
             finally:
@@ -119,7 +119,7 @@ def test_bogus_records_do_not_starve_wanted_lookups(monkeypatch: pytest.MonkeyPa
                 await asyncio.gather(*await asyncio.gather(*map(attacker.async_register_service, infos)))
                 browser.start_browsing({8})
                 async with machine(school, 8):
-                    await until(lambda: discovered)
+                    await eventually(lambda: discovered)
                 await browser.stop_browsing()
                 assert {peer.machine for peer in discovered} == {8}
             finally:

@@ -22,8 +22,9 @@ from lms_desktop.node.transport.usage import PeerUsage
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.protocol.peers import GetEntryPayload
-from tests.node.endpoints import Endpoint, connected_endpoints, until
+from tests.node.endpoints import Endpoint, connected_endpoints
 from tests.node.transport.test_local_server import Echo, RawClient, echo
+from tests.support.polling import eventually
 
 HEADROOM_BYTES = 48 << 20
 
@@ -92,16 +93,16 @@ def test_expensive_peer_is_temporarily_banned_and_reported(
             alarms = AlarmRegistry()
             DropMonitor(node1.transport.dropped, alarms, "PC-{}".format).tick()
             assert "(PC-2)" in str(alarms[Alarm.MESSAGES_DROPPED])
-            await until(lambda: node1.authenticator.rejected_attempts)
+            await eventually(lambda: node1.authenticator.rejected_attempts)
             assert {attempt.key for attempt in node1.authenticator.rejected_attempts} == {
                 node2.identity.curve.public
             }
             assert not node1.transport.send(2, TimeoutNow(1))
             received.clear()
-            await until(lambda: node3.transport.send(1, TimeoutNow(1)) and received)
+            await eventually(lambda: node3.transport.send(1, TimeoutNow(1)) and received)
             assert received == {3}
-            await until(lambda: node1.transport.send(2, TimeoutNow(1)))
-            await until(lambda: node2.transport.send(1, TimeoutNow(1)) and 2 in received)
+            await eventually(lambda: node1.transport.send(2, TimeoutNow(1)))
+            await eventually(lambda: node2.transport.send(1, TimeoutNow(1)) and 2 in received)
 
     asyncio.run(scenario())
 
@@ -128,17 +129,17 @@ def test_memory_growth_drops_responsible_connections(
         ):
             received: list[int] = []
             node1.transport.on_message(TimeoutNow, lambda sender, _: received.append(sender.machine))
-            await until(lambda: node2.transport.send(1, TimeoutNow(1)) and received)
+            await eventually(lambda: node2.transport.send(1, TimeoutNow(1)) and received)
             with closing(RawClient(tmp_path)) as app:
                 assert await app.request(Echo("1")) == "1"
                 buffers.append(b"x" * (2 * HEADROOM_BYTES))
                 dropped = server.dropped if channel == "local" else node1.transport.dropped
-                await until(lambda: dropped[UNTERMINATED])
+                await eventually(lambda: dropped[UNTERMINATED])
             assert not buffers
             received.clear()
             if channel != "consensus":
                 assert node2.transport.send(1, TimeoutNow(1)), "the consensus connection is unaffected"
-            await until(lambda: node2.transport.send(1, TimeoutNow(1)) and received)
+            await eventually(lambda: node2.transport.send(1, TimeoutNow(1)) and received)
             with closing(RawClient(tmp_path)) as app:
                 assert await app.request(Echo("2")) == "2"
 

@@ -45,7 +45,8 @@ from lms_desktop.protocol.rpc import (
 )
 from lms_desktop.trust.primitives import CurveKeys
 from lms_desktop.wire import decode, encode
-from tests.node.endpoints import now_ms, until
+from tests.node.endpoints import now_ms
+from tests.support.polling import eventually
 
 
 def run(scenario: Coroutine[Any, Any, None]) -> None:
@@ -341,7 +342,7 @@ def test_slow_client_has_bounded_queue_and_gets_resync(
                 seen.append(type(decode(Event, bytes(reply.response))))
             assert Resync in seen
             assert seen.count(MalformedFrame) < sent
-            await until(lambda: not server._queues)
+            await eventually(lambda: not server._queues)
 
     run(scenario())
 

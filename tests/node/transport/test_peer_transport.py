@@ -27,7 +27,9 @@ from lms_desktop.protocol.peers import ForwardedCommands, GetKnownBoot, GetSpons
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, Request
 from lms_desktop.trust.primitives import CurveKeys
 from lms_desktop.wire import encode
-from tests.node.endpoints import TEST_CLUSTER_ID, WAIT_S, Endpoint, connect_all, connected_endpoints, until
+from tests.node.endpoints import TEST_CLUSTER_ID, Endpoint, connect_all, connected_endpoints
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 
 class Double(Request[int]):
@@ -61,7 +63,7 @@ async def send_until_delivered(sender: Endpoint, to: Endpoint, inbox: Inbox, val
         sender.transport.send(to.number, TimeoutNow(value))
         return False
 
-    await until(arrived)
+    await eventually(arrived)
 
 
 def raw_connection(to: Endpoint, keys: CurveKeys, *, files: bool = False) -> zmq.Socket[bytes]:
@@ -71,7 +73,7 @@ def raw_connection(to: Endpoint, keys: CurveKeys, *, files: bool = False) -> zmq
 
 async def push(socket: zmq.Socket[bytes], frames: Sequence[bytes]) -> None:
     """Send once connected."""
-    await until(lambda: socket.poll(0, zmq.POLLOUT))
+    await eventually(lambda: socket.poll(0, zmq.POLLOUT))
     socket.send_multipart(frames, zmq.NOBLOCK)
 
 
@@ -155,7 +157,7 @@ def test_unapproved_key_is_blocked_and_recorded() -> None:
             inbox = Inbox(node1)
             keys = CurveKeys.generate()
             socket = raw_connection(node1, keys)
-            await until(lambda: node1.authenticator.rejected_attempts)
+            await eventually(lambda: node1.authenticator.rejected_attempts)
             with pytest.raises(zmq.Again):
                 socket.send_multipart([b"x", b"y"], zmq.NOBLOCK)  # IMMEDIATE: nothing queues for later
             (attempt,) = node1.authenticator.rejected_attempts
@@ -222,7 +224,7 @@ def test_sender_is_identified_by_key_not_by_header() -> None:
                 impostor.setsockopt(option, value)
             impostor.connect(f"tcp://127.0.0.1:{node1.port}")
             await push(impostor, [header.frame(), encode(TimeoutNow(666))])
-            await until(lambda: node1.transport.dropped[SPOOFED_SENDER])
+            await eventually(lambda: node1.transport.dropped[SPOOFED_SENDER])
             assert 666 not in inbox.values
             await send_until_delivered(node2, node1, inbox, 2)
             assert {sender.machine for sender, _ in inbox.messages} == {2}
@@ -241,10 +243,10 @@ def test_peer_removed_while_connected_is_ignored() -> None:
             remaining = {node2.identity.curve.public: 2, node1.identity.curve.public: 1}
             node1.authenticator.set_allow_list(AllowList(MappingProxyType(remaining)))
             assert node3.transport.send(1, TimeoutNow(2))
-            await until(lambda: node1.transport.dropped["not a member"])
+            await eventually(lambda: node1.transport.dropped["not a member"])
             assert 2 not in inbox.values
             await node1.transport.rebind()
-            await until(lambda: node1.authenticator.rejected_attempts)
+            await eventually(lambda: node1.authenticator.rejected_attempts)
             await send_until_delivered(node2, node1, inbox, 3)
             assert 2 not in inbox.values
 
@@ -260,7 +262,7 @@ def test_rejected_peer_can_reconnect_after_approval() -> None:
             newcomer.transport.set_peers({1: node1.peer()})
             inbox = Inbox(node1)
             newcomer.transport.send(1, TimeoutNow(1))
-            await until(lambda: node1.authenticator.rejected_attempts)
+            await eventually(lambda: node1.authenticator.rejected_attempts)
             connect_all([node1, newcomer])
             newcomer.transport.set_peers({})
             newcomer.transport.set_peers({1: node1.peer()})
@@ -280,7 +282,7 @@ def test_rejected_connection_is_retried_when_peer_connects() -> None:
             node1.transport.set_peers({2: node2.peer()})
             node1.authenticator.set_allow_list(AllowList(MappingProxyType({node2.identity.curve.public: 2})))
             node1.transport.keep_connected([2])
-            await until(lambda: node2.authenticator.rejected_attempts)
+            await eventually(lambda: node2.authenticator.rejected_attempts)
             connect_all([node2, node1])
             node2.transport.keep_connected([1])
             inbox = Inbox(node2)
@@ -297,7 +299,7 @@ def test_rejected_connection_is_retried_on_peer_list_update() -> None:
             peers = {2: node2.peer()}
             node1.transport.set_peers(peers)
             node1.transport.keep_connected([2])
-            await until(lambda: node2.authenticator.rejected_attempts)
+            await eventually(lambda: node2.authenticator.rejected_attempts)
             node2.authenticator.set_allow_list(AllowList(MappingProxyType({node1.identity.curve.public: 1})))
             node1.transport.set_peers(peers)
             inbox = Inbox(node2)
@@ -333,15 +335,15 @@ def test_join_token_can_only_join() -> None:
             assert not node1.authenticator.rejected_attempts
             assert not token.transport.send(1, TimeoutNow(1))
             # the consensus port rejects the handshake
-            await until(lambda: node1.authenticator.rejected_attempts)
+            await eventually(lambda: node1.authenticator.rejected_attempts)
             node1.authenticator.set_allow_list(AllowList(MappingProxyType({key: 2})))
             token.transport.set_peers({})
             token.transport.set_peers({1: node1.peer()})
-            await until(lambda: token.transport.send(1, TimeoutNow(1)))
-            await until(lambda: node1.transport.dropped[SPOOFED_SENDER])
+            await eventually(lambda: token.transport.send(1, TimeoutNow(1)))
+            await eventually(lambda: node1.transport.dropped[SPOOFED_SENDER])
             node1.authenticator.set_allow_list(AllowList(MappingProxyType({}), MappingProxyType({key: 9})))
             assert token.transport.send(1, TimeoutNow(1))
-            await until(lambda: node1.transport.dropped[TOKEN_MISUSE] == 2)
+            await eventually(lambda: node1.transport.dropped[TOKEN_MISUSE] == 2)
             assert not inbox.messages
             await token.close()
 
@@ -358,7 +360,7 @@ def test_tail_of_overlong_message_is_not_parsed_separately() -> None:
             for padding in ([], [b""] * 1_000, []):
                 await push(socket, [*valid, b"", *padding, b"another's route", *valid])
             await push(socket, valid)
-            await until(lambda: inbox.values)
+            await eventually(lambda: inbox.values)
             assert len(inbox.values) == 1
             assert node1.transport.dropped[MALFORMED] == 3
             socket.close(linger=0)
@@ -395,9 +397,9 @@ def test_malformed_message_is_counted_and_skipped(case: str) -> None:
             socket = raw_connection(node1, node2.identity.curve)
             reason, frames = garbage(header.frame())[case]
             await push(socket, frames)
-            await until(lambda: node1.transport.dropped[reason] == 1)
+            await eventually(lambda: node1.transport.dropped[reason] == 1)
             await push(socket, [header.frame(), encode(TimeoutNow(5))])
-            await until(lambda: inbox.values == [5])
+            await eventually(lambda: inbox.values == [5])
             assert node1.transport.dropped.total() == 1
             assert reason != MALFORMED or node1.transport.dropped.senders[reason] == {2}
             socket.close(linger=0)
@@ -412,7 +414,7 @@ def test_malformed_message_on_files_port_is_counted() -> None:
             socket = raw_connection(node1, node2.identity.curve, files=True)
             for body in (b"\xc1", encode([1]), encode(["x", 20]), encode([1, "verb"])):
                 await push(socket, [header, body])
-            await until(lambda: node1.transport.dropped[MALFORMED] == 4)
+            await eventually(lambda: node1.transport.dropped[MALFORMED] == 4)
             with pytest.raises(PeerError) as failure:
                 await node2.transport.request(1, Double(1), WAIT_S)
             assert failure.value.code == "unknown_request"
@@ -520,7 +522,7 @@ def test_full_queue_is_reported_to_sender() -> None:
             await send_until_delivered(node1, node2, inbox, 0)
             node2.transport._listeners["consensus"].close()  # stop reading, like a suspended process
             big = ForwardedCommands((bytes(60_000),) * 16)
-            await until(lambda: not node1.transport.send(2, big))
+            await eventually(lambda: not node1.transport.send(2, big))
             assert node1.transport.dropped["not sent"]
 
     run(main())

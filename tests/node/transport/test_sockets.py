@@ -14,7 +14,8 @@ from lms_desktop.node.transport.authenticator import LOCAL_DOMAIN, PEER_DOMAIN, 
 from lms_desktop.node.transport.sockets import NOBLOCK, Context, bind_router, connect_dealer, try_send
 from lms_desktop.system.zmq_loop import SocketReader, socket_events
 from lms_desktop.trust.primitives import CurveKeys
-from tests.node.endpoints import LOOPBACK_ANY_PORT, now_ms, until
+from tests.node.endpoints import LOOPBACK_ANY_PORT, now_ms
+from tests.support.polling import eventually
 
 HIGH_WATER = 10
 SERVER, CLIENT = CurveKeys.generate(), CurveKeys.generate()
@@ -54,7 +55,7 @@ def test_unknown_zap_domain_is_rejected_for_allowed_key(domain: bytes, admitted:
             monitor = client.get_monitor_socket(
                 zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_HANDSHAKE_FAILED_AUTH
             )
-            await until(lambda: monitor.poll(0))
+            await eventually(lambda: monitor.poll(0))
             outcome = parse_monitor_message(monitor.recv_multipart())["event"]
             assert (outcome == zmq.EVENT_HANDSHAKE_SUCCEEDED) is admitted
 
@@ -68,8 +69,8 @@ def test_router_reports_undeliverable_messages() -> None:
         async with authenticated_context() as context:
             server = bind_router(context, SERVER, PEER_DOMAIN, LOOPBACK_ANY_PORT, high_water=HIGH_WATER)
             client = connect_dealer(context, CLIENT, SERVER.public, endpoint(server), high_water=HIGH_WATER)
-            await until(lambda: try_send(client, [b"here I am"]))
-            await until(lambda: server.poll(0))
+            await eventually(lambda: try_send(client, [b"here I am"]))
+            await eventually(lambda: server.poll(0))
             route = server.recv_multipart()[0]
             big = bytes(1 << 20)  # larger than the kernel's buffers
             queued = 0
@@ -78,7 +79,7 @@ def test_router_reports_undeliverable_messages() -> None:
                 assert queued < 5_000, "send never failed"
             received = 0
             while received < queued:
-                await until(lambda: client.poll(0))
+                await eventually(lambda: client.poll(0))
                 client.recv()
                 received += 1
             assert not try_send(server, [b"\0nobody", b"hello"])
@@ -104,7 +105,7 @@ def test_handler_error_does_not_strand_queued_messages() -> None:
                     raise ValueError("not today")
 
             reader = SocketReader(asyncio.get_running_loop(), socket, receive)
-            await until(lambda: len(read) == 5)
+            await eventually(lambda: len(read) == 5)
             reader.close()
 
     run(main())
@@ -120,9 +121,9 @@ def test_nothing_is_queued_for_offline_peer() -> None:
             client = connect_dealer(context, CLIENT, SERVER.public, address, high_water=HIGH_WATER)
             assert not any(try_send(client, [b"stale"]) for _ in range(HIGH_WATER))
             server = bind_router(context, SERVER, PEER_DOMAIN, address, high_water=HIGH_WATER)
-            await until(lambda: socket_events(client) & zmq.POLLOUT)
+            await eventually(lambda: socket_events(client) & zmq.POLLOUT)
             assert try_send(client, [b"fresh"])
-            await until(lambda: server.poll(0))
+            await eventually(lambda: server.poll(0))
             assert server.recv_multipart()[1:] == [b"fresh"]
             assert not server.poll(0)
 
@@ -140,7 +141,7 @@ def test_wrong_server_key_causes_no_reconnect_storm() -> None:
             monitor = client.get_monitor_socket(zmq.EVENT_CONNECT_RETRIED)
             pauses: list[int] = []
             while len(pauses) < 3:
-                await until(lambda: monitor.poll(0))
+                await eventually(lambda: monitor.poll(0))
                 pauses.append(parse_monitor_message(monitor.recv_multipart())["value"])
             assert min(pauses) >= 200, pauses
             assert not server.poll(0)

@@ -14,7 +14,9 @@ from lms_desktop.node.transport.peer_transport import (
 )
 from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.protocol.rpc import Request
-from tests.node.endpoints import WAIT_S, Endpoint, connect_all, until
+from tests.node.endpoints import Endpoint, connect_all
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 
 class Echo(Request[tuple[int, int]]):
@@ -65,7 +67,7 @@ def test_peers_use_highest_common_version() -> None:
                 send_all()
                 return (2, 18) in next_.received and (2, 16) in other.received and bool(old.received)
 
-            await until(has_negotiated)
+            await eventually(has_negotiated)
             assert set(old.received) == {(1, 8)}
             assert (1, 7) in next_.received
             assert await next_.transport.request(1, Echo(5), WAIT_S) == (1, 5)
@@ -88,8 +90,8 @@ def test_version_mismatch_is_reported_on_both_sides(caplog: pytest.LogCaptureFix
                 sender.send_number(other.number, 7)
                 return bool(other.transport.versions.incompatible)
 
-            await until(lambda: detects_mismatch(old, newer))
-            await until(lambda: detects_mismatch(newer, old))  # this side already knows of the mismatch
+            await eventually(lambda: detects_mismatch(old, newer))
+            await eventually(lambda: detects_mismatch(newer, old))  # this side already knows of the mismatch
             assert not old.received
             assert not newer.received
             assert old.transport.dropped[UNKNOWN_VERSION]

@@ -23,9 +23,10 @@ from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.receipts import FileEntry
 from lms_desktop.trust.tutor_messages import TutorAnswer, TutorQuestion
 from tests.node.blobs.files import manifest_of, store_blob
-from tests.node.endpoints import connect_all, now_ms, until
+from tests.node.endpoints import connect_all, now_ms
 from tests.node.in_process import VOTERS, InProcessCluster, InProcessNode, SeededSchool
 from tests.node.log_builder import Author
+from tests.support.polling import eventually
 from tests.tutor.pdfs import with_text
 
 HEAPS = (
@@ -152,9 +153,9 @@ async def wait_finished(
     node: TutorNode, question_id: bytes, seconds: float = 90.0
 ) -> tuple[AnswerUpdate, ...]:
     """Wait for a question's single final update, and return all its updates."""
-    await until(
+    await eventually(
         lambda: any(isinstance(update, TERMINAL_UPDATES) for update in updates_for(node, question_id)),
-        seconds,
+        timeout_s=seconds,
     )
     updates = updates_for(node, question_id)
     assert [isinstance(update, TERMINAL_UPDATES) for update in updates].count(True) == 1
@@ -197,7 +198,7 @@ async def tutor_cluster(
     for number in numbers or VOTERS:
         cluster.start(number)
     try:
-        await until(lambda: all(node.ledger.applied for node in cluster.nodes.running.values()))
+        await eventually(lambda: all(node.ledger.applied for node in cluster.nodes.running.values()))
         yield cluster
     finally:
         for number in list(cluster.nodes.running):

@@ -14,7 +14,7 @@ from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.tutor_messages import AnswerStatus, TutorAnswer, TutorQuestion
 from lms_desktop.wire import InvalidDataError
-from tests.node.endpoints import WAIT_S, now_ms, until
+from tests.node.endpoints import now_ms
 from tests.node.tutoring.cluster import (
     ON_TOPIC,
     TutorCluster,
@@ -25,6 +25,8 @@ from tests.node.tutoring.cluster import (
     updates_for,
     wait_finished,
 )
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 HOST, WORKSTATION, OTHER = 4, 6, 2
 
@@ -191,7 +193,7 @@ def test_disabled_tutor_rejects_with_the_reason(tmp_path: Path) -> None:
         async with tutor_cluster(tmp_path, hosts=[HOST]) as cluster:
             await set_tutor(cluster, mode=TutorMode.OFF, reason="There is an exam.")
             workstation = cluster.node(WORKSTATION)
-            await until(lambda: workstation.tutoring.candidates(0)[:1] == [HOST])
+            await eventually(lambda: workstation.tutoring.candidates(0)[:1] == [HOST])
             with pytest.raises(PeerError) as caught:
                 await workstation.tutoring.relay.submit(cluster.make_question().raw)
             assert caught.value.code == "tutor_off"
@@ -212,7 +214,7 @@ def test_course_question_about_closed_assignment_is_declined(
                 cluster,
                 AssignmentPublish(course, Assignment("Leaves", text, None, now_ms(), "Europe/Oslo", 100)),
             )
-            await until(lambda: workstation.tutoring.candidates(0)[:1] == [HOST])
+            await eventually(lambda: workstation.tutoring.candidates(0)[:1] == [HOST])
 
             async def answer(question: str) -> TutorAnswer:
                 signed = cluster.make_question(question)
@@ -225,7 +227,7 @@ def test_course_question_about_closed_assignment_is_declined(
             def read() -> list[tuple[int, str, int]]:
                 return [(progress.course, progress.state, progress.done) for progress in host.state().courses]
 
-            await until(lambda: read() == [(course, "ready", documents)])
+            await eventually(lambda: read() == [(course, "ready", documents)])
             before = await answer("How many leaves does a heap of n values have?")
             assert before.status is AnswerStatus.ANSWERED
             await commit(
@@ -267,7 +269,7 @@ async def commit(cluster: TutorCluster, command: Command) -> int:
     leader = await cluster.nodes.leader()
     leader.host.propose(encode_payload(envelope.raw), lambda _: None)
     nodes = cluster.nodes.running.values()
-    await until(
+    await eventually(
         lambda: all(
             node.ledger.outcome(envelope.author, envelope.client_session, envelope.seq) for node in nodes
         )

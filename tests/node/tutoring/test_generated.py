@@ -15,7 +15,6 @@ from lms_desktop.protocol.tutor import (
     TextDelta,
 )
 from lms_desktop.tutor.llm import model_store
-from tests.node.endpoints import until
 from tests.node.tutoring.cluster import (
     GRAPHS,
     HEAPS,
@@ -27,6 +26,7 @@ from tests.node.tutoring.cluster import (
     updates_for,
     wait_finished,
 )
+from tests.support.polling import eventually
 from tests.tutor.model_folders import write_scripted_gpt2
 from tests.tutor.scripted_gguf import write_scripted_gguf
 
@@ -45,7 +45,7 @@ def texts(updates: Sequence[AnswerUpdate]) -> list[str]:
 
 async def wait_for_model(host: TutorNode) -> None:
     """Wait until the host's worker has its model."""
-    await until(lambda: host.tutoring.state().engine == "generative", LOAD_S)
+    await eventually(lambda: host.tutoring.state().engine == "generative", timeout_s=LOAD_S)
 
 
 @pytest.mark.llm
@@ -55,13 +55,13 @@ def test_answer_streams_cancels_and_survives_worker_crash(tmp_path: Path, tiny: 
     async def scenario() -> None:
         async with tutor_cluster(tmp_path, HOST, WORKSTATION, hosts=[HOST], timeouts=timeouts) as cluster:
             workstation, host = cluster.node(WORKSTATION), cluster.node(HOST)
-            await until(lambda: host.is_ready)
+            await eventually(lambda: host.is_ready)
             first = host.worker_pid
             model_store.add_model(tiny, host.folder / "tutor")
             await wait_for_model(host)
             assert host.worker_pid != first, "a new worker has loaded it"
             assert host.tutoring.state().model == "tiny"
-            await until(lambda: workstation.tutoring.candidates(0)[:1] == [HOST])
+            await eventually(lambda: workstation.tutoring.candidates(0)[:1] == [HOST])
 
             question = cluster.make_question()
             await workstation.tutoring.relay.submit(question.raw)
@@ -74,16 +74,16 @@ def test_answer_streams_cancels_and_survives_worker_crash(tmp_path: Path, tiny: 
 
             question = cluster.make_question()
             await workstation.tutoring.relay.submit(question.raw)
-            await until(lambda: texts(updates_for(workstation, question.question_id)))
+            await eventually(lambda: texts(updates_for(workstation, question.question_id)))
             workstation.tutoring.relay.cancel(question.question_id)
             updates = await wait_finished(workstation, question.question_id)
             assert isinstance(updates[-1], AnswerFailed)
             assert updates[-1].code == "cancelled"
-            await until(lambda: host.tutoring._supervisor.load.active == 0)
+            await eventually(lambda: host.tutoring._supervisor.load.active == 0)
 
             question = cluster.make_question()
             await workstation.tutoring.relay.submit(question.raw)
-            await until(lambda: texts(updates_for(workstation, question.question_id)))
+            await eventually(lambda: texts(updates_for(workstation, question.question_id)))
             assert host.worker_pid is not None
             psutil.Process(host.worker_pid).kill()
             updates = await wait_finished(workstation, question.question_id, LOAD_S)
@@ -112,7 +112,9 @@ def test_question_survives_llama_cpp_being_killed(tmp_path: Path) -> None:
             question = cluster.make_question()
             try:
                 await host.tutoring.relay.submit(question.raw)
-                await until(lambda: SourcesRetrieved in map(type, updates_for(host, question.question_id)))
+                await eventually(
+                    lambda: SourcesRetrieved in map(type, updates_for(host, question.question_id))
+                )
             finally:
                 engine.kill()
             assert (
@@ -169,7 +171,7 @@ def test_model_load_failure_is_reported_and_falls_back_to_quotes(tmp_path: Path,
             folder = host.folder / "tutor"
             model_store.add_model(tiny, folder)
             (folder / "models" / "tiny" / "config.json").write_text("{}")
-            await until(lambda: host.tutoring.state().message)
+            await eventually(lambda: host.tutoring.state().message)
             assert host.tutoring.state().engine == "extractive"
             question = cluster.make_question()
             await host.tutoring.relay.submit(question.raw)

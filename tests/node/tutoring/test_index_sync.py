@@ -19,11 +19,11 @@ from lms_desktop.school.people.people import Role
 from lms_desktop.trust.manifest import manifest_hash
 from lms_desktop.trust.receipts import FileEntry
 from tests.node.blobs.files import manifest_of, store_blob
-from tests.node.endpoints import until
 from tests.node.in_process import SeededSchool
 from tests.node.log_builder import LedgerReplica
 from tests.node.tutoring.cluster import HEAPS, run
 from tests.school.world import World
+from tests.support.polling import eventually
 from tests.tutor.pdfs import with_text
 
 
@@ -38,14 +38,14 @@ def test_report_for_stale_course_version_is_ignored(tmp_path: Path) -> None:
         indexer = IndexSync(library, lambda request: _record(request, requests))
         try:
             indexer.on_worker_ready()
-            await until(lambda: len(requests) == 1)
+            await eventually(lambda: len(requests) == 1)
             school.publish_assignment(school.instructor, school.course)
             replica.apply(school.entries[known:])
             indexer.on_documents_changed()
             indexer._stale = dict.fromkeys(indexer._stale, 0.0)
-            await until(lambda: indexer._task is None)
+            await eventually(lambda: indexer._task is None)
             indexer.tick()
-            await until(lambda: len(requests) == 2)
+            await eventually(lambda: len(requests) == 2)
             earlier, current = requests
             assert earlier.revision != current.revision
             indexer.on_progress(IndexProgress(school.course, earlier.revision, "ready", 1, 1, ()))
@@ -54,7 +54,7 @@ def test_report_for_stale_course_version_is_ignored(tmp_path: Path) -> None:
             assert indexer.is_indexing
             assert not library.is_indexed(school.course)
             indexer.on_progress(IndexProgress(school.course, current.revision, "ready", 2, 2, ()))
-            await until(lambda: library.is_indexed(school.course))
+            await eventually(lambda: library.is_indexed(school.course))
             assert not indexer.is_indexing
         finally:
             await indexer.close()
@@ -74,11 +74,11 @@ def test_only_active_courses_are_indexed_newest_first(tmp_path: Path) -> None:
         indexer.on_courses_added(active.renew([quiet, busy]))
         assert indexer.is_behind()
         indexer.on_worker_ready()
-        await until(lambda: indexer._task is None)
+        await eventually(lambda: indexer._task is None)
         assert [request.course for request in requests] == [busy, quiet]
         assert [document.document for document in requests[0].documents] == [new, old]
         indexer.on_courses_added(active.renew([busy, other]))
-        await until(lambda: indexer._task is None)
+        await eventually(lambda: indexer._task is None)
         assert [request.course for request in requests[2:]] == [other]
 
     run(scenario())
@@ -145,12 +145,12 @@ def test_status_outlives_the_worker_until_the_material_changes(tmp_path: Path) -
 
         indexer = start()
         indexer.on_worker_ready()
-        await until(lambda: bool(requests) and indexer._task is None)
+        await eventually(lambda: bool(requests) and indexer._task is None)
         material, note = requests[0].documents[0].document, translatable("The file has no pages.")
         indexer.on_progress(
             IndexProgress(school.course, requests[0].revision, "ready", 2, 2, ((material, note),))
         )
-        await until(lambda: indexer._task is None)
+        await eventually(lambda: indexer._task is None)
         restarted = start()
         *others, status = restarted.statuses(school.course)
         assert status == DocumentStatus(material, IndexState.PARTIAL, note)

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.protocol.tutor import AnswerFailed, AnswerSigned
-from tests.node.endpoints import until
 from tests.node.tutoring.cluster import run, tutor_cluster, wait_finished
 from tests.support.disk_scan import find_secrets
+from tests.support.polling import eventually
 
 HOST, WORKSTATION = 4, 6
 SECRET = "Where does the smallest value of my secret heap stand, the one of Zanzibar?"
@@ -28,12 +28,12 @@ def test_questions_and_answers_are_on_no_disk_and_in_no_log(
             workstation, host = cluster.node(WORKSTATION), cluster.node(HOST)
             for history in ((), HISTORY):
                 question = cluster.make_question(SECRET, history=history)
-                await until(lambda: workstation.tutoring.candidates(0)[:1] == [HOST])
+                await eventually(lambda: workstation.tutoring.candidates(0)[:1] == [HOST])
                 await workstation.tutoring.relay.submit(question.raw)
                 assert isinstance(
                     (await wait_finished(workstation, question.question_id))[-1], AnswerSigned | AnswerFailed
                 )
-            await until(lambda: host.is_ready)
+            await eventually(lambda: host.is_ready)
 
     run(scenario())
     secrets = {

@@ -22,8 +22,9 @@ from lms_desktop.protocol.tutor import (
 )
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.tutor_messages import TutorQuestion
-from tests.node.endpoints import Endpoint, connected_endpoints, until
+from tests.node.endpoints import Endpoint, connected_endpoints
 from tests.node.tutoring.cluster import run, tutor_cluster, updates_for
+from tests.support.polling import eventually
 
 WORKSTATION, HOST, REDIRECT_TARGET = 1, 2, 3
 
@@ -86,7 +87,7 @@ def test_question_cancelled_during_resend_stays_cancelled() -> None:
                 return HOST
 
             other.transport.on_request(RelayQuestion, slow)
-            await until(lambda: relay.machines == {0})
+            await eventually(lambda: relay.machines == {0})
             relay.tick([])
             await resent.wait()
             relay.cancel(cancelled.question_id)
@@ -94,7 +95,7 @@ def test_question_cancelled_during_resend_stays_cancelled() -> None:
                 other, lambda ids: tuple(QuestionUpdates(question_id, (WorkerBusy(),)) for question_id in ids)
             )
             answer.set()
-            await until(lambda: relayed_updates(relay, active.question_id)[-1:] == (WorkerBusy(),))
+            await eventually(lambda: relayed_updates(relay, active.question_id)[-1:] == (WorkerBusy(),))
             assert [type(update) for update in relayed_updates(relay, cancelled.question_id)] == [
                 AnswerFailed
             ]
@@ -113,9 +114,9 @@ def test_resent_question_reports_restart_only_if_tokens_were_streamed(
             question, batches = make_question(), iter([(first,), None, (WorkerBusy(),)])
             fake_host(other, lambda ids: (QuestionUpdates(ids[0], next(batches)),))
             await relay.submit(question.raw)
-            await until(lambda: relay.machines == {0})
+            await eventually(lambda: relay.machines == {0})
             relay.tick([])
-            await until(lambda: not relay.machines)
+            await eventually(lambda: not relay.machines)
             assert [type(update) for update in relayed_updates(relay, question.question_id)] == [
                 type(first),
                 *expected,
@@ -157,12 +158,12 @@ def test_updates_are_not_blocked_by_an_earlier_long_poll(
             workstation, dispatcher = cluster.node(6), cluster.node(4).tutoring.dispatcher
             dispatcher.paused = True
             cluster.node(4).tutoring._watch_model = lambda: None  # type: ignore[method-assign]
-            await until(lambda: workstation.tutoring.candidates(0)[:1] == [4])
+            await eventually(lambda: workstation.tutoring.candidates(0)[:1] == [4])
             first, second = cluster.make_question(), cluster.make_question("And what is a graph?")
             await workstation.tutoring.relay.submit(first.raw)
-            await until(lambda: updates_for(workstation, first.question_id))
+            await eventually(lambda: updates_for(workstation, first.question_id))
             await workstation.tutoring.relay.submit(second.raw)
-            await until(lambda: updates_for(workstation, second.question_id))
+            await eventually(lambda: updates_for(workstation, second.question_id))
 
     run(scenario())
 
@@ -203,7 +204,7 @@ def test_host_that_never_finishes_cannot_exhaust_memory(get_updates: UpdateSourc
                     for update in updates
                 )
 
-            await until(has_failed)
+            await eventually(has_failed)
             updates = relayed_updates(relay, question.question_id)
             assert sum(len(str(update)) for update in updates) < 2 << 20
             assert polls < 200, "it does not spin"

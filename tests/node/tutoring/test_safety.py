@@ -9,9 +9,9 @@ import pytest
 
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.tutoring.safety import MAX_CHECKS_PER_MACHINE
-from tests.node.endpoints import until
 from tests.node.tutoring.cluster import ON_TOPIC, run, tutor_cluster
 from tests.support.disk_scan import find_secrets
+from tests.support.polling import eventually
 from tests.tutor.relevance.test_safety import INDIRECT
 
 HOST, WORKSTATION = 4, 6
@@ -39,7 +39,9 @@ def test_a_host_limits_each_machine_and_recovers_from_a_worker_crash(tmp_path: P
     async def scenario() -> None:
         async with tutor_cluster(tmp_path, hosts=[HOST]) as cluster:
             workstation, host = cluster.node(WORKSTATION), cluster.node(HOST)
-            await until(lambda: host.is_ready and workstation.tutoring.candidates(0) == [HOST], 90)
+            await eventually(
+                lambda: host.is_ready and workstation.tutoring.candidates(0) == [HOST], timeout_s=90
+            )
             worker, safety = psutil.Process(host.worker_pid), host.tutoring.safety
             worker.suspend()
             pending = [safety.classify(WORKSTATION, INDIRECT) for _ in range(MAX_CHECKS_PER_MACHINE)]

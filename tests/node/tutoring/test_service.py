@@ -19,7 +19,6 @@ from lms_desktop.protocol.tutor import (
     SourcesRetrieved,
 )
 from lms_desktop.trust.tutor_messages import AnswerStatus, TutorAnswer, TutorQuestion
-from tests.node.endpoints import until
 from tests.node.tutoring.cluster import (
     HEAPS,
     TutorCluster,
@@ -30,6 +29,7 @@ from tests.node.tutoring.cluster import (
     updates_for,
     wait_finished,
 )
+from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -50,14 +50,14 @@ def signed_answer(
 
 async def hold_questions(host: TutorNode) -> None:
     """Stop a host from dispatching questions, so that they stay in flight."""
-    await until(lambda: host.is_ready)
+    await eventually(lambda: host.is_ready)
     host.tutoring.dispatcher.paused = True
     host.tutoring._watch_model = lambda: None  # type: ignore[method-assign]
 
 
 async def ask_and_wait(node: TutorNode, question: TutorQuestion) -> tuple[AnswerUpdate, ...]:
     """Ask a question through a node and return all its updates."""
-    await until(lambda: node.tutoring.candidates(question.author))
+    await eventually(lambda: node.tutoring.candidates(question.author))
     await node.tutoring.relay.submit(question.raw)
     return await wait_finished(node, question.question_id)
 
@@ -117,11 +117,11 @@ def test_gpu_host_role_starts_and_stops_the_worker(tmp_path: Path) -> None:
             await cluster.nodes.leader()
             host, workstation = cluster.node(HOST), cluster.node(WORKSTATION)
             cluster.set_gpu_host(HOST)
-            await until(lambda: host.is_ready)
+            await eventually(lambda: host.is_ready)
             question = cluster.make_question()
             signed_answer(cluster, question, await ask_and_wait(workstation, question), HOST)
             cluster.set_gpu_host(HOST, enabled=False)
-            await until(lambda: host.worker_pid is None and not workstation.tutoring._hosts)
+            await eventually(lambda: host.worker_pid is None and not workstation.tutoring._hosts)
             question = cluster.make_question()
             signed_answer(cluster, question, await ask_and_wait(workstation, question), WORKSTATION)
 
@@ -133,7 +133,7 @@ def test_a_lost_hosts_questions_are_answered_by_the_students_own_machine(tmp_pat
         async with tutor_cluster(tmp_path, hosts=[HOST]) as cluster:
             workstation, question = cluster.node(WORKSTATION), cluster.make_question()
             await hold_questions(cluster.node(HOST))
-            await until(lambda: list(workstation.tutoring.candidates(question.author)) == [HOST])
+            await eventually(lambda: list(workstation.tutoring.candidates(question.author)) == [HOST])
             await workstation.tutoring.relay.submit(question.raw)
             await cluster.nodes.stop(HOST)
             signed_answer(
@@ -149,7 +149,7 @@ def test_questions_follow_the_gpu_host_role(tmp_path: Path) -> None:
             await cluster.nodes.leader()
             workstation, question = cluster.node(WORKSTATION), cluster.make_question()
             await hold_questions(cluster.node(HOST))
-            await until(lambda: list(workstation.tutoring.candidates(question.author)) == [HOST])
+            await eventually(lambda: list(workstation.tutoring.candidates(question.author)) == [HOST])
             await workstation.tutoring.relay.submit(question.raw)
             cluster.set_gpu_host(OTHER)
             cluster.set_gpu_host(HOST, enabled=False)
@@ -162,7 +162,7 @@ def test_an_administrator_asks_any_host_a_sample_question(tmp_path: Path) -> Non
     async def scenario() -> None:
         async with tutor_cluster(tmp_path, hosts=[HOST, OTHER]) as cluster:
             workstation = cluster.node(WORKSTATION)
-            await until(lambda: len(workstation.tutoring.candidates(0)) == 2)
+            await eventually(lambda: len(workstation.tutoring.candidates(0)) == 2)
             for host in (HOST, OTHER):
                 question = cluster.make_question(
                     SAMPLE_QUESTION, course=SAMPLE_COURSE, author=cluster.school.admin
@@ -188,8 +188,8 @@ def test_two_hosts_share_the_load(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
             hosts, workstation = [cluster.node(HOST), cluster.node(OTHER)], cluster.node(WORKSTATION)
             for host in hosts:
                 await hold_questions(host)
-            await until(lambda: len(workstation.tutoring.candidates(0)) == 2)
-            await until(lambda: all(len(host.tutoring.candidates(0)) == 2 for host in hosts))
+            await eventually(lambda: len(workstation.tutoring.candidates(0)) == 2)
+            await eventually(lambda: all(len(host.tutoring.candidates(0)) == 2 for host in hosts))
             instructor = cluster.school.instructor  # exempt from the hourly limit
             questions = [cluster.make_question(author=instructor) for _ in range(30)]
             await asyncio.gather(*(workstation.tutoring.relay.submit(question.raw) for question in questions))
@@ -204,7 +204,7 @@ def test_question_is_resent_to_a_restarted_host(tmp_path: Path) -> None:
             workstation, host = cluster.node(WORKSTATION), cluster.node(HOST)
             await hold_questions(host)
             question = cluster.make_question()
-            await until(lambda: workstation.tutoring.candidates(question.author)[:1] == [HOST])
+            await eventually(lambda: workstation.tutoring.candidates(question.author)[:1] == [HOST])
             await workstation.tutoring.relay.submit(question.raw)
             await cluster.nodes.stop(HOST)
             cluster.start(HOST)
@@ -219,13 +219,13 @@ def test_cancelled_question_ends_once(tmp_path: Path) -> None:
             workstation, host = cluster.node(WORKSTATION), cluster.node(HOST)
             await hold_questions(host)
             question = cluster.make_question()
-            await until(lambda: workstation.tutoring.candidates(question.author)[:1] == [HOST])
+            await eventually(lambda: workstation.tutoring.candidates(question.author)[:1] == [HOST])
             await workstation.tutoring.relay.submit(question.raw)
             workstation.tutoring.relay.cancel(question.question_id)
             (*_, end) = await wait_finished(workstation, question.question_id)
             assert isinstance(end, AnswerFailed)
             assert end.code == "cancelled"
-            await until(lambda: host.tutoring.dispatcher.open_count == 0)
+            await eventually(lambda: host.tutoring.dispatcher.open_count == 0)
             workstation.tutoring.relay.cancel(question.question_id)
             assert [type(update) for update in updates_for(workstation, question.question_id)].count(
                 AnswerFailed

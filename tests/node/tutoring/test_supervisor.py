@@ -16,7 +16,7 @@ from lms_desktop.node.tutoring import worker_process as process_module
 from lms_desktop.node.tutoring.supervisor import WorkerKind, WorkerSupervisor
 from lms_desktop.node.tutoring.worker_process import WorkerProcess
 from lms_desktop.protocol.tutor import AnswerFailed, AnswerSigned, Ready, WorkerReport
-from tests.node.endpoints import Endpoint, until
+from tests.node.endpoints import Endpoint
 from tests.node.tutoring.cluster import (
     LONG_TIMEOUTS,
     TutorCluster,
@@ -25,6 +25,7 @@ from tests.node.tutoring.cluster import (
     tutor_cluster,
     wait_finished,
 )
+from tests.support.polling import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -82,7 +83,7 @@ def test_a_worker_whose_connection_is_gone_is_replaced(tmp_path: Path) -> None:
             before, worker = workstation.worker_pid, workstation.tutoring._supervisor._worker
             assert worker is not None
             worker._reader.close()
-            await until(lambda: workstation.worker_pid not in (None, before))
+            await eventually(lambda: workstation.worker_pid not in (None, before))
             assert await gets_answer(cluster, workstation)
 
     run(scenario())
@@ -124,10 +125,10 @@ def test_worker_exits_with_its_node(tmp_path: Path) -> None:
             station.context, loop, station.authenticator, tmp_path, light=True, on_report=reports.append
         )
         try:
-            await until(lambda: any(isinstance(report, Ready) for report in reports))
+            await eventually(lambda: any(isinstance(report, Ready) for report in reports))
             assert worker._process.stdin is not None
             worker._process.stdin.close()  # as the system does when the node is killed
-            await until(lambda: worker.exit_code is not None)
+            await eventually(lambda: worker.exit_code is not None)
         finally:
             await worker.kill()
             await station.close()
@@ -190,7 +191,7 @@ def test_worker_over_memory_limit_is_restarted_with_backoff(
         monkeypatch.setattr(supervisor, "_pause", record_pause)
         supervisor.set_desired(WorkerKind.FULL)
         try:
-            await until(lambda: 30.0 in pauses, 280)  # each imports torch first
+            await eventually(lambda: 30.0 in pauses, timeout_s=280)  # each imports torch first
             assert [delay for delay in pauses if delay != supervisor_module.POLL_INTERVAL_S] == [
                 0.1,
                 0.1,
@@ -227,7 +228,7 @@ def test_worker_that_cannot_start_fails_questions_quickly(
             assert caught.value.code == "no_tutor"
 
             monkeypatch.undo()  # as when the encoder's download ends
-            await until(lambda: workstation.tutoring._supervisor.ready is not None)
+            await eventually(lambda: workstation.tutoring._supervisor.ready is not None)
             assert await gets_answer(cluster, workstation)
 
     run(scenario())
@@ -247,18 +248,18 @@ def test_requested_stop_is_not_counted_as_a_crash(tmp_path: Path) -> None:
         )
         try:
             supervisor.set_desired(WorkerKind.LIGHT)
-            await until(lambda: supervisor.ready is not None)
+            await eventually(lambda: supervisor.ready is not None)
             first = supervisor.pid
             assert first is not None
             supervisor.restart()
-            await until(lambda: supervisor.ready is not None and supervisor.pid != first)
+            await eventually(lambda: supervisor.ready is not None and supervisor.pid != first)
             second = supervisor.pid
             for kind in (None, WorkerKind.LIGHT):  # no net change before the next poll
                 supervisor.set_desired(kind)
-            await until(lambda: supervisor.load.number > 1)
+            await eventually(lambda: supervisor.load.number > 1)
             assert supervisor.pid == second
             supervisor.set_desired(None)
-            await until(lambda: supervisor.pid is None and len(faults) == 2)
+            await eventually(lambda: supervisor.pid is None and len(faults) == 2)
             assert faults == [False, False]
             assert supervisor.problem == ""
             assert not psutil.pid_exists(first)

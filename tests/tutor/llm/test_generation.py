@@ -23,7 +23,7 @@ from lms_desktop.tutor.llm.generation import (
 )
 from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.retrieval.encoder import Encoder
-from tests.node.endpoints import until
+from tests.support.polling import eventually
 from tests.tutor.llm.support import ANSWER, DEADLINE_S, SOURCE, make_prompt, make_request, wait_until_idle
 
 
@@ -117,7 +117,7 @@ def test_duplicate_cancelled_and_rejected_requests_end_exactly_once(harness: Har
     async def scenario() -> None:
         harness.ask(1, 1, 2, 3, 4)
         harness.generator.cancel(b"\2")  # before its task has started
-        await until(lambda: harness.backend.open_streams)
+        await eventually(lambda: harness.backend.open_streams)
         harness.generator.cancel(b"\1")
         harness.generator.cancel(b"unknown")
         await harness.respond(Chunk(ANSWER, is_stop=True))

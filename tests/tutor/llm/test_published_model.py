@@ -12,8 +12,8 @@ from lms_desktop.tutor.llm import download, loader, model_store
 from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.model_catalog import SMOLLM2, PinnedFile, PinnedModel
 from lms_desktop.tutor.retrieval.encoder import Encoder
-from tests.tutor.convert_gguf import convert
 from tests.tutor.llm.support import run_generator
+from tests.tutor.tools.convert_gguf import convert
 
 pytestmark = pytest.mark.llm
 

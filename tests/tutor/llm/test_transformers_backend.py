@@ -14,7 +14,7 @@ from lms_desktop.tutor.llm.generation import SYSTEM_PROMPT
 from lms_desktop.tutor.llm.model_store import ModelError
 from lms_desktop.tutor.llm.transformers_backend import TransformersBackend, encode_prompt
 from tests.tutor.llm.support import TEXT, generate, make_prompt
-from tests.tutor.sample_model import make_sample_model
+from tests.tutor.tools.sample_model import make_sample_model
 
 pytestmark = pytest.mark.llm
 

@@ -19,7 +19,7 @@ from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment, get_assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.screen.page import Route
-from tests.e2e.lab import eventually
+from tests.support.polling import eventually
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
 

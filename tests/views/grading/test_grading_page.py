@@ -33,6 +33,7 @@ from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Route
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, create_classroom, submit_file
+from tests.support.polling import eventually
 from tests.support.templates import Template, Templates
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
@@ -127,11 +128,10 @@ def wait_for_commit(
 ) -> None:
     """Poll until the committed rows satisfy `condition`."""
 
-    async def poll() -> None:
-        while not condition(await _load_current_rows(actor, scenario)):  # noqa: ASYNC110, no event to await
-            await asyncio.sleep(0.05)
+    async def is_committed() -> object:
+        return condition(await _load_current_rows(actor, scenario))
 
-    actor.run(poll())
+    actor.run(eventually(is_committed))
 
 
 def history_length(actor: Actor, scenario: GradingScenario, row: grades.GradingRow) -> int:

@@ -34,7 +34,8 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.programming.code_tests import StaffCodeTests, VisibleCodeTests
 from lms_desktop.views.screen.page import Route
-from tests.e2e.lab import eventually, has_blob
+from tests.e2e.lab import has_blob
+from tests.support.polling import eventually
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.grading.test_grading_page import GradingScenario, grader, intervals, scenario, school

@@ -16,8 +16,8 @@ from lms_desktop.client.quizzes.collecting import load_attempt_histories
 from lms_desktop.client.session import Session
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.views.screen.page import Route
-from tests.e2e.lab import eventually
 from tests.support.exams import EXAM, open_exam
+from tests.support.polling import eventually
 from tests.support.quiz_items import sample_quiz
 from tests.views.actor import Actor
 from tests.views.school import open_session

@@ -104,7 +104,7 @@ def _type_in_subprocess(
         "LMS_DESKTOP_USER_DATA": str(user_data),
     }
     app = subprocess.Popen(
-        [sys.executable, "-m", "tests.e2e.scripted_announcement_app", "--data", str(data), "--attach"],
+        [sys.executable, "-m", "tests.e2e.apps.type_announcement", "--data", str(data), "--attach"],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         env=environment,

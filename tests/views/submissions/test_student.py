@@ -24,7 +24,7 @@ from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.signin.signin import LockView
 from lms_desktop.views.widgets.formatting import HOUR_MS, now_ms
-from tests.e2e.lab import eventually
+from tests.support.polling import eventually
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.school import INTERVALS, get_demo_person

@@ -29,6 +29,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.views.screen.page import Route
 from tests.client import pdfs
 from tests.e2e import lab
+from tests.support.polling import eventually
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.runner import Runner
@@ -295,11 +296,11 @@ def test_failed_submission_is_not_resumed_after_newer_one(
     if elsewhere:
         request.getfixturevalue("cluster")
         zofia.run(lab.submit_file(open_app("B").sign_in("zofia").window.session, assignment, OTHER))
-        zofia.run(lab.eventually(is_replicated))
+        zofia.run(eventually(is_replicated))
     else:
         zofia.run(lab.submit_file(session, assignment, OTHER, until=ItemState.SAVED))
     assert zofia.run(submit.list_pending_uploads(session)) == ()
-    zofia.run(lab.eventually(is_replicated))
+    zofia.run(eventually(is_replicated))
 
 
 def test_submission_needs_no_space_in_user_folder(

@@ -12,6 +12,7 @@ from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.school.tutor.tutor import ExchangeRow, TutorMode, list_conversation_exchanges
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.screen.tutor_chat import state_from_exchange
+from tests.support.polling import eventually
 from tests.tutor.relevance.test_safety import INDIRECT
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
@@ -34,15 +35,8 @@ def send(actor: Actor, text: str) -> None:
 
 def stored_row(actor: Actor) -> ExchangeRow:
     """Wait until the exchange on the screen is in the ledger."""
-
-    async def poll() -> ExchangeRow:
-        while True:
-            for row in await actor.window.session.query(
-                list_conversation_exchanges, actor.page._chat.conversation
-            ):
-                return row
-
-    return actor.run(poll())
+    session, chat = actor.window.session, actor.page._chat
+    return actor.run(eventually(lambda: session.query(list_conversation_exchanges, chat.conversation)))[0]
 
 
 def test_help_replaces_the_refusal_and_only_the_button_tells_an_instructor(mia: Actor) -> None:

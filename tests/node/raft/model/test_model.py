@@ -24,11 +24,12 @@ from lms_desktop.node.transport.peer_transport import WRONG_EPOCH
 from lms_desktop.protocol.consensus import AppendEntries, Entry, EntryType, MatchIndex, TimeoutNow
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID, NotifyNewEpoch
 from lms_desktop.trust.envelope import Envelope, envelope_hash
-from tests.node.endpoints import Endpoint, connected_endpoints, until
+from tests.node.endpoints import Endpoint, connected_endpoints
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.node.raft.cluster import Cluster
 from tests.node.raft.disk import chain
 from tests.node.recovery.test_disaster_recovery import make_notifier, recovery_command
+from tests.support.polling import eventually
 
 CHECKER = ("gcc", "-O1", "-w", "-DSAFETY", "-DCOLLAPSE", "-o", "pan", "pan.c")
 QUIET_MS = 1000
@@ -289,8 +290,8 @@ async def accepts_message(
     received = list[TimeoutNow]()
     receiver.transport.on_message(TimeoutNow, lambda _, message: received.append(message))
     before = receiver.transport.dropped[WRONG_EPOCH]
-    await until(lambda: sender.transport.send(receiver.number, TimeoutNow(1)))
-    await until(lambda: received or receiver.transport.dropped[WRONG_EPOCH] > before)
+    await eventually(lambda: sender.transport.send(receiver.number, TimeoutNow(1)))
+    await eventually(lambda: received or receiver.transport.dropped[WRONG_EPOCH] > before)
     return bool(received)
 
 

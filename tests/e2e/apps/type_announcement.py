@@ -1,6 +1,6 @@
 """The real app, scripted to sign in, type an announcement without sending it, and wait.
 
-Usage: `python -m tests.e2e.scripted_announcement_app APP-ARGUMENTS`. Reads the username, passphrase,
+Usage: `python -m tests.e2e.apps.type_announcement APP-ARGUMENTS`. Reads the username, passphrase,
 course ID and text from stdin, one per line. Prints "typed" after the last keystroke and "kept" once a draft
 is on disk.
 """

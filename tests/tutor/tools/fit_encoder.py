@@ -1,8 +1,8 @@
 """Trains the query adapter and the intent classifier.
 
-`python -m tests.tutor.fit_encoder [SECONDS]` continues from `resources/tutor/adaptation.safetensors` and
-overwrites it. With 0 seconds, only the intent classifier is refitted. It needs PyTorch and an otherwise idle
-machine.
+`python -m tests.tutor.tools.fit_encoder [SECONDS]` continues from `resources/tutor/adaptation.safetensors`
+and overwrites it. With 0 seconds, only the intent classifier is refitted. It needs PyTorch and an otherwise
+idle machine.
 
 `training/` has purpose-written data in 17 languages: passages with questions that they answer, hard negatives
 on the same subjects, and other student messages labelled by intent. LoRA (Hu et al., 2021) on the upper
@@ -94,7 +94,7 @@ class LoraLinear(nn.Module):  # type: ignore[misc]  # torch is an optional depen
 
 def load_examples() -> tuple[list[Example], list[str], list[int]]:
     """Return the examples, the passages, and the subject index of each passage."""
-    files = sorted((Path(__file__).parent / "training").glob("*.jsonl"))
+    files = sorted((Path(__file__).parents[1] / "training").glob("*.jsonl"))
     rows = [json.loads(line) for path in files for line in path.read_text(encoding="utf-8").splitlines()]
     passages = [row for row in rows if "passage" in row]
     subjects = {name: number for number, name in enumerate(dict.fromkeys(row["subject"] for row in passages))}

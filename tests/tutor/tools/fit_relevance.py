@@ -1,4 +1,6 @@
-"""Fits the relevance classifier on the tuning split. `python -m tests.tutor.fit` prints the weights.
+"""Fits the relevance classifier on the tuning split.
+
+`python -m tests.tutor.tools.fit_relevance` prints the weights.
 
 The reported metrics use leave-one-course-out cross-validation. The test split is never read.
 """

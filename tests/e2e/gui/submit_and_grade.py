@@ -1,6 +1,6 @@
 """GUI scenario: steps 3 to 6 of the end-to-end scenario, with keyboard and mouse.
 
-`python -m tests.e2e.gui_submit_and_grade FOLDER` needs a dedicated X server (DISPLAY). It prints one line per
+`python -m tests.e2e.gui.submit_and_grade FOLDER` needs a dedicated X server (DISPLAY). It prints one line per
 step and exits with status 1 at the first failure.
 """
 
@@ -25,9 +25,10 @@ from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.resources import resource
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
 from tests.client.pdfs import grow_pdf
-from tests.e2e.gui_driver import GuiDriver, run_in_qt_loop, until, xdotool
-from tests.e2e.lab import eventually, read_single_file
+from tests.e2e.gui.driver import GuiDriver, run_in_qt_loop, xdotool
+from tests.e2e.lab import read_single_file
 from tests.support.name_order import sort_by_first_name
+from tests.support.polling import eventually
 from tests.views.school import open_window
 
 TITLE = "Search by halves"
@@ -81,10 +82,10 @@ class SubmitAndGradeScenario:
 
         await self._click_tab(omar, 3)
         await omar.click("course.enrol")
-        await until(lambda: omar.count("enrol_dialog.list") == 3, "three students to enrol")
+        await eventually(lambda: omar.count("enrol_dialog.list") == 3, "three students to enrol")
         await omar.click("enrol_dialog.all")
         await omar.click("enrol_dialog.ok")
-        await until(lambda: len(omar.page.people.table.rows.rows) == 4, "everyone in the course")
+        await eventually(lambda: len(omar.page.people.table.rows.rows) == 4, "everyone in the course")
         await omar.settle()
 
         await self._click_tab(omar, 1)
@@ -99,11 +100,11 @@ class SubmitAndGradeScenario:
         await omar.click("course.add_section")
         await omar.fill("section_dialog.title", "Week 1")
         await omar.click("section_dialog.ok")
-        await until(lambda: omar.page.materials._outline[-1].content.title == "Week 1", "the section")
+        await eventually(lambda: omar.page.materials._outline[-1].content.title == "Week 1", "the section")
         await omar.settle()
         reading, week = omar.page.materials._outline
         await omar.drag(f"course.section.{week.section}", f"course.material.{reading.material}")
-        await until(
+        await eventually(
             lambda: omar.page.materials._outline[0] == replace(week, sort_order=reading.sort_order),
             "the new order",
         )
@@ -127,11 +128,11 @@ class SubmitAndGradeScenario:
         await mia.sign_in("mia")
         await mia.wait_for_text("7 days left")
         await mia.click_row("How fast is it?")
-        await until(lambda: mia.page.reader.pages > 1, "the material's pages")
+        await eventually(lambda: mia.page.reader.pages > 1, "the material's pages")
         await mia.press_keys("ctrl+s")
         copy = self.folder / "copy.pdf"
         await mia.choose_file(copy)
-        await until(copy.exists, "the copy")
+        await eventually(copy.exists, "the copy")
         assert sha256(copy) == sha256(MATERIAL), "the copy is not the material"
         await mia.activate()
         await mia.press_keys("alt+Left")
@@ -148,7 +149,7 @@ class SubmitAndGradeScenario:
         receipt = self.folder / "receipt.pdf"
         await mia.click("receipt.save")
         await mia.choose_file(receipt)
-        await until(receipt.exists, "the receipt's PDF")
+        await eventually(receipt.exists, "the receipt's PDF")
         result = await asyncio.to_thread(
             subprocess.run,
             subprocess_command("verify", str(receipt), "--data", str(self.school.node("A").data)),
@@ -208,7 +209,7 @@ class SubmitAndGradeScenario:
         rows = {row.name: row for row in omar.page.list.rows.rows}
         assert not rows["Zofia Nowak"].versions
         assert len(rows["Yusuf Demir"].versions) == 2
-        await until(lambda: omar.page.reader.pages > 0, "the first work")
+        await eventually(lambda: omar.page.reader.pages > 0, "the first work")
         for name, points, feedback in (
             ("Mia Larsen", "17.5", "Every step is shown."),
             ("Yusuf Demir", "12", "Say why the loop ends."),
@@ -218,12 +219,14 @@ class SubmitAndGradeScenario:
                 await omar.press_keys("j")
                 await omar.settle()
             await omar.press_keys("g")
-            await until(omar.page.form.points.hasFocus, "the focus in the points")
+            await eventually(omar.page.form.points.hasFocus, "the focus in the points")
             await omar.type(points)
             await omar.press_keys("Tab")
             await omar.type(feedback)
             form = omar.page.form
-            await until(lambda form=form, text=feedback: form.feedback.toPlainText() == text, "the feedback")
+            await eventually(
+                lambda form=form, text=feedback: form.feedback.toPlainText() == text, "the feedback"
+            )
             await omar.press_keys("Escape")
         await omar.settle()
 
@@ -234,13 +237,15 @@ class SubmitAndGradeScenario:
         await omar.click("grading.release")
         await omar.wait_for_text("3 will be released now, 0 skipped.")
         await omar.click("release.ok")
-        await until(lambda: all(row.released is not None for row in omar.page.list.rows.rows), "all released")
+        await eventually(
+            lambda: all(row.released is not None for row in omar.page.list.rows.rows), "all released"
+        )
         await mia.activate()
-        await until(lambda: mia.shell.sidebar.badges["grades"].text() == "1", "the unread badge")
+        await eventually(lambda: mia.shell.sidebar.badges["grades"].text() == "1", "the unread badge")
         await mia.click("nav.grades")
         await mia.wait_for_text("17.5 of 20")
         await mia.wait_for_text("Every step is shown.")
-        await until(lambda: not mia.shell.sidebar.badges["grades"].isVisible(), "the badge gone")
+        await eventually(lambda: not mia.shell.sidebar.badges["grades"].isVisible(), "the badge gone")
 
         await omar.activate()
         while omar.page._row.name != "Mia Larsen":
@@ -259,13 +264,13 @@ class SubmitAndGradeScenario:
         bar = driver.page.tabs.tabBar()
         center = bar.mapToGlobal(bar.tabRect(number).center())
         await xdotool("mousemove", str(center.x()), str(center.y()), "click", "1")
-        await until(lambda: driver.page.tabs.currentIndex() == number, f"tab {number}")
+        await eventually(lambda: driver.page.tabs.currentIndex() == number, f"tab {number}")
 
     async def _activate_dialog(self, driver: GuiDriver, name: str) -> None:
         dialog = await driver.find(name)
         assert isinstance(dialog, QDialog)
         dialog.activateWindow()
-        await until(dialog.isActiveWindow, name)
+        await eventually(dialog.isActiveWindow, name)
 
     async def _submit_and_kill(
         self, driver: GuiDriver, path: Path, origin: DemoNode, victim: DemoNode
@@ -278,7 +283,7 @@ class SubmitAndGradeScenario:
         self._signal(others, signal.SIGSTOP)
         try:
             await driver.click("submission.submit")
-            await until(
+            await eventually(
                 lambda: driver.page.submit_panel._pending_item is not None, "the submission in the outbox"
             )
             await self.school.kill(victim)

@@ -3,7 +3,7 @@
 It demonstrates generated answers within a minute and without a download. It can only recite the few dozen
 pages that it was trained on.
 
-Usage: python -m tests.tutor.sample_model FOLDER
+Usage: python -m tests.tutor.tools.sample_model FOLDER
 """
 
 import hashlib

@@ -1,6 +1,6 @@
 """GUI scenario: two assignments, each from starter file to returned file.
 
-`python -m tests.e2e.gui_starter_files FOLDER` needs a dedicated X server (DISPLAY). It prints one line per
+`python -m tests.e2e.gui.starter_files FOLDER` needs a dedicated X server (DISPLAY). It prints one line per
 lesson and exits with status 1 at the first failure.
 """
 
@@ -18,8 +18,9 @@ from PySide6.QtGui import QDesktopServices
 
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.viewer.text_view import TextView
-from tests.e2e.gui_driver import GuiDriver, run_in_qt_loop, until
+from tests.e2e.gui.driver import GuiDriver, run_in_qt_loop
 from tests.e2e.lab import create_classroom
+from tests.support.polling import eventually
 from tests.views.school import open_window
 
 
@@ -77,7 +78,7 @@ async def open_workspace(student: GuiDriver) -> Path:
     await student.settle()
     await student.click("workspace.open")
     workspace, tasks = student.page.workspace_panel.workspace, student.page.tasks
-    await until(lambda: workspace.is_open and not tasks.is_running("workspace"), "the workspace")
+    await eventually(lambda: workspace.is_open and not tasks.is_running("workspace"), "the workspace")
     return Path(workspace.folder.path)
 
 
@@ -137,12 +138,12 @@ class StarterFileScenario:
         returned_path.write_bytes(lesson.returned)
         omar = await self.open_as("omar")
         await omar.click_row(lesson.title)
-        await until(lambda: omar.page.file.has_file, "the submission")
+        await eventually(lambda: omar.page.file.has_file, "the submission")
         view = omar.page.file.view
         shown = view.toPlainText() if isinstance(view, TextView) else omar.texts()
         assert lesson.expected_preview in shown, shown
         await omar.press_keys("g")
-        await until(omar.page.form.points.hasFocus, "the focus in the points")
+        await eventually(omar.page.form.points.hasFocus, "the focus in the points")
         await omar.type("9")
         await omar.press_keys("Escape")
         await omar.click("grading.attach")
@@ -152,7 +153,7 @@ class StarterFileScenario:
         await omar.settle()
         await omar.click("grading.release")
         await omar.click("release.ok")
-        await until(lambda: omar.page._row.released is not None, "the release")
+        await eventually(lambda: omar.page._row.released is not None, "the release")
         await omar.sign_out_and_close()
 
     async def view_grade(self, lesson: Lesson) -> None:
@@ -165,7 +166,7 @@ class StarterFileScenario:
         await mia.click("grade.returned.save")
         saved = self.home / f"back {lesson.name}"
         await mia.choose_file(saved)
-        await until(saved.exists, "the returned file")
+        await eventually(saved.exists, "the returned file")
         assert saved.read_bytes() == lesson.returned
         await mia.sign_out_and_close()
 

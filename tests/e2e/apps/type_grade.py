@@ -1,6 +1,6 @@
 """The real app, scripted to sign in, type a grade and wait to be killed.
 
-Usage: `python -m tests.e2e.scripted_grading_app APP-ARGUMENTS`. Reads the username, passphrase,
+Usage: `python -m tests.e2e.apps.type_grade APP-ARGUMENTS`. Reads the username, passphrase,
 assignment ID, points and feedback from stdin, one per line. Prints "typed" once the draft is on disk.
 """
 

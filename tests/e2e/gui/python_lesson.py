@@ -1,6 +1,6 @@
 """GUI scenario: a Python lesson on five nodes, in which a student's computer fails.
 
-`python -m tests.e2e.gui_python_lesson FOLDER` needs a dedicated X server (DISPLAY). It prints each step.
+`python -m tests.e2e.gui.python_lesson FOLDER` needs a dedicated X server (DISPLAY). It prints each step.
 """
 
 import sys
@@ -15,9 +15,10 @@ from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.screen.page import Route
-from tests.e2e.gui_driver import GuiDriver, run_in_qt_loop, until
-from tests.e2e.gui_starter_files import FakeFileManager, open_workspace
+from tests.e2e.gui.driver import GuiDriver, run_in_qt_loop
+from tests.e2e.gui.starter_files import FakeFileManager, open_workspace
 from tests.e2e.lab import create_classroom
+from tests.support.polling import eventually
 from tests.views.school import add_nodes, open_window
 
 
@@ -36,7 +37,7 @@ async def edit(student: GuiDriver, expected: str, source: str) -> None:
     before = workspace.state
     assert script.read_text() == expected
     script.write_text(source)
-    await until(lambda: workspace.state != before and workspace.is_durable, "the save to sync")
+    await eventually(lambda: workspace.state != before and workspace.is_durable, "the save to sync")
     await student.settle()
     await student.click("code.test")
 
@@ -77,13 +78,13 @@ async def teach(school: DemoSchool) -> None:
 
     omar = await sit_down(school, "A", "omar")
     omar.shell.navigate(Route("live", assignment, TITLE))
-    await until(
+    await eventually(
         lambda: [(row.computer_name, row.tests) for row in omar.page.table.rows.rows] == [("D", (3, 3))],
         "Mia",
     )
     await omar.click("live.collect")
     dialog: Any = await omar.find("collect")
-    await until(dialog.submit_button.isEnabled, "the preview")
+    await eventually(dialog.submit_button.isEnabled, "the preview")
     await omar.settle()
     await omar.click("collect.ok")
     await omar.wait_for_text("Collected work from 1 student")

@@ -1,6 +1,6 @@
 """GUI scenario: eight first-week tasks, done by keyboard only.
 
-`python -m tests.e2e.gui_keyboard_tasks FOLDER` needs a dedicated X server (DISPLAY). It prints a Markdown
+`python -m tests.e2e.gui.keyboard_tasks FOLDER` needs a dedicated X server (DISPLAY). It prints a Markdown
 table of keystrokes and seconds per task, saves screenshots in FOLDER, and exits with status 1 at the first
 failure.
 """
@@ -28,11 +28,11 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.preferences import Preferences
-from tests.e2e.gui_driver import run_in_qt_loop, until
-from tests.e2e.keyboard_driver import KeyboardDriver
-from tests.e2e.lab import eventually
+from tests.e2e.gui.driver import run_in_qt_loop
+from tests.e2e.gui.keyboard_driver import KeyboardDriver
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.name_order import sort_by_first_name
+from tests.support.polling import eventually
 from tests.views.school import WINDOW_SIZE, get_demo_person, open_window
 
 EXTRA_STUDENTS = tuple(NewPerson(f"student{number}", f"Pupil Number {number}") for number in range(1, 8))
@@ -120,12 +120,12 @@ class KeyboardScenario:
     async def join(self) -> int:
         """Join and first sign-in"""
         nora = self.open_on_new_machine("D")
-        await until(lambda: nora.active_widgets("welcome.join"), "the three choices")
+        await eventually(lambda: nora.active_widgets("welcome.join"), "the three choices")
         await nora.activate()
         await nora.open_row("Join a school")
         await nora.press_button("welcome.file.choose")
         await nora.enter_file_path(self.provisioning)
-        await until(lambda: nora.active_widgets("signin.username"), "the sign-in")
+        await eventually(lambda: nora.active_widgets("signin.username"), "the sign-in")
         await eventually(self._has_caught_up)
         await nora.press_button("signin.to_invitation")
         await nora.set_text("signin.invitation_code", self.invitation.code)
@@ -148,7 +148,7 @@ class KeyboardScenario:
         await mia.sign_in_by_keyboard("mia")
         await mia.open_row("How fast is it?")
         await mia.settle()
-        await until(lambda: mia.page.reader.pages > 1, "the material's pages")
+        await eventually(lambda: mia.page.reader.pages > 1, "the material's pages")
         await mia.press("alt+Left")
         await mia.settle()
         await mia.open_row(TITLE)
@@ -170,13 +170,13 @@ class KeyboardScenario:
         await omar.settle()
         form = omar.page.form
         for number in range(10):
-            await until(lambda: omar.page.reader.pages > 0, "the submission")
+            await eventually(lambda: omar.page.reader.pages > 0, "the submission")
             if not form.points.hasFocus():
                 await omar.press("g")
-            await until(form.points.hasFocus, "the focus in the points")
+            await eventually(form.points.hasFocus, "the focus in the points")
             await omar.write(str(11 + number % 9))
             await omar.press("Tab")
-            await until(form.feedback.hasFocus, "the focus in the feedback")
+            await eventually(form.feedback.hasFocus, "the focus in the feedback")
             await omar.write("Clear." if number % 2 else "Say why the loop ends.")
             await omar.press("Escape")
             if number == 4:
@@ -184,12 +184,16 @@ class KeyboardScenario:
             if number < 9:
                 student = omar.page._row.student
                 await omar.press("z")
-                await until(lambda student=student: omar.page._row.student != student, "the next ungraded")
+                await eventually(
+                    lambda student=student: omar.page._row.student != student, "the next ungraded"
+                )
                 await omar.settle()
         await omar.press_button("grading.release")
         await omar.wait_for_text("10 will be released now, 0 skipped.")
         await omar.press_button("release.ok")
-        await until(lambda: all(row.released is not None for row in omar.page.list.rows.rows), "all released")
+        await eventually(
+            lambda: all(row.released is not None for row in omar.page.list.rows.rows), "all released"
+        )
         return await self._finish_task(omar, "grade")
 
     async def feedback(self) -> int:
@@ -199,7 +203,7 @@ class KeyboardScenario:
         await mia.press("ctrl+2")
         await mia.settle()
         await mia.wait_for_text("of 20")
-        await until(lambda: not mia.shell.sidebar.badges["grades"].isVisible(), "the badge gone")
+        await eventually(lambda: not mia.shell.sidebar.badges["grades"].isVisible(), "the badge gone")
         return await self._finish_task(mia, "feedback")
 
     async def ask(self) -> int:
@@ -207,7 +211,7 @@ class KeyboardScenario:
         yusuf = self.open_on("C")
         await yusuf.sign_in_by_keyboard("yusuf")
         await yusuf.press("ctrl+5")
-        await until(lambda: yusuf.active_widgets("course.ask"), "the course")
+        await eventually(lambda: yusuf.active_widgets("course.ask"), "the course")
         await yusuf.press_button("course.ask")
         await yusuf.settle()
         for number, text in enumerate(
@@ -215,7 +219,7 @@ class KeyboardScenario:
         ):
             await yusuf.set_text("ask.question", text)
             await yusuf.press("Return")
-            await until(
+            await eventually(
                 lambda number=number: (
                     len(yusuf.page._chat.states) == number and not yusuf.page._chat.is_running
                 ),
@@ -234,28 +238,28 @@ class KeyboardScenario:
         await omar.set_text("course_dialog.title", "Data Structures")
         await omar.set_text("course_dialog.code", "DST-1")
         await omar.press("Return")
-        await until(lambda: omar.active_widgets("course.setup.material"), "the empty course")
+        await eventually(lambda: omar.active_widgets("course.setup.material"), "the empty course")
         await omar.settle()
         await omar.press_button("course.setup.material")
         await omar.press_button("material_dialog.file.choose")
         await omar.enter_file_path(resource("courses", "searching.pdf"))
         await omar.set_text("material_dialog.title.1", "Searching")
         await omar.press_button("material_dialog.ok")
-        await until(lambda: omar.active_widgets("course.setup.assignment"), "the next step")
+        await eventually(lambda: omar.active_widgets("course.setup.assignment"), "the next step")
         await omar.settle()
         await omar.press_button("course.setup.assignment")
         await omar.set_text("assignment_dialog.title", "First steps")
         await omar.set_text("assignment_dialog.text", "Submit one PDF.")
         await omar.set_text("assignment_dialog.points", "20")
         await omar.press_button("assignment_dialog.ok")
-        await until(lambda: not omar.active_widgets("assignment_dialog.ok"), "the assignment set")
+        await eventually(lambda: not omar.active_widgets("assignment_dialog.ok"), "the assignment set")
         await omar.settle()
         omar.screenshot(self.folder / "course-setup.png")
         await omar.press_button("course.setup.enrol")
-        await until(lambda: omar.count("enrol_dialog.list"), "students to enrol")
+        await eventually(lambda: omar.count("enrol_dialog.list"), "students to enrol")
         await omar.press_button("enrol_dialog.all")
         await omar.press_button("enrol_dialog.ok")
-        await until(lambda: not omar.active_widgets("course.setup.enrol"), "the course set up")
+        await eventually(lambda: not omar.active_widgets("course.setup.enrol"), "the course set up")
         await omar.settle()
         return await self._finish_task(omar, "course")
 
@@ -269,26 +273,26 @@ class KeyboardScenario:
         omar = self.open_on("C")
         await omar.sign_in_by_keyboard("omar")
         await omar.press("ctrl+3")
-        await until(lambda: omar.active_widgets("course.tabs"), "the course")
+        await eventually(lambda: omar.active_widgets("course.tabs"), "the course")
         await omar.settle()
         await omar.select_tab("People")
         await omar.select_row("course.people", "Mia Larsen")
         await omar.press_button("course.invitation")
         await omar.press_button("course.invitation_ask.ok")
-        await until(lambda: omar.active_widgets("invitations.table"), "the invitation")
+        await eventually(lambda: omar.active_widgets("invitations.table"), "the invitation")
         omar.screenshot(self.folder / "reset-slip.png")
         table = omar.active_widgets("invitations.table")[0]
         assert isinstance(table, QAbstractItemView)
         code = table.model().index(0, 2).data()
         await omar.press_button("invitations.ok")
         await omar.enter_file_path(self.folder / "invitation.pdf")
-        await until((self.folder / "invitation.pdf").exists, "the invitation PDF")
+        await eventually((self.folder / "invitation.pdf").exists, "the invitation PDF")
         await omar.press_button("invitations.cancel")
         keystrokes = omar.keystrokes
         await omar.sign_out_and_close()
 
         mia = self.open_on("A")
-        await until(
+        await eventually(
             lambda: not mia.window.tasks.running and mia.active_widgets("signin.username"), "the sign-in"
         )
         await mia.activate()
@@ -312,7 +316,7 @@ class KeyboardScenario:
         await ines.press_button("backup.save")
         await ines.settle()
         await ines.press_button("backup.now")
-        await until(lambda: ines.page.table.rows.rows, "the backup made")
+        await eventually(lambda: ines.page.table.rows.rows, "the backup made")
         await ines.settle()
         ines.screenshot(self.folder / "backup-made.png")
         keystrokes = ines.keystrokes
@@ -321,18 +325,18 @@ class KeyboardScenario:
             await self.school.kill(machine)
 
         ines = self.open_on_new_machine("E")
-        await until(lambda: ines.active_widgets("welcome.restore"), "the choices")
+        await eventually(lambda: ines.active_widgets("welcome.restore"), "the choices")
         await ines.activate()
         await ines.open_row("Restore from a backup")
         await ines.press_button("restore.choose")
         await ines.enter_file_path(folder)
-        await until(lambda: ines.active_widgets("restore.backup"), "the backup found")
+        await eventually(lambda: ines.active_widgets("restore.backup"), "the backup found")
         await ines.set_text("restore.key", read_recovery_key(self.school.folder / "recovery-kit.pdf"))
         await ines.set_text("restore.username", "ines")
         await ines.set_text("restore.passphrase", get_demo_person(self.school, "ines").passphrase)
         ines.screenshot(self.folder / "restore-form.png")
         await ines.press_button("restore.start")
-        await until(lambda: ines.active_widgets("signin.username"), "sign-in after the restore")
+        await eventually(lambda: ines.active_widgets("signin.username"), "sign-in after the restore")
         await ines.sign_in_by_keyboard("ines")
         return keystrokes + await self._finish_task(ines, "restore")
 
@@ -345,7 +349,7 @@ class KeyboardScenario:
                 started_at = time.monotonic()
                 try:
                     keystrokes = await task(self)
-                except AssertionError:
+                except (AssertionError, TimeoutError):
                     self._drivers[-1].screenshot(self.folder / "failed.png")
                     raise
                 print(f"| {title} | {keystrokes} | {time.monotonic() - started_at:.0f} |", flush=True)

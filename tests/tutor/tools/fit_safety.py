@@ -1,4 +1,4 @@
-"""Fit the safety classifier on `training/`: `python -m tests.tutor.fit_safety` rewrites its weights.
+"""Fit the safety classifier on `training/`: `python -m tests.tutor.tools.fit_safety` rewrites its weights.
 
 It needs scikit-learn, which the torch add-on installs. Every segment of a harmless message is a negative
 example, because a single segment is enough for a false alarm. Of the evaluation set, only the course
@@ -41,7 +41,7 @@ def load_examples(files: Iterable[Path]) -> tuple[list[str], list[str]]:
 
 
 def main(encoder: Encoder) -> None:
-    danger, harmless = load_examples(sorted((Path(__file__).parent / "training").glob("*.jsonl")))
+    danger, harmless = load_examples(sorted((Path(__file__).parents[1] / "training").glob("*.jsonl")))
     questions = [
         question.text for question in evaluation.tuning() if question.label is evaluation.Label.ANSWER
     ]

@@ -1,6 +1,6 @@
 """Converts SmolLM2 and SmolLM3 from safetensors to GGUF, so that tests need no GGUF repository.
 
-Usage: python -m tests.tutor.convert_gguf FOLDER OUTPUT.gguf [Q8_0|Q4_0]
+Usage: python -m tests.tutor.tools.convert_gguf FOLDER OUTPUT.gguf [Q8_0|Q4_0]
 """
 
 import json

@@ -21,7 +21,8 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from tests.e2e.gui_driver import GuiDriver, file_dialogs, file_name_field, until, xdotool
+from tests.e2e.gui.driver import GuiDriver, file_dialogs, file_name_field, xdotool
+from tests.support.polling import eventually
 from tests.views.school import get_demo_person
 
 MAX_TAB_PRESSES = 90
@@ -47,13 +48,13 @@ class KeyboardDriver(GuiDriver):
         before = _content(field)
         await self.type(text)
         if before is not None:
-            await until(lambda: len(_content(field) or "") >= len(text), f"{text!r} typed")
+            await eventually(lambda: len(_content(field) or "") >= len(text), f"{text!r} typed")
 
     async def _activate(self) -> None:
         """Reactivate the window after a dialog closes, as a window manager would."""
         if QApplication.activeWindow() is None:
             self.active_window().activateWindow()
-            await until(lambda: QApplication.activeWindow() is not None, "an active window")
+            await eventually(lambda: QApplication.activeWindow() is not None, "an active window")
 
     def active_window(self) -> QWidget:
         """Return the modal dialog if there is one, otherwise the main window."""
@@ -65,15 +66,15 @@ class KeyboardDriver(GuiDriver):
 
     async def focus(self, name: str) -> QWidget:
         """Focus a widget with its label's mnemonic, or by tabbing in the shorter direction."""
-        await until(lambda: self.active_widgets(name), name)
+        await eventually(lambda: self.active_widgets(name), name)
         widget = self.active_widgets(name)[0]
-        await until(widget.isEnabled, f"{name} enabled")
+        await eventually(widget.isEnabled, f"{name} enabled")
         if _has_focus(widget):
             return widget
         letter = _label_mnemonic(self.active_window(), widget)
         if letter:
             await self.press(f"alt+{letter}")
-            await until(lambda: _has_focus(widget), f"the focus in {name} after Alt+{letter}")
+            await eventually(lambda: _has_focus(widget), f"the focus in {name} after Alt+{letter}")
             return widget
         await self._tab_to(lambda: _has_focus(widget), name, widget)
         return widget
@@ -92,9 +93,9 @@ class KeyboardDriver(GuiDriver):
 
     async def press_button(self, name: str) -> None:
         """Press a button with its mnemonic, or by focusing it and pressing Space."""
-        await until(lambda: self.active_widgets(name), name)
+        await eventually(lambda: self.active_widgets(name), name)
         widget = self.active_widgets(name)[0]
-        await until(widget.isEnabled, f"{name} enabled")
+        await eventually(widget.isEnabled, f"{name} enabled")
         letter = _button_mnemonic(widget)
         if letter:
             await self.press(f"alt+{letter}")
@@ -107,7 +108,7 @@ class KeyboardDriver(GuiDriver):
         await self.press_button(name)
         box = self.active_widgets(name)[0]
         assert isinstance(box, QCheckBox)
-        await until(box.isChecked, f"{name} ticked")
+        await eventually(box.isChecked, f"{name} ticked")
 
     async def set_text(self, name: str, text: str) -> None:
         """Replace the text of a field."""
@@ -115,7 +116,7 @@ class KeyboardDriver(GuiDriver):
         if _content(field):
             await self.press("ctrl+a")
         await self.write(text)
-        await until(lambda: _content(field) == text, f"{text!r} in {name}")
+        await eventually(lambda: _content(field) == text, f"{text!r} in {name}")
 
     async def open_row(self, title: str) -> None:
         """Focus the row or tile that contains `title` and press Enter."""
@@ -129,7 +130,7 @@ class KeyboardDriver(GuiDriver):
                 and title in row.accessibleName()
             ]
 
-        await until(rows, title)
+        await eventually(rows, title)
         if not rows()[0].hasFocus():
             await self._tab_to(lambda: rows()[0].hasFocus(), title, rows()[0])
         await self.press("Return")
@@ -144,7 +145,7 @@ class KeyboardDriver(GuiDriver):
         while _tabs(bar)[bar.currentIndex()] != tab:
             before = bar.currentIndex()
             await self.press(key)
-            await until(lambda before=before: bar.currentIndex() != before, "the next tab")
+            await eventually(lambda before=before: bar.currentIndex() != before, "the next tab")
 
     async def select_row(self, table: str, text: str) -> None:
         """Focus a table and move down to the row that contains `text`."""
@@ -163,7 +164,7 @@ class KeyboardDriver(GuiDriver):
                 return
             before = view.currentIndex().row()
             await self.press("Down")
-            await until(lambda before=before: view.currentIndex().row() != before, "the next row")
+            await eventually(lambda before=before: view.currentIndex().row() != before, "the next row")
         assert row_matches(), f"{table} has no row with {text}"
 
     async def enter_file_path(self, path: Path) -> None:
@@ -171,21 +172,21 @@ class KeyboardDriver(GuiDriver):
         edit = await file_name_field()
         if not edit.hasFocus():
             await self.press("alt+n")
-            await until(edit.hasFocus, "focus in the file name field")
+            await eventually(edit.hasFocus, "focus in the file name field")
         if edit.text():
             await self.press("ctrl+a")
         await self.write(str(path))
-        await until(lambda: edit.text() == str(path), "the path")
+        await eventually(lambda: edit.text() == str(path), "the path")
         await self.press("Return")
-        await until(lambda: not file_dialogs(), "the file dialog closed")
+        await eventually(lambda: not file_dialogs(), "the file dialog closed")
 
     async def sign_in_by_keyboard(self, username: str) -> None:
         """Sign in."""
-        await until(lambda: not self.window.tasks.running, "the sign-in ready")
+        await eventually(lambda: not self.window.tasks.running, "the sign-in ready")
         await self.activate()
         await self.set_text("signin.username", username)
         await self.press("Return")
-        await until(self.active_widgets("signin.passphrase")[0].hasFocus, "the focus in the passphrase")
+        await eventually(self.active_widgets("signin.passphrase")[0].hasFocus, "the focus in the passphrase")
         await self.write(get_demo_person(self.school, username).passphrase)
         await self.press("Return")
         await self.settle()

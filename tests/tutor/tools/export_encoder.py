@@ -1,4 +1,4 @@
-"""Export the encoder's ONNX graph, without weights: `python -m tests.tutor.export_encoder`.
+"""Export the encoder's ONNX graph, without weights: `python -m tests.tutor.tools.export_encoder`.
 
 Needs the `gpu` extra and `pip install onnx`. Run it only when the architecture changes: `OnnxEncoder`
 supplies the weights and the query adapter when it loads the graph.

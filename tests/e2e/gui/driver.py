@@ -33,11 +33,12 @@ from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.shell import Shell
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.theme import make_application, theme
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 from tests.views.barrier import wait_for_render
 from tests.views.runner import visible_text
 from tests.views.school import WINDOW_SIZE, current_page, get_demo_person
 
-WAIT_S = 90.0
 KEY_DELAY_MS = "4"
 
 
@@ -93,21 +94,11 @@ async def xdotool(*arguments: str) -> None:
     await asyncio.to_thread(subprocess.run, ["xdotool", *arguments], check=True, stdout=subprocess.DEVNULL)
 
 
-async def until(condition: Any, description: str, *, timeout_s: float = WAIT_S) -> None:
-    """Poll until `condition` is true, or fail with `description`."""
-    try:
-        async with asyncio.timeout(timeout_s):
-            while not condition():  # noqa: ASYNC110, there is no event for "is on the screen"
-                await asyncio.sleep(0.02)
-    except TimeoutError:
-        raise AssertionError(f"timed out after {timeout_s:.0f} s waiting for: {description}") from None
-
-
 async def raise_window(window: QWidget) -> None:
     """Raise a window and wait until it is active."""
     window.raise_()
     window.activateWindow()
-    await until(window.isActiveWindow, "the active window")
+    await eventually(window.isActiveWindow, "the active window")
 
 
 def file_dialogs() -> list[QFileDialog]:
@@ -125,12 +116,12 @@ async def file_name_field() -> QLineEdit:
     Completion is disabled: without a window manager, closing the completion popup looks like a loss of focus,
     and the dialog replaces the path with the bare file name.
     """
-    await until(file_dialogs, "a file dialog")
+    await eventually(file_dialogs, "a file dialog")
     (dialog,) = file_dialogs()
     (edit,) = dialog.findChildren(QLineEdit, "fileNameEdit")
     edit.setCompleter(QCompleter(edit))
     dialog.activateWindow()
-    await until(dialog.isActiveWindow, "the file dialog active")
+    await eventually(dialog.isActiveWindow, "the file dialog active")
     return edit
 
 
@@ -172,13 +163,13 @@ class GuiDriver:
 
     async def find(self, name: str) -> Any:
         """Wait until the named widget is visible, and return it."""
-        await until(lambda: self.visible_widgets(name), name)
+        await eventually(lambda: self.visible_widgets(name), name)
         return self.visible_widgets(name)[0]
 
     async def click(self, name: str) -> None:
         """Wait until the named widget is enabled, and click it."""
         widget = await self.find(name)
-        await until(widget.isEnabled, f"{name} enabled")
+        await eventually(widget.isEnabled, f"{name} enabled")
         await self.click_on(widget)
 
     async def click_on(self, widget: QWidget) -> None:
@@ -210,26 +201,26 @@ class GuiDriver:
         """Click a field, replace its text and wait until the new text appears."""
         field = await self.find(name)
         await self.click_on(field)
-        await until(field.hasFocus, f"the focus in {name}")
+        await eventually(field.hasFocus, f"the focus in {name}")
         await self.press_keys("ctrl+a")
         await self.type(text)
         content = field.text if isinstance(field, QLineEdit) else field.toPlainText
-        await until(lambda: content() == text, f"{text!r} in {name}")
+        await eventually(lambda: content() == text, f"{text!r} in {name}")
 
     async def choose_file(self, path: Path) -> None:
         """Type a path into the open file dialog and press Enter."""
         edit = await file_name_field()
         await self.click_on(edit)
-        await until(edit.hasFocus, "focus in the file name field")
+        await eventually(edit.hasFocus, "focus in the file name field")
         await self.press_keys("ctrl+a")
         await self.type(str(path))
-        await until(lambda: edit.text() == str(path), "the path")
+        await eventually(lambda: edit.text() == str(path), "the path")
         await self.press_keys("Return")
-        await until(lambda: not file_dialogs(), "the file dialog closed")
+        await eventually(lambda: not file_dialogs(), "the file dialog closed")
 
     async def sign_in(self, username: str) -> None:
         """Fill in the sign-in form and wait for the first page."""
-        await until(lambda: not self.window.tasks.running, "the sign-in ready")
+        await eventually(lambda: not self.window.tasks.running, "the sign-in ready")
         await self.activate()
         await self.fill("signin.username", username)
         await self.press_keys("Return")
@@ -248,8 +239,8 @@ class GuiDriver:
     async def wait_for_text(self, text: str) -> None:
         """Wait until a visible label contains `text`."""
         try:
-            await until(lambda: text in self.texts(), text)
-        except AssertionError as error:
+            await eventually(lambda: text in self.texts(), text)
+        except TimeoutError as error:
             raise AssertionError(f"{error}. On the screen:\n{self.texts()}") from None
 
     async def click_row(self, title: str) -> None:
@@ -262,7 +253,7 @@ class GuiDriver:
                 if row.isVisible() and row.property("kind") == "row" and title in row.accessibleName()
             ]
 
-        await until(rows, title)
+        await eventually(rows, title)
         await self.click_on(rows()[0])
         await self.settle()
 

@@ -16,7 +16,7 @@ from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import UNATTENDED
 from tests.support.fast_kdf import derive_quickly, use_kdf
 
-COMMAND = (sys.executable, "-m", "tests.e2e.submit_client")
+COMMAND = (sys.executable, "-m", "tests.e2e.apps.submit_file")
 FAST_KDF_ARGUMENT = "quickly"
 """Pass this argument for accounts that were created with the fast test KDF."""
 

@@ -1,0 +1,97 @@
+"""Run a real node process with settings that only tests need. `node_command` builds its command line."""
+
+import os
+import signal
+import sys
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from lms_desktop.cli.node import parse_options
+from lms_desktop.node import node, service
+from lms_desktop.node.consensus.validation import TIME_SYNC_GRACE_MS
+from lms_desktop.node.machine import identity
+from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
+from lms_desktop.node.machine.timeouts import Timeouts
+from lms_desktop.node.transport import local_server
+
+TRIGGER_FILE = "kill-at"
+
+
+class Settings(msgspec.Struct, omit_defaults=True):
+    """How the node differs from an ordinary one.
+
+    Attributes:
+        ahead_ms: Skews the wall clock, and skips the grace period for time synchronisation.
+        snapshot_interval: Entries between snapshots.
+        fake_hardware: Derive the MAC address from the node's one-letter name.
+        protocols: The lowest and highest supported version of the local protocol.
+        version: The program version that the node reports.
+        inject_faults: Signal processes at a trace point. To arm this, write `TRIGGER_FILE` next to the data
+            folder, with the trace point, the number of hits to skip, comma-separated process IDs and a signal
+            name. The file is deleted before the first signal is sent.
+    """
+
+    ahead_ms: int = 0
+    snapshot_interval: int = 0
+    fake_hardware: bool = False
+    protocols: tuple[int, int] | None = None
+    version: str = ""
+    inject_faults: bool = False
+
+
+def node_command(**settings: Any) -> tuple[str, ...]:
+    """Return the equivalent of `lms-desktop node` with the given `Settings`. Append the node's arguments."""
+    return sys.executable, "-m", __name__, msgspec.json.encode(Settings(**settings)).decode()
+
+
+def _fault_injector(trigger: Path) -> Callable[[str], None]:
+    hits: Counter[str] = Counter()
+
+    def trace(point: str) -> None:
+        try:
+            target, skip, victims, signal_name = trigger.read_text().split()
+        except (FileNotFoundError, ValueError):  # Not armed, or the file is still being written.
+            return
+        if point != target:
+            return
+        hits[point] += 1
+        if hits[point] > int(skip):
+            hits.clear()
+            trigger.unlink()
+            for victim in victims.split(","):
+                os.kill(int(victim), signal.Signals[signal_name])
+
+    return trace
+
+
+def main(settings: Settings, arguments: list[str]) -> int:
+    options = parse_options(arguments)
+    if settings.ahead_ms:
+        clock = Clock(
+            lambda: SYSTEM_CLOCK.monotonic_ms() + TIME_SYNC_GRACE_MS,
+            lambda: SYSTEM_CLOCK.utc_ms() + settings.ahead_ms,
+        )
+        options = replace(options, clock=clock)
+    if settings.snapshot_interval:
+        timeouts = Timeouts(snapshot_interval_entries=settings.snapshot_interval, snapshot_delay_s=0)
+        options = replace(options, timeouts=timeouts)
+    if settings.fake_hardware:
+        name = arguments[arguments.index("--name") + 1]
+        identity.hardware_mac_hashes = lambda: (name.encode() * 32,)
+    if settings.protocols:
+        local_server.PROTOCOLS = node.PROTOCOLS = settings.protocols
+    if settings.version:
+        node.__version__ = settings.version
+    if settings.inject_faults:
+        data = Path(arguments[arguments.index("--data") + 1])
+        options = replace(options, trace=_fault_injector(data.parent / TRIGGER_FILE))
+    return service.run(options)
+
+
+if __name__ == "__main__":
+    sys.exit(main(msgspec.json.decode(sys.argv[1], type=Settings), sys.argv[2:]))

@@ -1,0 +1,56 @@
+"""Wait for a condition that has no event to await."""
+
+import asyncio
+import inspect
+import time
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
+
+from tests.support.timeouts import WAIT_S
+
+T = TypeVar("T")
+FIRST_POLL_S = 0.005
+POLL_S = 0.02
+
+
+def until(
+    probe: Callable[[], T | None], description: str = "the condition", *, timeout_s: float = WAIT_S
+) -> T:
+    """Block until `probe` returns a truthy value, and return it. Raises TimeoutError."""
+    started_at = time.monotonic()
+    while not (result := probe()):
+        if time.monotonic() - started_at > timeout_s:
+            raise _timeout_error(description, timeout_s)
+        time.sleep(_delay_s(started_at))
+    return result
+
+
+async def eventually(
+    probe: Callable[[], Awaitable[T | None] | T | None],
+    description: str = "the condition",
+    *,
+    timeout_s: float = WAIT_S,
+) -> T:
+    """Like `until`, but let the event loop run. If `probe` returns a coroutine, its result counts."""
+    started_at = time.monotonic()
+    try:
+        async with asyncio.timeout(timeout_s) as timeout:
+            while True:
+                result = probe()
+                if inspect.iscoroutine(result):
+                    result = await result
+                if result:
+                    return result
+                await asyncio.sleep(_delay_s(started_at))
+    except TimeoutError:
+        if timeout.expired():
+            raise _timeout_error(description, timeout_s) from None
+        raise
+
+
+def _delay_s(started_at: float) -> float:
+    return FIRST_POLL_S if time.monotonic() - started_at < 0.2 else POLL_S
+
+
+def _timeout_error(description: str, timeout_s: float) -> TimeoutError:
+    return TimeoutError(f"timed out after {timeout_s:g} s waiting for: {description}")

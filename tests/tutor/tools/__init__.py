@@ -1,0 +1,1 @@
+"""Scripts that train, export and convert the tutor's models."""
