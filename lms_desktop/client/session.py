@@ -12,9 +12,10 @@ from typing import Any
 from msgspec import structs
 
 from lms_desktop.client.checkpoint import CheckpointTracker
-from lms_desktop.client.drafts import DraftStore
+from lms_desktop.client.drafts import DraftStore, log_draft_error
 from lms_desktop.client.encryption import Decryptor
 from lms_desktop.client.errors import (
+    ClientError,
     CommandRejectedError,
     InvalidInputError,
     NodeRequestError,
@@ -149,6 +150,9 @@ class Session:
         self.private_dir = user_data / "private" / str(person.number)
         """Folder for the user's temporary decrypted files."""
         self._drafts_folder = user_data / "drafts" / school.cluster_id.hex()[:16] / str(person.number)
+        self._drafts: DraftStore | None = None
+        self.on_draft_error: Callable[[ClientError], object] = log_draft_error
+        """Is told of unreadable drafts and failed autosaves."""
         self._client_session = random_bytes(CLIENT_SESSION_BYTES)
         self._seq = 0
         self._write_lock = asyncio.Lock()
@@ -193,12 +197,15 @@ class Session:
     @property
     def drafts(self) -> DraftStore:
         """The user's local drafts. Raises `SignedOutError` while locked."""
-        return DraftStore(self._drafts_folder, self.keys.encryption.seed)
+        secret = self.keys.encryption.seed
+        if self._drafts is None:
+            self._drafts = DraftStore(self._drafts_folder, secret, lambda error: self.on_draft_error(error))
+        return self._drafts
 
     def lock(self) -> None:
         """Discard the private keys and cached course keys until `unlock` is called."""
         self._keys = None
-        self._decryptor = None
+        self._decryptor = self._drafts = None
         for callback in list(self._lock_callbacks):
             callback()
 

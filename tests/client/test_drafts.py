@@ -1,12 +1,13 @@
 """Local drafts are encrypted: only their author can read them, and the folder reveals nothing."""
 
+import asyncio
 from pathlib import Path
 
 import pytest
 
 from lms_desktop.client.drafts import MAX_DRAFT_BYTES, DraftStore, TextDraft
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.errors import FileWriteError, InvalidInputError
+from lms_desktop.client.errors import ClientError, FileWriteError, InvalidInputError
 from lms_desktop.client.files.pdf_conversion import MAX_TEXT_CHARS
 from lms_desktop.client.grading.local_drafts import LocalGradeDraft
 
@@ -15,58 +16,62 @@ SECRET, OTHER = bytes(range(32)), bytes(range(1, 33))
 
 def test_draft_is_saved_replaced_and_deleted(tmp_path: Path) -> None:
     drafts = DraftStore(tmp_path, SECRET)
-    assert drafts.load("grade/1/2", LocalGradeDraft) is None
-    drafts.save("grade/1/2", LocalGradeDraft(GradeContent(750, "Well do"), None, None))
+    assert asyncio.run(drafts.load("grade/1/2", LocalGradeDraft)) is None
+    asyncio.run(drafts.save("grade/1/2", LocalGradeDraft(GradeContent(750, "Well do"), None, None)))
     done = LocalGradeDraft(GradeContent(750, "Well done"), None, None)
-    drafts.save("grade/1/2", done)
-    assert DraftStore(tmp_path, SECRET).load("grade/1/2", LocalGradeDraft) == done
-    drafts.delete("grade/1/2")
-    drafts.delete("grade/1/2")
-    assert drafts.load("grade/1/2", LocalGradeDraft) is None
+    asyncio.run(drafts.save("grade/1/2", done))
+    assert asyncio.run(DraftStore(tmp_path, SECRET).load("grade/1/2", LocalGradeDraft)) == done
+    asyncio.run(drafts.delete("grade/1/2"))
+    asyncio.run(drafts.delete("grade/1/2"))
+    assert asyncio.run(drafts.load("grade/1/2", LocalGradeDraft)) is None
 
 
 @pytest.mark.parametrize("letter", ["a", "я", "文", "🙂"])
 def test_longest_text_round_trips_in_any_script(tmp_path: Path, letter: str) -> None:
     drafts = DraftStore(tmp_path, SECRET)
-    drafts.save("text/1", TextDraft(letter * MAX_TEXT_CHARS))
-    assert drafts.load("text/1", TextDraft) == TextDraft(letter * MAX_TEXT_CHARS)
+    asyncio.run(drafts.save("text/1", TextDraft(letter * MAX_TEXT_CHARS)))
+    assert asyncio.run(drafts.load("text/1", TextDraft)) == TextDraft(letter * MAX_TEXT_CHARS)
 
 
 def test_oversized_draft_is_rejected_and_previous_one_remains(tmp_path: Path) -> None:
     drafts = DraftStore(tmp_path, SECRET)
-    drafts.save("text/1", TextDraft("short"))
+    asyncio.run(drafts.save("text/1", TextDraft("short")))
     with pytest.raises(InvalidInputError, match="too long"):
-        drafts.save("text/1", TextDraft("long" * MAX_DRAFT_BYTES))
-    assert drafts.load("text/1", TextDraft) == TextDraft("short")
+        asyncio.run(drafts.save("text/1", TextDraft("long" * MAX_DRAFT_BYTES)))
+    assert asyncio.run(drafts.load("text/1", TextDraft)) == TextDraft("short")
 
 
 def test_names_are_listed_by_prefix(tmp_path: Path) -> None:
     drafts = DraftStore(tmp_path, SECRET)
     for name in ("grade/1/2", "submit/aa", "submit/bb"):
-        drafts.save(name, TextDraft(name))
-    assert sorted(drafts.names("submit/")) == ["submit/aa", "submit/bb"]
+        asyncio.run(drafts.save(name, TextDraft(name)))
+    assert sorted(asyncio.run(drafts.names("submit/"))) == ["submit/aa", "submit/bb"]
 
 
 def test_unreadable_draft_does_not_hide_others(tmp_path: Path) -> None:
     """Submitting lists the drafts first, so a bad sector in one must not block a submission."""
     drafts = DraftStore(tmp_path, SECRET)
-    drafts.save("submit/aa", TextDraft("work"))
-    (tmp_path / "0.draft").mkdir()
-    assert list(drafts.names("submit/")) == ["submit/aa"]
+    asyncio.run(drafts.save("submit/aa", TextDraft("work")))
+    next(tmp_path.iterdir()).with_suffix(".0.draft").mkdir()
+    assert list(asyncio.run(drafts.names("submit/"))) == ["submit/aa"]
 
 
 def test_another_users_key_decrypts_nothing(tmp_path: Path) -> None:
-    DraftStore(tmp_path, SECRET).save(
-        "grade/1/2", LocalGradeDraft(GradeContent(750, "Well done"), None, None)
+    asyncio.run(
+        DraftStore(tmp_path, SECRET).save(
+            "grade/1/2", LocalGradeDraft(GradeContent(750, "Well done"), None, None)
+        )
     )
     other = DraftStore(tmp_path, OTHER)
-    assert other.load("grade/1/2", LocalGradeDraft) is None
-    assert list(other.names("")) == []
+    assert asyncio.run(other.load("grade/1/2", LocalGradeDraft)) is None
+    assert list(asyncio.run(other.names(""))) == []
 
 
 def test_the_folder_shows_neither_text_nor_names(tmp_path: Path) -> None:
-    DraftStore(tmp_path, SECRET).save(
-        "grade/1/2", LocalGradeDraft(GradeContent(750, "a rare word: quinquereme"), None, None)
+    asyncio.run(
+        DraftStore(tmp_path, SECRET).save(
+            "grade/1/2", LocalGradeDraft(GradeContent(750, "a rare word: quinquereme"), None, None)
+        )
     )
     (file,) = tmp_path.iterdir()
     assert b"quinquereme" not in file.read_bytes()
@@ -75,23 +80,80 @@ def test_the_folder_shows_neither_text_nor_names(tmp_path: Path) -> None:
 
 def test_swapped_draft_file_does_not_decrypt(tmp_path: Path) -> None:
     drafts = DraftStore(tmp_path, SECRET)
-    drafts.save("grade/1/2", LocalGradeDraft(GradeContent(750, "for one"), None, None))
+    asyncio.run(drafts.save("grade/1/2", LocalGradeDraft(GradeContent(750, "for one"), None, None)))
     (first,) = tmp_path.iterdir()
-    drafts.save("grade/1/3", LocalGradeDraft(GradeContent(100, "for another"), None, None))
+    asyncio.run(drafts.save("grade/1/3", LocalGradeDraft(GradeContent(100, "for another"), None, None)))
     (second,) = (path for path in tmp_path.iterdir() if path != first)
     second.write_bytes(first.read_bytes())
-    assert drafts.load("grade/1/3", LocalGradeDraft) is None
+    assert asyncio.run(drafts.load("grade/1/3", LocalGradeDraft)) is None
 
 
 def test_unwritable_folder_raises_an_error(tmp_path: Path) -> None:
     blocked = tmp_path / "a file"
     blocked.touch()
     with pytest.raises(FileWriteError, match="could not be saved"):
-        DraftStore(blocked, SECRET).save("grade/1/2", LocalGradeDraft(GradeContent(1, "text"), None, None))
+        asyncio.run(
+            DraftStore(blocked, SECRET).save(
+                "grade/1/2", LocalGradeDraft(GradeContent(1, "text"), None, None)
+            )
+        )
 
 
-def test_draft_of_another_type_loads_as_none(tmp_path: Path) -> None:
-    drafts = DraftStore(tmp_path, SECRET)
-    drafts.save("grade/1/2", TextDraft("a text"))
-    assert drafts.load("grade/1/2", LocalGradeDraft) is None
-    assert list(drafts.names("")) == ["grade/1/2"]
+@pytest.mark.parametrize("first_use", ["load", "save", "delete", "names", "load as another type"])
+def test_damaged_draft_is_reported_and_kept(tmp_path: Path, first_use: str) -> None:
+    errors: list[ClientError] = []
+    drafts = DraftStore(tmp_path, SECRET, errors.append)
+    asyncio.run(drafts.save("a", TextDraft("old")))
+    (path,) = tmp_path.iterdir()
+    if first_use != "load as another type":
+        path.write_bytes(path.read_bytes()[:-1])
+    damaged = path.read_bytes()
+    method, *arguments = {
+        "load": ("load", TextDraft),
+        "save": ("save", TextDraft("new")),
+        "load as another type": ("load", LocalGradeDraft),
+    }.get(first_use, (first_use,))
+    asyncio.run(getattr(drafts, str(method))("a", *arguments))
+    assert ["damaged" in error.message for error in errors] == [True]
+    asyncio.run(drafts.save("a", TextDraft("new")))
+    assert damaged in [path.read_bytes() for path in tmp_path.iterdir()]
+
+
+def test_drafts_from_before_a_key_reset_are_reported_once_and_kept(tmp_path: Path) -> None:
+    errors: list[ClientError] = []
+    for secret, text in ((SECRET, "old"), (OTHER, "new"), (OTHER, "newer")):
+        drafts = DraftStore(tmp_path, secret, errors.append)
+        asyncio.run(drafts.save("a", TextDraft(text)))
+        asyncio.run(drafts.report_earlier_keys())
+    assert ["passphrase was reset" in error.message for error in errors] == [True]
+    assert asyncio.run(DraftStore(tmp_path, SECRET).load("a", TextDraft)) == TextDraft("old")
+
+
+def test_continuous_typing_is_saved_and_never_outlives_a_deletion(tmp_path: Path) -> None:
+    async def run() -> None:
+        drafts, on_disk = DraftStore(tmp_path, SECRET), DraftStore(tmp_path, SECRET)
+        async with asyncio.timeout(30):
+            while not await on_disk.names(""):
+                drafts.save_soon("a", TextDraft("typing"))
+        drafts.save_soon("a", TextDraft("latest"))
+        assert await drafts.load_all("", TextDraft) == {"a": TextDraft("latest")}
+        await drafts.delete("a")
+        await drafts.flush()
+        assert await on_disk.names("") == []
+
+    asyncio.run(run())
+
+
+def test_failed_autosave_is_reported_and_retried(tmp_path: Path) -> None:
+    async def run() -> None:
+        errors: list[ClientError] = []
+        (folder := tmp_path / "blocked").touch()
+        drafts = DraftStore(folder, SECRET, errors.append)
+        drafts.save_soon("a", TextDraft("typed"))
+        await drafts.flush()
+        assert (len(errors), drafts.is_flushed) == (1, False)
+        folder.unlink()
+        await drafts.flush()
+        assert await DraftStore(folder, SECRET).load("a", TextDraft) == TextDraft("typed")
+
+    asyncio.run(run())

@@ -1,5 +1,6 @@
 """The length of a ciphertext reveals a size bucket and nothing about the numbers in the record."""
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -41,7 +42,7 @@ def test_the_longest_text_fits_a_record() -> None:
 def test_local_drafts_are_padded(tmp_path: Path) -> None:
     drafts = DraftStore(tmp_path, bytes(32))
     for points in POINTS:
-        drafts.save(f"grade {points}", GradeContent(points))
+        asyncio.run(drafts.save(f"grade {points}", GradeContent(points)))
     assert len({file.stat().st_size for file in tmp_path.iterdir()}) == 1
 
 

@@ -11,7 +11,6 @@ from typing import Any
 from msgspec import structs
 from PySide6.QtWidgets import QDialog
 
-from lms_desktop.client.drafts import run_draft_io
 from lms_desktop.client.encryption import FeedbackFiles
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.submissions import submit
@@ -40,7 +39,7 @@ async def submission_screens(camera: Camera, window: AppWindow) -> None:
     text = TextEntryDialog(panel, context, "Work", panel._text_draft_key, lambda _pdf: None)
     text.text.setPlainText(TEXT)
     await camera.capture_dialog("text-entry", window, text)
-    await run_draft_io(context.session.drafts.delete, panel._text_draft_key)  # Runs after the autosave.
+    await context.session.drafts.delete(panel._text_draft_key)  # Runs after the autosave.
     context.refresh_status()
     sample = resource("courses", "sample-halving-1.pdf")
     await camera.capture_dialog("preview", window, PreviewDialog(panel, context, sample))

@@ -174,14 +174,14 @@ def test_locked_address_file_is_read(tmp_path: Path, scanner: FakeVirusScanner) 
 
 def test_locked_draft_is_read_and_replaced(tmp_path: Path, scanner: FakeVirusScanner) -> None:
     drafts = DraftStore(tmp_path, b"k" * 32)
-    drafts.save("essay", TextDraft("one"))
+    asyncio.run(drafts.save("essay", TextDraft("one")))
     (path,) = tmp_path.iterdir()
     scanner.lock(path)
-    assert drafts.load("essay", TextDraft) == TextDraft("one")
+    assert asyncio.run(drafts.load("essay", TextDraft)) == TextDraft("one")
     scanner.lock(path)
-    drafts.save("essay", TextDraft("two"))
+    asyncio.run(drafts.save("essay", TextDraft("two")))
     assert scanner.now
-    assert drafts.load("essay", TextDraft) == TextDraft("two")
+    assert asyncio.run(drafts.load("essay", TextDraft)) == TextDraft("two")
 
 
 def test_locked_chunk_is_not_reported_as_lost(tmp_path: Path, scanner: FakeVirusScanner) -> None:

@@ -43,7 +43,7 @@ def data(tmp_path: Path) -> Path:
     book.observe(2, BootRecord(bytes(16), 7, bytes(16)))
     boots.save_boot_registry(tmp_path, book.encode())
     TextCache(tmp_path / "text").put(SECRET, ExtractedText({}, 1, ""))
-    DraftStore(tmp_path / "drafts", SECRET).save("text/1", TextDraft("typed before"))
+    asyncio.run(DraftStore(tmp_path / "drafts", SECRET).save("text/1", TextDraft("typed before")))
     asyncio.run(checkpoints_for(FakeNode(5), tmp_path).check())
     return tmp_path
 
@@ -64,9 +64,8 @@ def snapshot(folder: Path) -> dict[str, bytes]:
         lambda data: rebuild.save_evidence(data, {"incarnation": "b", "alarms": {}}),
         BootRegistry.load,
         lambda data: TextCache(data / "text").get(SECRET),
-        lambda data: DraftStore(data / "drafts", SECRET).load("text/1", TextDraft),
     ],
-    ids=["ledger", "outbox", "school", "key", "guest", "plan", "evidence", "runs", "text", "draft"],
+    ids=["ledger", "outbox", "school", "key", "guest", "plan", "evidence", "runs", "text"],
 )
 def test_failed_read_changes_no_files(data: Path, read: Callable[[Path], object]) -> None:
     before = snapshot(data)
@@ -80,13 +79,24 @@ def test_unreadable_file_is_not_treated_as_empty(data: Path) -> None:
         for read in (BootRegistry.load, plan.load):
             with pytest.raises(OSError, match="Too many open files"):
                 read(data)
-        with pytest.raises(FileWriteError, match="has not been deleted"):
-            DraftStore(data / "drafts", SECRET).load("text/1", TextDraft)
         tracker = checkpoints_for(FakeNode(3), data)
     asyncio.run(tracker.check())
     seen = checkpoints_for(FakeNode(3), data).highest_seen
     assert seen is not None
     assert seen.index == 5, "an older position overwrote the unreadable checkpoint"
+
+
+def test_unreadable_draft_is_neither_empty_nor_overwritten(data: Path) -> None:
+    async def run() -> None:
+        drafts = DraftStore(data / "drafts", SECRET)
+        with no_descriptors():
+            with pytest.raises(FileWriteError, match="has not been deleted"):
+                await drafts.load("text/1", TextDraft)
+            await drafts.delete("text/1")
+
+    before = snapshot(data)
+    asyncio.run(run())
+    assert snapshot(data) == before
 
 
 def test_unreadable_segment_is_distinguished_from_a_corrupt_one(tmp_path: Path) -> None:

@@ -11,7 +11,6 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.annotations import Annotation
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.drafts import run_draft_io
 from lms_desktop.client.errors import ClientError, CommandRejectedError
 from lms_desktop.client.records import load_records, release_records, save_record
 from lms_desktop.client.session import Session
@@ -128,14 +127,11 @@ class AnnotationStore:
             await release_records(self._session, missed, wait_s=0)
 
     async def save_draft(self) -> None:
-        """Write what the ledger lacks to the local disk, encrypted. Raises `FileWriteError`."""
+        """Have what the ledger lacks written to the local disk shortly. Raises `FileWriteError`."""
         drafts = self._session.drafts
         await self._restore_draft()
-        if self._edits or self._queued:
-            draft = _AnnotationDraft(tuple(self._edits.values()), tuple(self._queued))
-            await run_draft_io(drafts.save, self._draft_name, draft)
-        else:
-            await run_draft_io(drafts.delete, self._draft_name)
+        draft = _AnnotationDraft(tuple(self._edits.values()), tuple(self._queued))
+        drafts.save_soon(self._draft_name, draft if draft.edits or draft.queued else None)
 
     async def send(self) -> None:
         """Send all edits, including any that a crash left on this computer.
@@ -152,6 +148,7 @@ class AnnotationStore:
                 except ClientError as error:
                     errors.append(error)
                 await self.save_draft()
+                await self._session.drafts.flush()
         if errors:
             raise errors[0]
 
@@ -186,7 +183,7 @@ class AnnotationStore:
         if self._course:
             return
         course = (await get_assignment(self._session, self._assignment)).course
-        draft = await run_draft_io(self._session.drafts.load, self._draft_name, _AnnotationDraft)
+        draft = await self._session.drafts.load(self._draft_name, _AnnotationDraft)
         if draft is not None and not self._course:
             self._edits = {edit.annotation.id: edit for edit in draft.edits} | self._edits
             self._queued = list(draft.queued)

@@ -4,7 +4,6 @@ A draft can linger after a crash or a loss of quorum. It records the grades it w
 hides one that was written later.
 """
 
-import asyncio
 from collections.abc import Set
 
 from msgspec.structs import replace
@@ -23,26 +22,36 @@ class LocalGradeDraft(Record):
     last_sent_grade: int | None
 
 
-async def save_local_draft(
+def autosave_local_draft(
     session: Session, *, assignment: int, student: int, content: GradeContent, base_grade: int | None
 ) -> None:
-    """Write an encrypted grade draft to the local disk. Called on every keystroke.
+    """Have a grade draft written to the local disk shortly. Called on every keystroke.
 
     Args:
         base_grade: The ID of the grade that the user is editing, if any.
     """
     draft = LocalGradeDraft(content, base_grade, session.last_writes.get((GRADE, assignment, student)))
-    await asyncio.to_thread(session.drafts.save, _draft_key(assignment, student), draft)
+    session.drafts.save_soon(_draft_key(assignment, student), draft)
+
+
+async def save_local_draft(
+    session: Session, *, assignment: int, student: int, content: GradeContent, base_grade: int | None
+) -> None:
+    """Like `autosave_local_draft`, but write it now."""
+    autosave_local_draft(
+        session, assignment=assignment, student=student, content=content, base_grade=base_grade
+    )
+    await session.drafts.flush()
 
 
 async def discard_local_draft(session: Session, *, assignment: int, student: int) -> None:
     """Delete the local draft. Grades that were already sent are unaffected."""
-    await asyncio.to_thread(session.drafts.delete, _draft_key(assignment, student))
+    await session.drafts.delete(_draft_key(assignment, student))
 
 
 async def load_local_draft(session: Session, *, assignment: int, student: int) -> LocalGradeDraft | None:
     """Return the local draft of a student's grade, even if a later grade supersedes it."""
-    draft = await asyncio.to_thread(session.drafts.load, _draft_key(assignment, student), LocalGradeDraft)
+    draft = await session.drafts.load(_draft_key(assignment, student), LocalGradeDraft)
     last_sent = session.last_writes.get((GRADE, assignment, student))
     return draft if draft is None or last_sent is None else replace(draft, last_sent_grade=last_sent)
 

@@ -1,7 +1,7 @@
 """Turns a failed test into a question for the tutor."""
 
 from lms_desktop.assessment.code_tests import CaseKind
-from lms_desktop.client.drafts import TextDraft, run_draft_io
+from lms_desktop.client.drafts import TextDraft
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.tutor import question_draft_names
 from lms_desktop.documents.text.encoding import decode_text
@@ -34,13 +34,11 @@ async def draft_question(
         message = f"{message}\nAssertionError: {result.title[:200]}".strip()
     failure = "\n\n".join(["", *parts, message])
     question, attachment = question_draft_names(course, assignment)
-    draft = await run_draft_io(session.drafts.load, attachment, TextDraft)
+    draft = await session.drafts.load(attachment, TextDraft)
     own_work = draft.text if draft and find_traceback(draft.text) is None else ""
     work = f"{own_work}\n\n{decode_text(source) or ''}"
     attached = work[: max(len(own_work), MAX_ATTACHED_TEXT_LENGTH - len(failure))] + failure
-    await run_draft_io(
-        session.drafts.save, attachment, TextDraft(attached[:MAX_ATTACHED_TEXT_LENGTH].strip())
-    )
-    if await run_draft_io(session.drafts.load, question, TextDraft) is None:
+    await session.drafts.save(attachment, TextDraft(attached[:MAX_ATTACHED_TEXT_LENGTH].strip()))
+    if await session.drafts.load(question, TextDraft) is None:
         text = _("Why does my program fail the test “{name}”?").format(name=result.title[:200])
-        await run_draft_io(session.drafts.save, question, TextDraft(text))
+        await session.drafts.save(question, TextDraft(text))

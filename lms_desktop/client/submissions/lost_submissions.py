@@ -124,24 +124,19 @@ class LostSubmissionMonitor:
 
     async def _load(self) -> dict[tuple[int, int], SavedReceipt]:
         if self._saved_receipts is None:
-            drafts = self._session.drafts
-            names = await asyncio.to_thread(lambda: list(drafts.names(_RECEIPT_KEY_PREFIX)))
-            self._saved_receipts = {}
-            for name in names:
-                saved = await asyncio.to_thread(drafts.load, name, SavedReceipt)
-                if saved is not None:
-                    self._saved_receipts[saved.position] = saved
+            drafts = await self._session.drafts.load_all(_RECEIPT_KEY_PREFIX, SavedReceipt)
+            self._saved_receipts = {saved.position: saved for saved in drafts.values()}
         return self._saved_receipts
 
     async def _save(self, new: SavedReceipt) -> None:
         """Store a receipt, evicting the oldest if the limit is exceeded."""
         saved_receipts, drafts = await self._load(), self._session.drafts
-        await asyncio.to_thread(drafts.save, new.storage_key, new)
+        await drafts.save(new.storage_key, new)
         saved_receipts[new.position] = new
         if len(saved_receipts) > MAX_SAVED_RECEIPTS:
             oldest = min(saved_receipts.values(), key=lambda saved: saved.receipt.timestamp)
             del saved_receipts[oldest.position]
-            await asyncio.to_thread(drafts.delete, oldest.storage_key)
+            await drafts.delete(oldest.storage_key)
 
     # --- Saving receipts ---
 

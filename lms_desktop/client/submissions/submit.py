@@ -357,17 +357,14 @@ async def list_pending_uploads(session: Session) -> tuple[PendingUpload, ...]:
     An upload is discarded if the student has since submitted from any computer, because resuming it would
     replace the newer work.
     """
-    names = await asyncio.to_thread(lambda: list(session.drafts.names(_UPLOAD_KEY_PREFIX)))
-    saved = {item.client_session for item in await session.outbox()} if names else set()
+    drafts = await session.drafts.load_all(_UPLOAD_KEY_PREFIX, PendingUpload)
+    saved = {item.client_session for item in await session.outbox()} if drafts else set()
     uploads = []
-    for name in names:
-        upload = await asyncio.to_thread(session.drafts.load, name, PendingUpload)
-        if upload is None:
-            continue
+    for name, upload in drafts.items():
         if upload.client_session in saved or await _has_submitted_since(
             session, upload.assignment, upload.queued_ms
         ):
-            await asyncio.to_thread(session.drafts.delete, name)
+            await session.drafts.delete(name)
         else:
             uploads.append(replace(upload, missing_file=await asyncio.to_thread(_first_missing_file, upload)))
     return tuple(uploads)
@@ -419,9 +416,14 @@ async def list_rejected_submissions(session: Session) -> tuple[OutboxItem, ...]:
     return tuple(rejected)
 
 
+async def restore_upload(session: Session, *, upload: PendingUpload) -> None:
+    """Undo `discard_upload`. Raises FileWriteError."""
+    await session.drafts.save(_UPLOAD_KEY_PREFIX + upload.client_session.hex(), upload)
+
+
 async def discard_upload(session: Session, *, upload: PendingUpload) -> None:
     """Delete the record of an upload, so that it is not resumed."""
-    await asyncio.to_thread(session.drafts.delete, _UPLOAD_KEY_PREFIX + upload.client_session.hex())
+    await session.drafts.delete(_UPLOAD_KEY_PREFIX + upload.client_session.hex())
 
 
 async def wait_for_submission(
@@ -486,23 +488,15 @@ async def _record_upload(
     """
     client_session, queued_ms = random_bytes(CLIENT_SESSION_BYTES), await session.now_ms()
     title = (await get_assignment(session, assignment)).content.title
-    drafts = session.drafts
-
     upload = PendingUpload(assignment, title, note, prepared.files, client_session, queued_ms)
-
-    def write() -> PendingUpload:
-        superseded = []
-        for name in drafts.names(_UPLOAD_KEY_PREFIX):
-            earlier = drafts.load(name, PendingUpload)
-            if earlier is not None and earlier.assignment == assignment:
-                superseded.append(name)
-        with contextlib.suppress(FileWriteError, InvalidInputError):
-            drafts.save(_UPLOAD_KEY_PREFIX + client_session.hex(), upload)
-        for name in superseded:
-            drafts.delete(name)
-        return upload
-
-    return await asyncio.to_thread(write)
+    drafts = session.drafts
+    earlier = await drafts.load_all(_UPLOAD_KEY_PREFIX, PendingUpload)
+    with contextlib.suppress(FileWriteError, InvalidInputError):
+        await drafts.save(_UPLOAD_KEY_PREFIX + client_session.hex(), upload)
+    for name in earlier:
+        if earlier[name].assignment == assignment:
+            await drafts.delete(name)
+    return upload
 
 
 async def _encrypt_and_queue(

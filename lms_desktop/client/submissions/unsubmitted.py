@@ -9,7 +9,6 @@ from typing import Annotated
 from msgspec import Meta
 
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.drafts import run_draft_io
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.folder_scan import Excluded
 from lms_desktop.client.files.generated_files import GeneratedKind
@@ -64,7 +63,7 @@ class _TextBase(Record):
 
 async def mark_typed(session: Session, assignment: int, version: int) -> None:
     """Record that the typed answer is newer than a submitted version. Raises FileWriteError."""
-    await run_draft_io(session.drafts.save, f"{_TEXT_BASE_KEY_PREFIX}{assignment}", _TextBase(version))
+    await session.drafts.save(f"{_TEXT_BASE_KEY_PREFIX}{assignment}", _TextBase(version))
 
 
 def pack_excluded(excluded: Sequence[Excluded]) -> _PackedExcluded:
@@ -78,20 +77,19 @@ async def save_selection(session: Session, assignment: int, selection: Selection
     Raises:
         FileWriteError: The disk cannot be written.
     """
-    drafts = session.drafts
 
-    def write() -> None:
-        drafts.save(f"{_SELECTION_KEY_PREFIX}{assignment}", selection)
+    def protect() -> None:
         parents = {parent for file in selection.files for parent in file.path.parents}
         for folder in parents.intersection(session.private_dir.glob("*")):
             working_copies.protect(session, folder)
 
-    await run_draft_io(write)
+    await session.drafts.save(f"{_SELECTION_KEY_PREFIX}{assignment}", selection)
+    await asyncio.to_thread(protect)
 
 
 async def discard_selection(session: Session, assignment: int) -> None:
     """Remove the stored selection, but not its files."""
-    await run_draft_io(session.drafts.delete, f"{_SELECTION_KEY_PREFIX}{assignment}")
+    await session.drafts.delete(f"{_SELECTION_KEY_PREFIX}{assignment}")
 
 
 async def load_selections(session: Session) -> dict[int, SelectionDraft]:
@@ -102,9 +100,7 @@ async def load_selections(session: Session) -> dict[int, SelectionDraft]:
     )
     result = {}
     for assignment in assignments - submitting:
-        selection = await asyncio.to_thread(
-            session.drafts.load, f"{_SELECTION_KEY_PREFIX}{assignment}", SelectionDraft
-        )
+        selection = await session.drafts.load(f"{_SELECTION_KEY_PREFIX}{assignment}", SelectionDraft)
         if selection is not None and await _latest_version(session, assignment) <= selection.version:
             result[assignment] = selection
     return result
@@ -120,7 +116,7 @@ async def assignment_titles(session: Session) -> dict[int, str]:
             if item.kind == Submission.KIND
         }
         for number in typed - sending:
-            base = await run_draft_io(session.drafts.load, f"{_TEXT_BASE_KEY_PREFIX}{number}", _TextBase)
+            base = await session.drafts.load(f"{_TEXT_BASE_KEY_PREFIX}{number}", _TextBase)
             if await _latest_version(session, number) <= (base.version if base else 0):
                 assignments.add(number)
     result = {}
@@ -135,8 +131,7 @@ async def assignment_titles(session: Session) -> dict[int, str]:
 
 
 async def _assignments_with_drafts(session: Session, prefix: str) -> set[int]:
-    drafts = session.drafts
-    return await run_draft_io(lambda: {int(name.removeprefix(prefix)) for name in drafts.names(prefix)})
+    return {int(name.removeprefix(prefix)) for name in await session.drafts.names(prefix)}
 
 
 async def _latest_version(session: Session, assignment: int) -> int:

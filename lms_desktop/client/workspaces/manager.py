@@ -55,7 +55,7 @@ class WorkspaceManager:
     async def recover(self) -> None:
         """Open the workspaces that have changes which a crash, or a save after sign-out, left unsynced."""
         with contextlib.suppress(ClientError):
-            for assignment in await asyncio.to_thread(self._find_unsynced):
+            for assignment in await self._find_unsynced():
                 with contextlib.suppress(ClientError):  # Its files stay listed as edited.
                     await (await self._get(assignment)).open()
                     self.wake(assignment)
@@ -105,17 +105,15 @@ class WorkspaceManager:
             or self._reporters[assignment].hand
         )
 
-    def _find_unsynced(self) -> list[int]:
+    async def _find_unsynced(self) -> list[int]:
         session, assignments = self._session, []
-        edited = [file.path for file in working_copies.list_edited_files(session) if file.needs_reminder]
-        for name in session.drafts.names(DRAFT_PREFIX):
+        files = await asyncio.to_thread(working_copies.list_edited_files, session)
+        edited = [file.path for file in files if file.needs_reminder]
+        for name, saved in (await session.drafts.load_all(DRAFT_PREFIX, LocalWorkspace)).items():
             assignment = int(name.removeprefix(DRAFT_PREFIX))
             if assignment not in self._workspaces or not self._workspaces[assignment].is_open:
-                saved, folder = (
-                    session.drafts.load(name, LocalWorkspace),
-                    locate_workspace(session, assignment),
-                )
-                if (saved and not saved.is_stored) or any(folder in path.parents for path in edited):
+                folder = await asyncio.to_thread(locate_workspace, session, assignment)
+                if not saved.is_stored or any(folder in path.parents for path in edited):
                     assignments.append(assignment)
         return assignments
 

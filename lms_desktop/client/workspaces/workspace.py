@@ -125,7 +125,7 @@ class Workspace:
             self.row = await get_assignment(session, self.row.assignment)
             await asyncio.to_thread(working_copies.protect, session, self.folder.path)
             if not self.is_open:
-                await asyncio.to_thread(self._load)
+                await asyncio.to_thread(self._load, await session.drafts.load(self._draft, LocalWorkspace))
                 if self._needs_checkpoint:  # A power cut, or the next user, may have overwritten these files.
                     with contextlib.suppress(ClientError):
                         await storage.fetch_files(session, self.state)
@@ -222,19 +222,16 @@ class Workspace:
         self._counter += 1
         return self._replica, self._counter
 
-    def _load(self) -> None:
+    def _load(self, saved: LocalWorkspace | None) -> None:
         with contextlib.suppress(FileWriteError):  # sign-in reports it, but may still be decrypting
             working_copies.restore(self.session)
-        saved = self.session.drafts.load(self._draft, LocalWorkspace)
         if saved and (not saved.is_stored or any(path.is_file() for path in self.folder.path.rglob("*"))):
             self.state = saved.state.advance(saved.state.files, self._next_dot(), saved.state.time)
             self.is_durable, self._needs_checkpoint = False, not saved.is_stored
 
     async def _save_locally(self, *, is_stored: bool) -> None:
         with contextlib.suppress(FileWriteError):  # An outdated base causes a needless conflict at worst.
-            await asyncio.to_thread(
-                self.session.drafts.save, self._draft, LocalWorkspace(self.state, is_stored)
-            )
+            await self.session.drafts.save(self._draft, LocalWorkspace(self.state, is_stored))
 
     async def _set_state(self, state: WorkspaceState) -> None:
         if state is not self.state:

@@ -166,6 +166,7 @@ class ReplyForm(Card):
             self._show_pages()
             self._on_audience()
             self._draft = FormAutosave(self, self._context, f"reply/{thread.summary.question}")
+            self.body.insertWidget(self.body.indexOf(self.text) + 1, self._draft.notice)
         self._on_edit()
 
     def clear_thread(self) -> None:

@@ -1,4 +1,4 @@
-"""Grade autosave: to the local disk on every keystroke, then to the ledger.
+"""Grade autosave: to the local disk while the grader types, then to the ledger.
 
 A draft is sent when the grader moves to another student or stops typing. An idle save is postponed while an
 earlier one is in flight or there is no quorum.
@@ -17,7 +17,7 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading import grades as api
 from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict
 from lms_desktop.client.grading.grades import GradingRow
-from lms_desktop.client.grading.local_drafts import save_local_draft
+from lms_desktop.client.grading.local_drafts import autosave_local_draft
 from lms_desktop.views.grade_changes.release_dialogs import notify_conflict
 from lms_desktop.views.screen.page import PageContext
 
@@ -55,7 +55,6 @@ class GradeAutosaver:
         self._on_idle = on_idle
         self._on_saved = on_saved
         self._closed = False
-        self._unflushed: dict[int, tuple[GradeContent, int | None]] = {}  # Student -> (edit, base grade)
         self._edits: dict[int, GradeContent] = {}
         self._acknowledged: dict[int, GradeContent] = {}
         self._saves_in_flight = 0
@@ -65,22 +64,20 @@ class GradeAutosaver:
         self._idle_timer.timeout.connect(lambda: self._context.run_in_background(self._on_idle_timeout()))
 
     @property
-    def is_flushed(self) -> bool:
-        """Whether all edits have been written to the local disk."""
-        return not self._unflushed
-
-    @property
     def is_saving(self) -> bool:
         """Whether a draft is being sent to the cluster."""
         return self._saves_in_flight > 0
 
     def record_edit(self, row: GradingRow, content: GradeContent) -> None:
         """Save an edit locally and restart the idle timer."""
-        is_flushing = bool(self._unflushed)
-        self._unflushed[row.student] = replace(content, scale=row.scale), row.grade
-        self._edits[row.student] = replace(content, scale=row.scale)
-        if not is_flushing:
-            self._context.run_in_background(self._flush())
+        content = self._edits[row.student] = replace(content, scale=row.scale)
+        autosave_local_draft(
+            self._context.session,
+            assignment=self._assignment,
+            student=row.student,
+            content=content,
+            base_grade=row.grade,
+        )
         self._idle_timer.start()
 
     def _edit(self, row: GradingRow) -> GradeContent | None:
@@ -151,23 +148,8 @@ class GradeAutosaver:
         """Pop the latest change from the undo stack, or return None if it is empty."""
         return self._undo_stack.pop() if self._undo_stack else None
 
-    async def _flush(self) -> None:
-        """Write edits to the local disk one at a time, so that the latest wins."""
-        while self._unflushed:
-            student, edit = next(iter(self._unflushed.items()))
-            content, base_grade = edit
-            await save_local_draft(
-                self._context.session,
-                assignment=self._assignment,
-                student=student,
-                content=content,
-                base_grade=base_grade,
-            )
-            if self._unflushed.get(student) == edit:
-                del self._unflushed[student]
-
     async def _on_idle_timeout(self) -> None:
-        can_save = self.is_flushed and not self.is_saving and (await self._context.session.status()).quorum
+        can_save = not self.is_saving and (await self._context.session.status()).quorum
         if self._closed:
             return
         if can_save:

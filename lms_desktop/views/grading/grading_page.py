@@ -300,8 +300,7 @@ class GradingPage(Page):
         current, shown = self.list.selected_row(), self._row
         if current is None or shown is None or current.student != shown.student:
             return
-        busy = self.form.is_dirty or self.autosaver.is_saving or not self.autosaver.is_flushed
-        busy = busy or self.annotated.selected is not None
+        busy = self.form.is_dirty or self.autosaver.is_saving or self.annotated.selected is not None
         if busy:  # The draft must refer to the grade and version that the grader saw.
             current = replace(current, grade=shown.grade, submission=shown.submission)
         self._row = current

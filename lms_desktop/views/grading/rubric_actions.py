@@ -6,7 +6,7 @@ from functools import partial
 
 from PySide6.QtWidgets import QMenu
 
-from lms_desktop.client.drafts import TextDraft, run_draft_io
+from lms_desktop.client.drafts import TextDraft
 from lms_desktop.client.grading.grades import GradingRoster
 from lms_desktop.client.grading.rubrics import hide_names
 from lms_desktop.i18n import _
@@ -49,7 +49,7 @@ class RubricActions:
     async def prepare(self, roster: GradingRoster) -> GradingRoster:
         """Return the roster to display: without names, if the grader hid them on this computer."""
         if self._roster is None:
-            stored = await run_draft_io(self._page.session.drafts.load, self._setting, TextDraft)
+            stored = await self._page.session.drafts.load(self._setting, TextDraft)
             self._hide.setChecked(stored is not None)
         self._edit.setVisible(
             roster.course.is_staff
@@ -63,9 +63,9 @@ class RubricActions:
     async def _toggle_names(self) -> None:
         self._page.refresh()
         if self._hide.isChecked():
-            await run_draft_io(self._page.session.drafts.save, self._setting, TextDraft(""))
+            await self._page.session.drafts.save(self._setting, TextDraft(""))
         else:
-            await run_draft_io(self._page.session.drafts.delete, self._setting)
+            await self._page.session.drafts.delete(self._setting)
 
     def _edit_rubric(self) -> None:
         if self._roster is not None:

@@ -12,20 +12,19 @@ import asyncio
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from PySide6.QtCore import QDateTime, QObject, Qt, QTimer, Signal
+from PySide6.QtCore import QDateTime, QObject, Qt, Signal
 from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QCheckBox, QComboBox, QLineEdit, QPlainTextEdit, QRadioButton, QSpinBox, QWidget
 from shiboken6 import isValid
 
-from lms_desktop.client.drafts import FormDraft, TextDraft, run_draft_io
+from lms_desktop.client.drafts import FormDraft, TextDraft
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, relabel
+from lms_desktop.views.widgets.common import Banner, button, label, relabel
 from lms_desktop.views.widgets.dialogs import Dialog, was_suspended
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit
-
-AUTOSAVE_DELAY_MS = 400  # after the last keystroke
+from lms_desktop.views.widgets.notifications import ToastAction
 
 
 class TextAutosave(QObject):
@@ -37,30 +36,32 @@ class TextAutosave(QObject):
         self._context = context
         self._name = ""
         self._is_restoring = False
-        self._timer = QTimer(self, singleShot=True, interval=AUTOSAVE_DELAY_MS)
-        self._timer.timeout.connect(self.save)
+        self._is_loaded = False  # A draft that has not been read is never overwritten.
+        self._typed: dict[str, str] = {}  # input that arrived while its draft was loading
+        self.notice = _local_notice()
+        """Says, while there is a draft, that it stays on this computer. Put it below the field."""
         field.textChanged.connect(self._on_change)
 
     def open(self, name: str, *, restore: bool = True) -> None:
-        """Save the current draft and switch to the draft `name`, loading its text if `restore` is set."""
+        """Switch to the draft `name`, loading its text if `restore` is set."""
         if name == self._name:
             return
-        self.flush()
-        self._name = name
+        self._name, self._is_loaded = name, not restore
         self._set_text("")
         if restore:
             self._context.run_in_background(self._load(name))
 
     async def _load(self, name: str) -> None:
-        try:
-            draft = await run_draft_io(self._context.session.drafts.load, name, TextDraft)
-        except FileWriteError:
-            if name == self._name:
-                self._name = ""  # never overwrite a draft that could not be read
-            raise
-        if draft and isValid(self._field) and name == self._name and not self._field.toPlainText():
-            self._set_text(draft.text)
-            self._field.moveCursor(QTextCursor.MoveOperation.End)
+        draft = await self._context.session.drafts.load(name, TextDraft)
+        typed = self._typed.pop(name, "")
+        text = "\n".join(filter(None, dict.fromkeys((draft.text if draft else "", typed))))
+        if typed:
+            _save_soon(self._context, name, TextDraft(text))
+        if isValid(self._field) and name == self._name and not self._is_loaded:
+            self._is_loaded = True
+            if draft:
+                self._set_text(text)
+                self._field.moveCursor(QTextCursor.MoveOperation.End)
 
     def _set_text(self, text: str) -> None:
         self._is_restoring = True
@@ -68,44 +69,29 @@ class TextAutosave(QObject):
         self._is_restoring = False
 
     def _on_change(self) -> None:
-        if not self._is_restoring and self._name:
-            self._timer.start()
+        if not self._is_restoring:
+            self._save()
+        _show_notice(self.notice, self._is_loaded and not self._field.document().isEmpty())
 
-    def save(self) -> None:
-        """Save the current text now."""
-        self._timer.stop()
-        if self._name:
-            self._context.run_in_background(self._write(self._name, self._field.toPlainText()))
-
-    def flush(self) -> None:
-        """Save now if there are unsaved changes."""
-        if self._timer.isActive():
-            self.save()
+    def _save(self) -> None:
+        text = self._field.toPlainText()
+        if self._is_loaded:
+            _save_soon(self._context, self._name, TextDraft(text) if text.strip() else None)
+        else:
+            self._typed[self._name] = text
 
     def begin_send(self) -> None:
         """Clear the field for sending, but keep the draft until `finish_send` is called."""
-        self.save()
         self._set_text("")
 
     def finish_send(self) -> None:
         """Delete the draft after a successful send, unless the user has typed something new."""
-        if self._name and not self._field.toPlainText().strip():
-            self._timer.stop()
-            self._context.run_in_background(self._write(self._name, ""))
+        self._save()
 
     def clear(self) -> None:
         """Clear the field and delete the draft."""
-        self._timer.stop()
         self._set_text("")
-        if self._name:
-            self._context.run_in_background(self._write(self._name, ""))
-
-    async def _write(self, name: str, text: str) -> None:
-        drafts = self._context.session.drafts
-        if text.strip():
-            await run_draft_io(drafts.save, name, TextDraft(text))
-        else:
-            await run_draft_io(drafts.delete, name)
+        self._save()
 
 
 class _FieldAccessor(NamedTuple):
@@ -154,7 +140,8 @@ class FormAutosave(QObject):
     """Autosaves the named fields of a form, and restores them when it is opened again.
 
     Create it once the fields have their initial values. A dialog's draft is deleted when the dialog is
-    accepted, or by its Cancel button, which reads "Discard" while there are changes. Pages call `clear`.
+    accepted, or by its Cancel button, which reads "Discard" while there are changes and can be undone.
+    Pages call `clear`, and put `notice` in their layout.
 
     Args:
         form: A dialog or any other widget.
@@ -183,7 +170,7 @@ class FormAutosave(QObject):
         self._initial = self._texts()
         self._pending: dict[str, str] = {}  # stored values for fields whose choices are still loading
         self._bases: dict[str, str] = {}  # of the restored draft; see `TypedForm`
-        self._loaded = False
+        self._loaded = self._is_unreadable = False
         self._stopped = False
         self._announced = False
         self._cancel = (
@@ -191,11 +178,12 @@ class FormAutosave(QObject):
             if isinstance(form, Dialog) and form.cancel_button.text() == _("Cancel")
             else None
         )
-        self._timer = QTimer(self, singleShot=True, interval=AUTOSAVE_DELAY_MS)
-        self._timer.timeout.connect(self._save)
+        self._typed: dict[str, str] = {}  # input that arrived while the draft was loading
+        self.notice = _local_notice()
         for field, accessor in self._fields.values():
             getattr(field, accessor.signal_name).connect(self._on_change)
         if isinstance(form, Dialog):
+            form.add_status(self.notice)
             form.finished.connect(self._on_finished)
             form.cancel_button.clicked.disconnect()
             form.cancel_button.clicked.connect(self._on_cancel)
@@ -206,23 +194,20 @@ class FormAutosave(QObject):
         }
         context.run_in_background(self._load(form.tasks.running if isinstance(form, Dialog) else (), lists))
 
-    def flush(self) -> None:
-        """Save the latest changes now."""
-        if self._timer.isActive():
-            self._save()
-
     def stop(self) -> None:
-        """Save, and ignore the form from now on."""
-        self.flush()
+        """Ignore the form from now on."""
         self._stopped = True
+        self.notice.deleteLater()
         self.deleteLater()
 
     def clear(self) -> None:
         """Delete the draft; the current values count as unchanged. Also works once the form is gone."""
+        self._typed, self._pending, self._bases = {}, {}, {}
         if self._active:
-            self._timer.stop()
-            self._initial, self._pending, self._bases = self._texts(), {}, {}
-        self._context.run_in_background(self._write({}))
+            self._initial = self._texts()
+            _show_notice(self.notice, False)
+        if not self._is_unreadable:
+            _save_soon(self._context, self._name, None)
 
     @property
     def _active(self) -> bool:
@@ -238,13 +223,17 @@ class FormAutosave(QObject):
 
     async def _load(self, loading: Sequence[asyncio.Task[Any]], list_sizes: dict[str, int]) -> None:
         try:
-            draft = await run_draft_io(self._context.session.drafts.load, self._name, FormDraft)
+            draft = await self._context.session.drafts.load(self._name, FormDraft)
         except FileWriteError:
-            self._name = ""  # never overwrite a draft that could not be read
+            self._is_unreadable = True
             raise
         self._pending = dict(draft.fields) if draft else {}
         self._bases = dict(draft.bases) if draft else {}
         self._loaded = True
+        if self._typed:
+            _save_soon(self._context, self._name, self._to_draft(self._pending | self._typed))
+        if draft is None:
+            self._offer_undo()
         running = set(loading)
         while self._active:
             for name, size in list(list_sizes.items()):
@@ -255,7 +244,7 @@ class FormAutosave(QObject):
             self._restore()
             if not running:
                 self._pending = {}
-                self._label_cancel()
+                self._on_change()
                 return
             _done, running = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
 
@@ -285,18 +274,43 @@ class FormAutosave(QObject):
         )
         return Banner(text, "warning")
 
-    def _on_change(self, *_value: object) -> None:
-        if self._active:
-            self._timer.start()
-            self._label_cancel()
+    def _offer_undo(self) -> None:
+        """The toast that offers this is brief, and out of reach while another dialog is open."""
 
-    def _label_cancel(self) -> None:
+        def undo() -> None:
+            banner.hide()
+            self._context.session.drafts.undo_discard(self._name)
+            self._context.run_in_background(self._load((), {}))
+
+        can_undo = self._context.session.drafts.can_undo_discard(self._name)
+        if can_undo and self._active and isinstance(self._form, Dialog):
+            banner = Banner(_("Draft discarded"), "accent", button(_("Undo"), "draft.undo", on_click=undo))
+            self._form.body.insertWidget(0, banner)
+            self._form.fit_to_content()
+
+    def _on_change(self, *_value: object) -> None:
+        if not self._active:
+            return
+        changes = self._changes()
+        if self._loaded:
+            _save_soon(self._context, self._name, self._to_draft(changes) if changes else None)
+        else:  # A draft that has not been read is never overwritten.
+            self._typed = changes
+        _show_notice(self.notice, self._loaded and bool(changes))
         if self._cancel is not None:
-            relabel(self._cancel, _("Discard") if self._changes() else _("Cancel"))
+            relabel(self._cancel, _("Discard") if changes else _("Cancel"))
 
     def _on_cancel(self) -> None:
-        if self._cancel is not None and self._cancel.text() == _("Discard"):
+        context, name = self._context, self._name
+
+        def undo() -> None:
+            context.session.drafts.undo_discard(name)
+            _announce_saved(context)
+
+        if self._cancel is not None and self._cancel.text() == _("Discard") and not self._is_unreadable:
+            context.session.drafts.discard(name, self._to_draft(self._changes()))
             self.clear()
+            context.messages.info(_("Draft discarded"), action=ToastAction(_("Undo"), undo))
         self._form.close()
 
     def _on_finished(self, accepted: int) -> None:
@@ -304,35 +318,36 @@ class FormAutosave(QObject):
             return
         if accepted:
             self.clear()
-        elif self._changes() and not was_suspended(self._form):
-            self._context.messages.info(_("Draft saved. Reopen the form to continue."))
+        elif self._changes() and not (self._is_unreadable or was_suspended(self._form)):
+            _announce_saved(self._context)
         self.stop()
 
-    def _save(self) -> None:
-        self._timer.stop()
-        changes = self._changes()
-        if changes or self._loaded:  # otherwise this would delete a draft that has not been shown yet
-            self._context.run_in_background(self._write(changes))
-
-    async def _write(self, changes: dict[str, str]) -> None:
-        drafts = self._context.session.drafts
-        if self._name and changes:
-            bases = tuple(
-                (name, self._bases.get(name, self._initial[name]))
-                for name, (_field, accessor) in self._fields.items()
-                if name in changes and accessor.kind in (QLineEdit, QPlainTextEdit)
-            )
-            await run_draft_io(drafts.save, self._name, FormDraft(tuple(changes.items()), bases))
-        elif self._name:
-            await run_draft_io(drafts.delete, self._name)
+    def _to_draft(self, changes: dict[str, str]) -> FormDraft:
+        bases = tuple(
+            (name, self._bases.get(name, self._initial[name]))
+            for name, (_field, accessor) in self._fields.items()
+            if name in changes and accessor.kind in (QLineEdit, QPlainTextEdit)
+        )
+        return FormDraft(tuple(changes.items()), bases)
 
 
-def flush_drafts(root: QWidget) -> None:
-    """Save the latest input of every form under `root`; call before it is closed or the keys are wiped."""
-    for text in root.findChildren(TextAutosave):
-        text.flush()
-    for form in root.findChildren(FormAutosave):
-        form.flush()
+def _save_soon(context: PageContext, name: str, draft: TextDraft | FormDraft | None) -> None:
+    if not context.session.locked:
+        context.session.drafts.save_soon(name, draft)
+
+
+def _announce_saved(context: PageContext) -> None:
+    context.messages.info(_("Draft saved on this computer only. Reopen the form here to continue."))
+
+
+def _local_notice() -> QWidget:
+    notice = label(_("Draft saved on this computer only"), "small")
+    notice.hide()
+    return notice
+
+
+def _show_notice(notice: QWidget, has_draft: bool) -> None:
+    notice.setVisible(has_draft and notice.parent() is not None)
 
 
 def _accessor_for(field: QWidget) -> _FieldAccessor | None:

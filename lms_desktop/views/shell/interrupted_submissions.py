@@ -36,6 +36,16 @@ async def _resume(shell: Shell, submission: PendingUpload) -> bool:
 
 
 async def _discard(shell: Shell, submission: PendingUpload) -> None:
+    async def undo() -> None:
+        await submit.restore_upload(shell.session, upload=submission)
+        if selection is not None:
+            await unsubmitted.save_selection(shell.session, submission.assignment, selection)
+        shell.refresh_status()
+
     await submit.discard_upload(shell.session, upload=submission)
+    selection = (await unsubmitted.load_selections(shell.session)).get(submission.assignment)
     await unsubmitted.discard_selection(shell.session, submission.assignment)
     shell.refresh_status()
+    shell.messages.info(
+        _("Draft discarded"), action=ToastAction(_("Undo"), lambda: shell.tasks.start(undo()))
+    )

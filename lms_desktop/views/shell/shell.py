@@ -27,7 +27,6 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import Changed, ItemChanged, NodeStatus, StatusChanged
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.views.screen.autosave import flush_drafts
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Page, PageContext, Presence, Route
 from lms_desktop.views.shell.catch_up import CatchUpCover
@@ -306,7 +305,6 @@ class Shell(QWidget):
         )
         if self.is_projecting and not getattr(page_class, "can_project", False):
             page_class = ProjectorCover
-        flush_drafts(self)
         old, self.page = self.page, page_class(self.context, route)
         self.page.set_projecting(self.is_projecting)
         self.page.setObjectName(f"page.{route.name}")
@@ -665,7 +663,6 @@ class Shell(QWidget):
     async def suspend(self, timeout_s: float = 2.0) -> None:
         """Close the page, cancel tutor requests and wait for running tasks. Call before wiping the keys."""
         self._checkpoint_timer.stop()
-        flush_drafts(self)
         if self.page is not None:
             self.page.close_page()
             self._pages.removeWidget(self.page)
@@ -677,6 +674,8 @@ class Shell(QWidget):
         await self.context.workspaces.suspend()
         if self.tasks.running:
             await asyncio.wait(self.tasks.running, timeout=timeout_s)
+        if not self.session.locked:
+            await self.session.drafts.flush()
 
     def resume(self) -> None:
         """Reopen the page that `suspend` closed."""

@@ -279,6 +279,7 @@ class AppWindow(QWidget):
         from lms_desktop.views.shell.shell import Shell
 
         self._discard_prepared_shell()
+        session.on_draft_error = self.messages.error
         machine_name = self._machine or (session.link.node.machine_name if session.link.node else "")
         self._prepared_shell = Shell(
             session, self.messages, self._preferences, machine_name=machine_name, intervals=self._intervals
@@ -347,6 +348,7 @@ class AppWindow(QWidget):
             await asyncio.to_thread(working_copies.restore, session)
         except FileWriteError as error:
             self.messages.error(error)
+        await session.drafts.report_earlier_keys()
         await self._delete_plaintext_files(session)
         await shell.context.workspaces.recover()
         await resume_submissions(shell)

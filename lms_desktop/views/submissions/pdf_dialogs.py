@@ -204,7 +204,6 @@ class TextEntryDialog(_CreatePdfDialog):
         self._update_character_count()
 
     def pdf_source(self) -> str:
-        self.autosave.flush()
         return self.text.toPlainText()
 
     def pdf_title(self) -> str:
@@ -218,7 +217,6 @@ class TextEntryDialog(_CreatePdfDialog):
         )
 
     def done(self, result: int) -> None:
-        """Save the latest changes to the draft and close."""
-        self.autosave.flush()
+        """Close, and show in the header that there is a draft."""
         self.context.refresh_status()
         super().done(result)

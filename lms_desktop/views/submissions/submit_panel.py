@@ -152,6 +152,7 @@ class SubmitPanel(Card):
                 self._files,
                 self._resubmit_label,
                 self.note,
+                self._note_autosave.notice,
                 hbox(self._start_over_button, self._preview_button, None),
                 gap=10,
             )
@@ -354,7 +355,6 @@ class SubmitPanel(Card):
         return self._editor.text
 
     def _on_submit_answer(self) -> None:
-        self._editor.autosave.flush()
         self.tasks.start(self._submit_answer(), busy=self._editor.submit_button, on_error=self._on_bad_file)
 
     async def _submit_answer(self) -> None:
@@ -768,7 +768,7 @@ class SubmitPanel(Card):
         contents = [(chosen.path, chosen.file.sha256) for chosen in prepared.files]
         await asyncio.to_thread(working_copies.mark_exported, self.session, contents)
         await self._save_selection(None)
-        await asyncio.to_thread(self.session.drafts.delete, self._note_draft_key)
+        await self.session.drafts.delete(self._note_draft_key)
         if not self._closed:
             self._note_autosave.clear()
             self._track_submission(item, typed=self._typed_file in [entry.path for entry in prepared.files])
@@ -818,7 +818,7 @@ class SubmitPanel(Card):
             on_progress=self._on_progress,
         )
         if typed and item.state in (ItemState.ACCEPTED, ItemState.DURABLE):
-            await asyncio.to_thread(self.session.drafts.delete, self._text_draft_key)
+            await self.session.drafts.delete(self._text_draft_key)
         self._pending_item = None
         self._on_changed()
 

@@ -131,7 +131,6 @@ class TutorChatPage(Page):
         self._records_debouncer = ReloadTimer(
             self, self.tasks, "records", self._refresh_record_answers, RELOAD_DELAY_MS
         )
-        self._draft = TextAutosave(self.composer, context)
         key = (self._course, self._assignment)
         self._chat = context.tutor_chats.get(key) or TutorChat(context.session, *key)
         self._set_chat(self._chat)
@@ -194,6 +193,7 @@ class TutorChatPage(Page):
             else _("Your question about this assignment"),
             api.MAX_QUESTION_LENGTH,
         )
+        self._draft = TextAutosave(self.composer, self.context)
         self.privacy_note = label(
             _("Your instructors and teaching assistants can read this conversation. Other students cannot.")
             if self._is_student
@@ -222,6 +222,7 @@ class TutorChatPage(Page):
                 hbox(self.privacy_note, self._help_button, stretch=0),
                 self.composer,
                 self.attachment,
+                self._draft.notice,
                 hbox(self._count, None, show, self._instructor_button, self._ask_button),
                 gap=6,
             )

@@ -80,7 +80,7 @@ class FakeSession:
         return LostSubmissionMonitor(cast(Any, self))
 
     def cached_count(self) -> int:
-        return len(list(self.drafts.names("receipt/")))
+        return len(list(asyncio.run(self.drafts.names("receipt/"))))
 
 
 @pytest.fixture
@@ -194,7 +194,9 @@ def test_receipts_held_only_by_the_node_are_claimed_after_recovery(
     session.epoch_starts = [1, 7]
     assert len(asyncio.run(monitor.run())) == 2
     assert session.claimed == [8, 7]
-    drafts = [session.drafts.load(name, SavedReceipt) for name in session.drafts.names("")]
+    drafts = [
+        asyncio.run(session.drafts.load(name, SavedReceipt)) for name in asyncio.run(session.drafts.names(""))
+    ]
     cached = [FileReceipt.parse(draft.raw) for draft in drafts if draft is not None]
     proof = (NONCE, FILES) if keys == "the same" else (bytes(32), ())
     assert [(receipt.nonce, receipt.files) for receipt in cached] == [proof] * 3
@@ -206,7 +208,7 @@ def test_old_receipts_are_not_prefetched(
     monkeypatch.setattr(lost_submissions, "PREFETCHED_RECEIPTS", 2)
     session.receipts = {index: receipts[index] for index in (8, 7, 6, 5)}
     asyncio.run(session.new_monitor().run())
-    assert set(session.drafts.names("receipt/")) == {"receipt/1/7", "receipt/1/8"}
+    assert set(asyncio.run(session.drafts.names("receipt/"))) == {"receipt/1/7", "receipt/1/8"}
 
 
 def test_only_the_newest_receipts_are_cached(
@@ -219,7 +221,7 @@ def test_only_the_newest_receipts_are_cached(
     session.receipts = {8: receipts[8], 7: receipts[7], **session.receipts}
     asyncio.run(monitor.run())
     expected = {"receipt/1/7", "receipt/1/8"}
-    assert set(session.drafts.names("receipt/")) == expected
+    assert set(asyncio.run(session.drafts.names("receipt/"))) == expected
     session.receipts[6] = b"not asked for again"
     asyncio.run(session.new_monitor().run())
-    assert set(session.drafts.names("receipt/")) == expected
+    assert set(asyncio.run(session.drafts.names("receipt/"))) == expected

@@ -173,9 +173,9 @@ def test_app_crash_right_after_queueing_does_not_submit_twice(
         path = pdfs.sample(tmp_path)
         prepared = await submit.prepare_submission(student, assignment=assignment, paths=[path])
         with monkeypatch.context() as patch:
-            patch.setattr(DraftStore, "delete", lambda drafts, name: None)
+            patch.setattr(DraftStore, "delete", lambda drafts, name: asyncio.sleep(0))
             item = await submit.submit_files(student, assignment=assignment, prepared=prepared)
-        assert list(student.drafts.names("submit/"))
+        assert list(await student.drafts.names("submit/"))
         assert not await submit.list_pending_uploads(student), "a queued submission must not be resumed"
         duplicate = submit.PendingUpload(assignment, "", "", prepared.files, item.client_session, 0)
         assert (await submit.resume_upload(student, upload=duplicate)).key == item.key

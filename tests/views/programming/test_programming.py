@@ -221,7 +221,7 @@ def test_student_sees_a_diff_and_takes_it_to_the_tutor(open_app, scenario, assig
     assert mia.find("tests.expected").toPlainText() == "  Searching 3 numbers\n≠ Index: 2\n"
     assert mia.find("tests.actual").toPlainText() == "  Searching 3 numbers\n≠ Index: -1\n"
     _question, draft = question_draft_names(scenario.classroom.course, assignment)
-    mia.page.session.drafts.save(draft, TextDraft("My plan"))
+    mia.run(mia.page.session.drafts.save(draft, TextDraft("My plan")))
     mia.press("tests.ask")
     attached = mia.find("ask.attachment").toPlainText()
     assert attached.startswith("My plan")

@@ -229,7 +229,7 @@ async def _is_confirmed(receipt_file: Path, machine: DemoNode) -> bool:
 async def _has_saved_receipt(student: Session) -> bool:
     """Run the receipt scan and return whether it has saved one."""
     assert await LostSubmissionMonitor(student).run() == ()
-    return bool(list(student.drafts.names("receipt/")))
+    return bool(list(await student.drafts.names("receipt/")))
 
 
 async def _receipt(session: Session, page: AssignmentDetails) -> receipts.ReceiptDetails:

@@ -20,24 +20,24 @@ class FlakyDrafts(DraftStore):
 
     first = True
 
-    def load(self, name: str, record_type: type[Any]) -> Any:
+    async def load(self, name: str, record_type: type[Any]) -> Any:
         if not self.first:
-            return super().load(name, record_type)
+            return await super().load(name, record_type)
         self.first = False
         with no_descriptors():
-            return super().load(name, record_type)
+            return await super().load(name, record_type)
 
 
 def test_autosaved_text_survives_transient_read_error(run: Runner, tmp_path: Path) -> None:
     drafts = FlakyDrafts(tmp_path, bytes(32))
-    drafts.save("note", TextDraft("typed yesterday"))
+    run(drafts.save("note", TextDraft("typed yesterday")))
 
     def run_in_background(work: Coroutine[Any, Any, None]) -> None:
         with contextlib.suppress(FileWriteError):  # The app would display this error.
             run(work)
 
     context: Any = SimpleNamespace(
-        session=SimpleNamespace(drafts=drafts), run_in_background=run_in_background
+        session=SimpleNamespace(drafts=drafts, locked=False), run_in_background=run_in_background
     )
     for expected in ("", "typed yesterday"):
         field = QPlainTextEdit()
@@ -45,5 +45,5 @@ def test_autosaved_text_survives_transient_read_error(run: Runner, tmp_path: Pat
         autosave.open("note")
         assert field.toPlainText() == expected
         field.setPlainText(f"{expected} typed today")
-        autosave.save()
-    assert drafts.load("note", TextDraft) == TextDraft("typed yesterday typed today")
+        run(drafts.flush())
+    assert run(drafts.load("note", TextDraft)) == TextDraft("typed yesterday typed today")

@@ -167,6 +167,22 @@ def test_assignment_form_survives_every_exit_until_discarded(open_app: OpenApp, 
     assert (dialog.text.toPlainText(), dialog.files.paths) == ("", ())
 
 
+def test_draft_says_that_it_is_local_and_discard_can_be_undone(open_app: OpenApp) -> None:
+    omar = open_app("A").sign_in("omar")
+    dialog = open_form(omar, AssignmentDialog, None)
+    assert "this computer only" not in omar.visible_text(dialog)
+    dialog.text.setPlainText("An hour of work")
+    assert "Draft saved on this computer only" in omar.visible_text(dialog)
+    dialog.cancel_button.click()
+    omar.press("toast.action")
+    dialog = open_form(omar, AssignmentDialog, None)
+    assert dialog.text.toPlainText() == "An hour of work"
+    dialog.cancel_button.click()
+    dialog = open_form(omar, AssignmentDialog, None)
+    omar.press("draft.undo")
+    assert dialog.text.toPlainText() == "An hour of work"
+
+
 def test_lists_and_files_are_restored_but_secrets_are_not(open_app: OpenApp, tmp_path: Path) -> None:
     omar = open_app("A").sign_in("omar")
     page = open_form(omar, PageDialog, None)
