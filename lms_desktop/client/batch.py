@@ -1,11 +1,12 @@
 """Submit several commands, then wait for all of them to commit."""
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from lms_desktop.client.node_client import Event
 from lms_desktop.client.session import CommandRef, Session, WriteResult, rejection_error
-from lms_desktop.protocol.local import ItemState
+from lms_desktop.protocol.local import ItemChanged, ItemState, OutboxItem
 from lms_desktop.school.schema import Command
 
 _GRACE_S = 0.5  # time to collect outcomes that are already known after the deadline
@@ -44,6 +45,12 @@ class BatchResult:
     def accepted_count(self) -> int:
         return len(self.sent) - len(self.rejected) - self.pending_count
 
+    def raise_if_rejected(self) -> None:
+        """Raise `CommandRejectedError` for the first command that was rejected."""
+        for result in self.sent:
+            if result.item.state is ItemState.REJECTED:
+                raise rejection_error(result.item, result.item.label)
+
 
 async def send_all(session: Session, writes: Sequence[BatchWrite]) -> BatchResult:
     """Add every command to the outbox, then wait up to one commit timeout for the outcomes.
@@ -54,13 +61,25 @@ async def send_all(session: Session, writes: Sequence[BatchWrite]) -> BatchResul
         NodeUnreachableError: The node did not respond.
         InvalidInputError: A command has an invalid field.
     """
-    results = [
-        (write.name, await session.send(write.command, label=write.label, wait_s=0)) for write in writes
-    ]
-    return await wait_for_all(session, results)
+    if not writes:
+        return BatchResult((), (), 0)
+    settled: dict[object, OutboxItem] = {}
+
+    def on_event(event: Event) -> None:
+        if isinstance(event, ItemChanged) and event.item.state.is_settled:
+            settled[event.item.key] = event.item
+
+    unsubscribe = session.link.subscribe(on_event)
+    try:
+        results = await session.send_batch([(write.command, write.label) for write in writes])
+        # Lazy, so that outcomes that arrive while waiting for earlier commands need no request.
+        latest = (replace(result, item=settled.get(result.item.key, result.item)) for result in results)
+        return await wait_for_all(session, zip((write.name for write in writes), latest, strict=True))
+    finally:
+        unsubscribe()
 
 
-async def wait_for_all(session: Session, writes: Sequence[tuple[str, WriteResult]]) -> BatchResult:
+async def wait_for_all(session: Session, writes: Iterable[tuple[str, WriteResult]]) -> BatchResult:
     """Wait for the outcomes of (name, result) pairs, for at most one commit timeout in total."""
     loop = asyncio.get_running_loop()
     deadline = loop.time() + (session.link.timeouts.commit_s if (await session.status()).quorum else _GRACE_S)

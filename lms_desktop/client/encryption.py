@@ -19,9 +19,9 @@ from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import (
     KeyGeneration,
     StaffWrappedKey,
-    get_staff_key,
     list_groups,
     list_key_generations,
+    list_staff_keys,
     list_staff_wrapped_keys,
 )
 from lms_desktop.school.courses.overrides import OverrideRow, list_overrides
@@ -311,13 +311,20 @@ class Decryptor:
         Raises:
             CannotDecryptError: The course is not in the local ledger.
         """
-        rows = await self._link.query(get_staff_key, course, student)
-        if not rows:
+        return (await self.staff_recipients(course, [student]))[student]
+
+    async def staff_recipients(self, course: int, students: Sequence[int]) -> dict[int, Recipient]:
+        """Return `staff_recipient` by student, with one query."""
+        rows = await self._link.query(list_staff_keys, course, tuple(students))
+        if len(rows) < len(students):
             raise CannotDecryptError(
                 _("This course is not available on this computer yet."),
                 hint=_("Try again when syncing has finished."),
             )
-        return Recipient(rows[0].generation, rows[0].public, rows[0].group)
+        return {
+            student: Recipient(row.generation, row.public, row.group)
+            for student, row in zip(students, rows, strict=True)
+        }
 
     async def student_recipient(self, student: int) -> Recipient:
         """Return a student's current public encryption key.

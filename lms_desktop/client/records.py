@@ -6,6 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
+from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.encryption import Decryptor, Recipient, encrypt_item, encryption_context
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.files.blobs import Progress, StoredFiles, fetch_blob, upload_files
@@ -103,7 +104,30 @@ async def save_record(  # noqa: PLR0913
     return WriteResult(await session.wait_for_outcome(item, label, wait_s=wait_s), command_id.reference)
 
 
-async def prepare_save(
+async def save_student_records(
+    session: Session, contents: Mapping[int, RecordContent], *, course: int, assignment: int
+) -> bool:
+    """Save one record per student, in a batch unless it has a blob. Raises like `save_record`.
+
+    Returns:
+        False if it stopped for lack of a quorum.
+    """
+    staff, writes = await session.decryptor.staff_recipients(course, list(contents)), []
+    for student, content in contents.items():
+        if _attached_blob(content) is None:
+            address, label = RecordAddress(course, assignment, student, 0), record_label(content.TYPE)
+            build = await prepare_save(session, content, address, None, release=False, staff=staff[student])
+            writes.append(BatchWrite(build, label, label))
+        else:
+            sent = await save_record(session, content, course=course, assignment=assignment, student=student)
+            if sent.is_pending:
+                return False
+    batch = await send_all(session, writes)
+    batch.raise_if_rejected()
+    return not batch.pending_count
+
+
+async def prepare_save(  # noqa: PLR0913
     session: Session,
     content: RecordContent,
     address: RecordAddress,
@@ -112,6 +136,7 @@ async def prepare_save(
     release: bool,
     linked_blobs: tuple[bytes, ...] = (),
     linked_bytes: int = 0,
+    staff: Recipient | None = None,
 ) -> Callable[[CommandRef], RecordSave]:
     """Look up a record's recipients, and return a function that encrypts it for a command ID."""
     if content.padding_size > MAX_CONTENT_BYTES:
@@ -122,7 +147,7 @@ async def prepare_save(
         )
     course, assignment, student, slot = address
     readers = content.POLICY.readers
-    staff, reader = await session.decryptor.staff_recipient(course, student), None
+    staff, reader = staff or await session.decryptor.staff_recipient(course, student), None
     if release or readers is Readers.STUDENT:
         reader = await session.decryptor.student_recipient(student)
     groups = await group_recipients(session, course) if readers is Readers.ASSISTANTS else {}

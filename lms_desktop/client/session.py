@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import time
 from collections import defaultdict
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -27,6 +27,7 @@ from lms_desktop.client.node_client import ConnectionChanged, Event, NodeClient
 from lms_desktop.client.pin import PinLock
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import (
+    MAX_BATCH_COMMANDS,
     AdminRequest,
     Drop,
     GetCommandResult,
@@ -38,8 +39,10 @@ from lms_desktop.protocol.local import (
     OutboxItem,
     RunAdminRequest,
     Submit,
+    SubmitBatch,
 )
 from lms_desktop.protocol.peers import MAX_LABEL_LENGTH
+from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school import outcomes
 from lms_desktop.school.audit.audit import Checkpoint
 from lms_desktop.school.machines.lifecycle import Void, get_school
@@ -345,14 +348,49 @@ class Session:
             envelope = self.sign(
                 keys, command_id, command if isinstance(command, Command) else command(command_id)
             )
-            try:
+            with self._use_sequence_numbers(1):
                 item = await self.enqueue(envelope, None, label)
-            except BaseException:
-                # The command may be lost. Start a new client session so later ones do not wait for the gap.
-                self._client_session, self._seq = random_bytes(CLIENT_SESSION_BYTES), 0
-                raise
-            self._seq += 1
         return WriteResult(await self.wait_for_outcome(item, label, wait_s=wait_s), command_id.reference)
+
+    async def send_batch(
+        self, commands: Sequence[tuple[Command | Callable[[CommandRef], Command], str]]
+    ) -> list[WriteResult]:
+        """Queue (command, label) pairs in order, in few requests, without waiting for their outcomes.
+
+        Factories run in a thread. Raises like `send`; commands queued before an error stay in the outbox.
+        """
+        keys = self.keys
+        queued: list[OutboxItem] = []
+
+        def sign_next() -> SubmitBatch:
+            signed: list[tuple[bytes, str]] = []
+            size = 0
+            for command, label in commands[len(queued) : len(queued) + MAX_BATCH_COMMANDS]:
+                command_id = CommandRef(self.person.number, self._client_session, self._seq + len(signed))
+                built = command if isinstance(command, Command) else command(command_id)
+                signed.append((self.sign(keys, command_id, built).raw, _shorten_label(label)))
+                size += len(signed[-1][0])
+                if size > MAX_MESSAGE_BYTES // 4:
+                    break
+            return SubmitBatch(tuple(signed))
+
+        while len(queued) < len(commands):
+            async with self._write_lock:
+                request = await asyncio.to_thread(sign_next)
+                await self.checkpoints.ensure_current()
+                with self._use_sequence_numbers(len(request.commands)):
+                    queued += await self.link.call(request, timeout_s=self.link.timeouts.outbox_s)
+        return [WriteResult(item, derive_record_id(*item.key)) for item in queued]
+
+    @contextlib.contextmanager
+    def _use_sequence_numbers(self, count: int) -> Iterator[None]:
+        try:
+            yield
+        except BaseException:
+            # A command may be lost. Start a new client session so later ones do not wait for the gap.
+            self._client_session, self._seq = random_bytes(CLIENT_SESSION_BYTES), 0
+            raise
+        self._seq += count
 
     async def wait_for_outcome(
         self, item: OutboxItem, label: str, *, wait_s: float | None = None
@@ -410,10 +448,8 @@ class Session:
             NodeRequestError: The local ledger is stale or diverged, or the node rejected the envelope.
         """
         await self.checkpoints.ensure_current()
-        if len(label) > MAX_LABEL_LENGTH:
-            label = label[: MAX_LABEL_LENGTH - 1] + "…"
         return await self.link.call(
-            Submit(envelope.raw, manifest, label), timeout_s=self.link.timeouts.outbox_s
+            Submit(envelope.raw, manifest, _shorten_label(label)), timeout_s=self.link.timeouts.outbox_s
         )
 
     async def pending(self) -> tuple[OutboxItem, ...]:
@@ -514,6 +550,10 @@ class Session:
                     yield item
         finally:
             unsubscribe()
+
+
+def _shorten_label(label: str) -> str:
+    return label if len(label) <= MAX_LABEL_LENGTH else label[: MAX_LABEL_LENGTH - 1] + "…"
 
 
 def sign_command(cluster_id: bytes, keys: PersonKeys, command_id: CommandRef, command: Command) -> Envelope:

@@ -144,6 +144,7 @@ class AppService:
         server.register(local.GetEntry, self._entry)
         server.register(local.GetCommandResult, self._command_result)
         server.register(local.Submit, self._submit)
+        server.register(local.SubmitBatch, self._submit_batch)
         server.register(local.Drop, lambda request: _saved_record(self._dispatcher.drop(request.envelope)))
         server.register(local.ListOutbox, self._items)
         server.register(local.GetEnvelope, self._envelope)
@@ -181,6 +182,10 @@ class AppService:
         if request.manifest is not None:
             return self._submit_file(request, request.manifest)
         return _saved_record(self._dispatcher.submit(request.envelope, None, request.label))
+
+    async def _submit_batch(self, request: local.SubmitBatch) -> tuple[OutboxItem, ...]:
+        saves = [self._dispatcher.submit(envelope, None, label) for envelope, label in request.commands]
+        return tuple(item.as_record() for item in await asyncio.shield(asyncio.gather(*saves)))
 
     async def _submit_file(self, request: local.Submit, manifest: bytes) -> OutboxItem:
         if (attached_blob(Envelope.parse(request.envelope)) or (None,))[0] != manifest:

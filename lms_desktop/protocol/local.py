@@ -526,6 +526,9 @@ class OutboxItem(Extensible):
         return self.author, self.client_session, self.seq
 
 
+MAX_BATCH_COMMANDS = 100
+
+
 class Submit(Request[OutboxItem]):
     """Add a command to the outbox. Idempotent; responds once the command is on the local disk.
 
@@ -537,6 +540,15 @@ class Submit(Request[OutboxItem]):
     envelope: bytes
     manifest: Hash | None
     label: Annotated[str, Meta(max_length=MAX_LABEL_LENGTH)]
+
+
+class SubmitBatch(Request[Annotated[tuple[OutboxItem, ...], Meta(max_length=MAX_BATCH_COMMANDS)]]):
+    """Like `Submit` for commands without blobs, with one disk write. After an error, some may be queued."""
+
+    commands: Annotated[
+        tuple[tuple[bytes, Annotated[str, Meta(max_length=MAX_LABEL_LENGTH)]], ...],
+        Meta(max_length=MAX_BATCH_COMMANDS),
+    ]
 
 
 class Drop(Request[OutboxItem]):

@@ -49,6 +49,7 @@ NAMES = (
     "safety",
     "scans",
     "school_year",
+    "scoring",
     "setback",
     "submit",
     "tutor",

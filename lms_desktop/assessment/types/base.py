@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from fractions import Fraction
+from functools import lru_cache
 from typing import Annotated, ClassVar, Final, NamedTuple, Self
 
 from msgspec import Meta
@@ -99,6 +100,7 @@ class ChoiceBody(ItemBody):
         return replace(self, options=shuffled(self.options, seed)) if self.shuffle else self
 
 
+@lru_cache(maxsize=1_024)
 def credit_fraction(credit: int) -> Fraction:
     """Convert a credit to a fraction, reading 33.33333% as a third."""
     exact = Fraction(credit, FULL_CREDIT)

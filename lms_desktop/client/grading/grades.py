@@ -6,12 +6,13 @@ When two graders edit the same grade concurrently, both grades are kept until th
 import asyncio
 import dataclasses
 from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
-from contextlib import asynccontextmanager, suppress
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass, field
 
 from msgspec.structs import asdict, replace
 
 from lms_desktop.assessment.rubrics import Rubric, RubricAssessment
+from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.file_requirements import find_missing_files
@@ -38,6 +39,7 @@ from lms_desktop.client.grading.grade_history import GradeConflict, decrypt_grad
 from lms_desktop.client.grading.local_drafts import (
     LocalGradeDraft,
     discard_local_draft,
+    find_local_drafts,
     load_draft_if_newer,
     load_local_draft,
     save_local_draft,
@@ -50,9 +52,10 @@ from lms_desktop.client.grading.rubric_scores import (
     rescore_grade,
 )
 from lms_desktop.client.records import release_with_grades
-from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.client.submissions.decryption import DecryptedSubmission, load_file_list
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.protocol.local import ItemState
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import AssignmentRow, GradingType, RequiredFile
 from lms_desktop.school.courses.courses import CourseRow, MemberRow, list_members
@@ -278,14 +281,19 @@ async def load_grading_roster(
     rubric = await load_rubric(session, course=row.course, assignment=assignment)
     concurrent = await load_concurrent_scores(session, [assignment], (status.student for status in statuses))
     regrades = await load_regrades(session, course=row.course, assignment=assignment)
+    drafted = await find_local_drafts(session, assignment, [status.student for status in statuses])
     for status in statuses:
         grade, stored = grades.get(status.grade or 0), contents.get(status.grade or 0)
-        local = await load_draft_if_newer(
-            session,
-            assignment=assignment,
-            student=status.student,
-            grade=status.grade,
-            uncommitted=uncommitted,
+        local = (
+            await load_draft_if_newer(
+                session,
+                assignment=assignment,
+                student=status.student,
+                grade=status.grade,
+                uncommitted=uncommitted,
+            )
+            if status.student in drafted
+            else None
         )
         saved = stored and rescore_grade(
             stored, status.points, rubric, concurrent.get((assignment, status.student), ())
@@ -404,6 +412,51 @@ async def save_grade_content(
         return None
 
 
+async def update_grade_drafts(
+    session: Session,
+    roster: GradingRoster,
+    students: Collection[int],
+    update: Callable[[GradingRow], GradeContent | None],
+) -> bool:
+    """Save many students' drafts in one batch. Raises like `save_grade_draft`.
+
+    Args:
+        update: Returns the new grade, or None to keep the old one. It gets a freshly loaded row, because a
+            grader may have typed feedback since `roster` was loaded.
+
+    Returns:
+        False if some are waiting for a quorum.
+    """
+    assignment = roster.row.assignment
+    async with AsyncExitStack() as locks:
+        for student in sorted(students):
+            await locks.enter_async_context(session.grade_locks[assignment, student])
+        local_drafts = {
+            student: await load_local_draft(session, assignment=assignment, student=student)
+            for student in await find_local_drafts(session, assignment, students)
+        }
+        uncommitted = await session.uncommitted_ids()
+        roster = await load_grading_roster(session, assignment=assignment, previous=roster, students=students)
+        staff = await session.decryptor.staff_recipients(roster.row.course, list(students))
+        changed, writes = [(row, content) for row in roster.rows if (content := update(row))], []
+        for row, content in changed:
+            _check_grade(roster.row, row, content)
+            last_sent = session.last_writes.get((GRADE, assignment, row.student))
+            replaces = last_sent if last_sent in uncommitted else row.grade
+            writes.append(_draft_write(row, content, replaces, staff[row.student]))
+        batch = await send_all(session, writes)
+        for (row, content), sent in zip(changed, batch.sent, strict=True):
+            if sent.item.state is ItemState.REJECTED:
+                continue
+            session.last_writes[GRADE, assignment, row.student] = sent.record_id
+            if sent.is_pending or row.student in local_drafts:
+                await _record_sent_grade(
+                    session, assignment, row, content, sent, local_drafts.get(row.student)
+                )
+    batch.raise_if_rejected()
+    return not batch.pending_count
+
+
 async def _keep_scores(session: Session, row: GradingRow, content: GradeContent) -> GradeContent:
     """Merge the stored rubric scores into a grade that is about to replace them."""
     assessment = content.rubric or (row.latest_grade or content).rubric
@@ -460,25 +513,28 @@ async def _send_draft(
     item_key: bytes | None = None,
 ) -> WriteResult:
     """Send a draft that supersedes the grade `replaces`. The caller must hold `_grade_lock`."""
-    course, staff = await _validate_grade(session, assignment, row, content)
-    sent = await session.send(
-        lambda command_id: GradeDraft(
-            assignment,
-            row.student,
-            replaces,
-            row.submission,
-            encrypt_item(
-                replace(content, scale=row.scale),
-                command_id.context(GRADE, course, assignment),
-                staff=staff,
-                student=None,
-                item_key=item_key,
-            ),
-        ),
-        label=_("Draft grade for {name}").format(name=row.name),
-    )
+    _course, staff = await _validate_grade(session, assignment, row, content)
+    write = _draft_write(row, content, replaces, staff, item_key)
+    sent = await session.send(write.command, label=write.label)
     await _record_sent_grade(session, assignment, row, content, sent, local_draft)
     return sent
+
+
+def _draft_write(
+    row: GradingRow,
+    content: GradeContent,
+    replaces: int | None,
+    staff: Recipient,
+    item_key: bytes | None = None,
+) -> BatchWrite:
+    def build(command_id: CommandRef) -> GradeDraft:
+        context = command_id.context(GRADE, row.course, row.assignment)
+        item = encrypt_item(
+            replace(content, scale=row.scale), context, staff=staff, student=None, item_key=item_key
+        )
+        return GradeDraft(row.assignment, row.student, replaces, row.submission, item)
+
+    return BatchWrite(build, _("Draft grade for {name}").format(name=row.name), row.name)
 
 
 async def preview_release(session: Session, *, assignment: int) -> ReleasePreview:
@@ -623,6 +679,11 @@ async def _validate_grade(
 ) -> tuple[int, Recipient]:
     """Validate a grade, and return the course ID and the staff key to encrypt it to."""
     record = await get_assignment(session, assignment)
+    _check_grade(record, row, content)
+    return record.course, await session.decryptor.staff_recipient(record.course, row.student)
+
+
+def _check_grade(record: AssignmentRow, row: GradingRow, content: GradeContent) -> None:
     points = replace(content, scale=row.scale).at_scale(record.content.scale).points
     check_points(points, record.content.points)
     if record.content.grading is GradingType.COMPLETION and points not in (None, 0, record.content.points):
@@ -637,7 +698,6 @@ async def _validate_grade(
             location=_("feedback"),
             hint=_("Shorten it. Your draft is saved on this computer."),
         )
-    return record.course, await session.decryptor.staff_recipient(record.course, row.student)
 
 
 async def _grade_to_replace(session: Session, assignment: int, row: GradingRow) -> int | None:

@@ -4,7 +4,7 @@ A draft can linger after a crash or a loss of quorum. It records the grades it w
 hides one that was written later.
 """
 
-from collections.abc import Set
+from collections.abc import Iterable, Set
 
 from msgspec.structs import replace
 
@@ -47,6 +47,12 @@ async def save_local_draft(
 async def discard_local_draft(session: Session, *, assignment: int, student: int) -> None:
     """Delete the local draft. Grades that were already sent are unaffected."""
     await session.drafts.delete(_draft_key(assignment, student))
+
+
+async def find_local_drafts(session: Session, assignment: int, students: Iterable[int]) -> set[int]:
+    """Return those of the students who have a local draft."""
+    names = set(await session.drafts.names(f"grade/{assignment}/"))
+    return {student for student in students if _draft_key(assignment, student) in names}
 
 
 async def load_local_draft(session: Session, *, assignment: int, student: int) -> LocalGradeDraft | None:

@@ -8,9 +8,10 @@ are then an adjustment, which survives regrading.
 import asyncio
 import contextlib
 import hashlib
+from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Final, NamedTuple
 
 from lms_desktop.assessment.attempt_scores import (
     ResponseMark,
@@ -29,7 +30,7 @@ from lms_desktop.client.grading.grades import (
     GradingRoster,
     GradingRow,
     load_grading_roster,
-    save_grade_content,
+    update_grade_drafts,
 )
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.grading.rubrics import RescoreLine
@@ -40,8 +41,8 @@ from lms_desktop.client.quizzes.collecting import (
     load_attempt_histories,
 )
 from lms_desktop.client.quizzes.publishing import QuizPaper, load_quiz, load_staff_paper
-from lms_desktop.client.quizzes.review import encode_review
-from lms_desktop.client.records import load_records, save_record, upload_blob
+from lms_desktop.client.quizzes.review import encode_review, review_record
+from lms_desktop.client.records import load_records, save_record, save_student_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey, QuizMark, QuizReview
@@ -52,6 +53,8 @@ from lms_desktop.wire import encode
 _CRITERION: Final = 1
 _MARK_TAG: Final = domain_tag("quiz-mark")
 _MAX_SINGLE_READS: Final = 8
+_BATCH_STUDENTS: Final = 100
+_BATCH_BYTES: Final = 4_000_000
 _MarkAddress = tuple[int, int, int]
 
 
@@ -160,6 +163,13 @@ def _has_total(row: GradingRow, total: int | None) -> bool:
     }
 
 
+class _NewScore(NamedTuple):
+    submission: int | None
+    total: int | None
+    review: bytes
+    digest: bytes
+
+
 class QuizScorer:
     """Loads and scores one quiz for the students whom the user teaches. It caches the key and the answers."""
 
@@ -261,23 +271,10 @@ class QuizScorer:
             )
             reviews = await load_records(session, QuizReview, course=quiz.course, assignment=quiz.assignment)
             digests = {record.row.student: record.content.digest for record in reviews}
-            for done, row in enumerate(rows):
-                if (outcome := await asyncio.to_thread(_total_and_review, results, row.student)) is None:
-                    continue
-                total, review, digest = outcome
-                if total is None and row.saved_grade is None:
-                    continue  # Without a draft, it stays in the queue of work to grade.
-                if digest == digests.get(row.student) and _has_total(row, total):
-                    continue
-                on_progress(done, len(rows))
-                if digest != digests.get(row.student):
-                    record = QuizReview(await upload_blob(session, review), digest)
-                    sent = await save_record(
-                        session, record, course=quiz.course, assignment=quiz.assignment, student=row.student
-                    )
-                    if sent.is_pending:
-                        return False
-                if not await self._save_grade(results.roster, row, total):
+            remaining = deque(rows)
+            while changed := await asyncio.to_thread(_next_batch, results, remaining, digests):
+                on_progress(len(rows) - len(remaining) - len(changed), len(rows))
+                if not await self._store(results, changed, digests):
                     return False
             return True
 
@@ -290,26 +287,43 @@ class QuizScorer:
                     await collect_attempts(self._session, quiz, [history])
                 self._sent_forks |= forks
 
-    async def _save_grade(self, roster: GradingRoster, scored: GradingRow, total: int | None) -> bool:
+    async def _store(
+        self, results: QuizResults, scores: Mapping[int, _NewScore], digests: Mapping[int, bytes]
+    ) -> bool:
         """Save a new draft even if the total is the same, so that a changed review can be released."""
-        session, assignment = self._session, self._assignment
-        # A grader may have typed feedback since the roster was loaded.
-        roster = await load_grading_roster(
-            session, assignment=assignment, previous=roster, students={scored.student}
-        )
-        for row in roster.rows:
-            if row.submission == scored.submission and not row.decryption_error:
-                grade = _grade_with(row, total, session.person.number)
-                sent = await save_grade_content(session, assignment=assignment, row=row, content=grade)
-                return sent is None or not sent.is_pending
-        return True
+        session, quiz = self._session, results.quiz
+        reviews = {
+            student: await review_record(session, score.review, score.digest)
+            for student, score in scores.items()
+            if score.digest != digests.get(student)
+        }
+        if not await save_student_records(session, reviews, course=quiz.course, assignment=quiz.assignment):
+            return False
+
+        def update(row: GradingRow) -> GradeContent | None:
+            score = scores[row.student]
+            if row.submission != score.submission or row.decryption_error:
+                return None
+            return _grade_with(row, score.total, session.person.number)
+
+        return await update_grade_drafts(session, results.roster, scores.keys(), update)
 
 
-def _total_and_review(results: QuizResults, student: int) -> tuple[int | None, bytes, bytes] | None:
-    attempt = results.counted(student)
-    if attempt is None:
-        return None
-    review = encode_review(
-        results.key, attempt.history.row.attempt, attempt.history.number, attempt.responses
-    )
-    return attempt.total, review, hashlib.sha256(review).digest()
+def _next_batch(
+    results: QuizResults, remaining: deque[GradingRow], digests: Mapping[int, bytes]
+) -> dict[int, _NewScore]:
+    """Consume rows until a batch is full, and return the scores that are not stored yet, by student."""
+    batch: dict[int, _NewScore] = {}
+    size = 0
+    while remaining and len(batch) < _BATCH_STUDENTS and size < _BATCH_BYTES:
+        row = remaining.popleft()
+        attempt = results.counted(row.student)
+        if attempt is None or ((total := attempt.total) is None and row.saved_grade is None):
+            continue  # Without a draft, it stays in the queue of work to grade.
+        history = attempt.history
+        review = encode_review(results.key, history.row.attempt, history.number, attempt.responses)
+        digest = hashlib.sha256(review).digest()
+        if digest != digests.get(row.student) or not _has_total(row, total):
+            batch[row.student] = _NewScore(row.submission, total, review, digest)
+            size += len(review)
+    return batch

@@ -4,6 +4,7 @@ import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from typing import Final
 
 from lms_desktop.assessment.prompts import ItemPrompt
@@ -11,7 +12,12 @@ from lms_desktop.client.errors import CannotDecryptError, ClientError, NodeReque
 from lms_desktop.client.quizzes.autosaves import SignedAnswers, distinct_saves, read_autosaves
 from lms_desktop.client.quizzes.proctoring import GRACE_MS, load_taught_attempts
 from lms_desktop.client.quizzes.publishing import QuizPaper
-from lms_desktop.client.quizzes.submitting import list_queued_attempts, read_submitted_answers, submit_answers
+from lms_desktop.client.quizzes.submitting import (
+    list_queued_attempts,
+    match_autosaves,
+    read_submitted_answers,
+    submit_answers,
+)
 from lms_desktop.client.quizzes.timing import cluster_time, load_extra_time
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import OutboxItem
@@ -86,6 +92,7 @@ async def load_attempt_histories(
     submissions = defaultdict(list)
     for submission in await session.query(list_assignment_submissions, quiz.assignment):
         submissions[submission.attempt].append(submission)
+    matched = await match_autosaves(session, list(chain(*submissions.values())), saves)
     histories: list[AttemptHistory] = []
 
     async def load(row: AttemptRow) -> AttemptHistory:
@@ -102,7 +109,7 @@ async def load_attempt_histories(
             submissions[row.attempt], key=lambda other: other.submission != row.submission
         ):
             try:
-                save = await read_submitted_answers(session, submission)
+                save = matched.get(submission.submission) or await read_submitted_answers(session, submission)
             except (CannotDecryptError, NodeRequestError) as failure:
                 error = failure if submission.submission == row.submission else error
                 continue

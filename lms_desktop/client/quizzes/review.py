@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Annotated, Final
 
 from msgspec import Meta
+from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseMark, ResponseResult, ScoredResponse, score_response
 from lms_desktop.assessment.prompts import Response
@@ -14,16 +15,17 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import hash_mismatch_error
 from lms_desktop.client.quizzes.publishing import load_student_paper
 from lms_desktop.client.quizzes.submitting import read_submitted_answers
-from lms_desktop.client.records import load_record, read_blob
+from lms_desktop.client.records import load_record, read_blob, upload_blob
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.quizzes.quiz_records import QuizReview
+from lms_desktop.school.quizzes.quiz_records import MAX_INLINE_REVIEW_BYTES, QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizRow, list_attempts
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.trust.item_encryption import pad, unpad
 from lms_desktop.wire import Count, InvalidDataError, Record, decode, encode
 
 _SCORE_BYTES: Final = 64
+_HEADER_BYTES: Final = 128
 
 
 class _ReviewContent(Record):
@@ -43,13 +45,21 @@ class ReviewedAttempt:
 
 def encode_review(key: QuizKey, attempt: int, number: int, responses: Sequence[ScoredResponse]) -> bytes:
     """Return the plaintext of a `QuizReview`, padded so that its size hides which feedback applies."""
-    results, size = [], _SCORE_BYTES
+    results, size = [], _HEADER_BYTES
     for scored in responses:
         result, prompt = scored.result, scored.prompt
         results.append((scored.response, result if key.settings.show_answers else result.without_answers()))
-        size += len(encode((key.items[prompt.item], scored.response, result.comment))) + _SCORE_BYTES
+        item = replace(key.items[prompt.item], text="", name="", category="")
+        size += len(encode((item, scored.response, result.comment))) + _SCORE_BYTES
         size -= sum(len(image.data) for image in prompt.images)
     return pad(encode(_ReviewContent(attempt, number, tuple(results))), size)
+
+
+async def review_record(session: Session, review: bytes, digest: bytes) -> QuizReview:
+    """Wrap the result of `encode_review`, uploading it if it is too large for the log."""
+    if len(review) <= MAX_INLINE_REVIEW_BYTES:
+        return QuizReview(digest, unpad(review), padded_size=len(review) - 1)
+    return QuizReview(digest, blob=await upload_blob(session, review))
 
 
 async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
@@ -71,9 +81,10 @@ async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
             _("Your results are not available yet."),
             hint=_("They appear when your instructor releases them."),
         )
-    paper, data = await load_student_paper(session, quiz), await read_blob(session, record.content.blob)
+    paper, stored = await load_student_paper(session, quiz), record.content
     try:
-        content = await asyncio.to_thread(lambda: decode(_ReviewContent, unpad(data), limit=MAX_QUIZ_BYTES))
+        data = unpad(await read_blob(session, stored.blob)) if stored.blob else stored.inline
+        content = await asyncio.to_thread(lambda: decode(_ReviewContent, data, limit=MAX_QUIZ_BYTES))
     except InvalidDataError as error:
         raise hash_mismatch_error() from error
     results = {response.item: (response, result) for response, result in content.results}

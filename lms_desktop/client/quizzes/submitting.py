@@ -6,7 +6,7 @@ carry the student's signature. Copies of the uploaded files follow.
 
 import contextlib
 import hashlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -34,7 +34,7 @@ from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.item_encryption import encrypted_size
 from lms_desktop.trust.latest_value import LatestValue
 from lms_desktop.trust.primitives import KEY_BYTES
-from lms_desktop.trust.receipts import MAX_FILES
+from lms_desktop.trust.receipts import MAX_FILES, file_commitment
 from lms_desktop.wire import InvalidDataError, Record, WireError, decode, encode
 
 ANSWERS_FILE: Final = "answers.quiz"
@@ -145,6 +145,28 @@ async def list_queued_attempts(session: Session) -> set[int]:
         if item.kind == Submission.KIND and (raw := await session.link.call(GetEnvelope(*item.key))):
             attempts.add(decode(Submission, Envelope.parse(raw).body).attempt)
     return {attempt for attempt in attempts if attempt is not None}
+
+
+async def match_autosaves(
+    session: Session, submissions: Sequence[SubmissionRow], saves: Mapping[int, Sequence[SignedAnswers]]
+) -> dict[int, SignedAnswers]:
+    """Return, by submission ID, the answers that staff need not fetch because an autosave has their hash.
+
+    Args:
+        saves: From `read_autosaves`, which has verified them.
+    """
+    rows, matched = [row for row in submissions if saves.get(row.attempt or 0)], {}
+    contents = await session.decryptor.decrypt_all_as_staff(rows, SubmissionContent)
+    for row, details in zip(rows, contents, strict=True):
+        if (
+            isinstance(details, SubmissionContent)
+            and details.files
+            and file_commitment(details.nonce, details.files) == row.file_commitment
+        ):
+            for save in saves[row.attempt or 0]:
+                if hashlib.sha256(save.key + save.value.raw).digest() == details.files[0].sha256:
+                    matched[row.submission] = SignedAnswers(save.value, save.key, save.answers)
+    return matched
 
 
 async def read_submitted_answers(session: Session, submission: SubmissionRow) -> SignedAnswers:

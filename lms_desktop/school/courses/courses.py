@@ -754,6 +754,16 @@ def get_staff_key(db: Database, course: int, student: int) -> list[StaffKeyRow]:
 
 
 @query
+def list_staff_keys(
+    db: Database,
+    course: int,
+    students: Annotated[tuple[int, ...], length_range(0, limits.MAX_STUDENTS_PER_COMMAND)],
+) -> list[StaffKeyRow]:
+    """Return `get_staff_key` for each student, in order."""
+    return [row for student in students for row in get_staff_key(db, course, student)]
+
+
+@query
 def list_key_generations(db: Database, owner: int) -> list[KeyGenerationRow]:
     """Return the key generations of the course or group `owner`, newest first."""
     sql = "SELECT * FROM school_key_generations WHERE owner = ? ORDER BY generation DESC"

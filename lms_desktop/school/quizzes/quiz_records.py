@@ -13,6 +13,7 @@ from lms_desktop.wire import Count
 
 MAX_EXTRA_PERCENT: Final = 300
 MAX_CHECKPOINT_BYTES: Final = 52_000
+MAX_INLINE_REVIEW_BYTES: Final = 24_000
 
 
 class QuizAnswerKey(RecordContent):
@@ -106,7 +107,7 @@ class QuizMark(RecordContent):
 
 
 class QuizReview(RecordContent):
-    """The results of a student's counted attempt, question by question. `digest` is their hash."""
+    """The results of a student's counted attempt, inline or, if large, in `blob`. `digest` is their hash."""
 
     TYPE = "quiz-review"
     POLICY = RecordPolicy(
@@ -120,5 +121,12 @@ class QuizReview(RecordContent):
         audited=False,
     )
 
-    blob: RecordBlob
     digest: Hash
+    inline: Annotated[bytes, Meta(max_length=MAX_INLINE_REVIEW_BYTES)] = b""
+    blob: RecordBlob | None = None
+    padded_size: Annotated[int, Meta(ge=0, le=MAX_INLINE_REVIEW_BYTES)] = 0
+
+    @property
+    def padding_size(self) -> int:
+        """A size that does not depend on which answers were correct."""
+        return max(self.padded_size, super().padding_size)

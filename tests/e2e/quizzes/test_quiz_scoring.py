@@ -4,9 +4,12 @@ import asyncio
 from unittest.mock import AsyncMock
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
+from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.audit import erasure
+from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.grading import quiz_scoring
 from lms_desktop.client.grading.grades import preview_release, release_grades
@@ -15,14 +18,16 @@ from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import collecting
 from lms_desktop.client.quizzes.attempt import start_attempt
+from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.records import load_records
 from lms_desktop.client.recovery import changes, restorer
 from lms_desktop.client.session import Session
+from lms_desktop.protocol.local import MAX_BATCH_COMMANDS
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import list_accounts
 from lms_desktop.school.quizzes.quiz_records import QuizMark, QuizReview
-from lms_desktop.school.quizzes.quizzes import QuizRow
+from lms_desktop.school.quizzes.quizzes import QuizItemWithdraw, QuizRow
 from tests.e2e.lab import Classroom
 from tests.support.exams import open_exam, write_essay
 from tests.support.orphans import abandoned_history, session_at
@@ -116,5 +121,39 @@ def test_a_rejected_fork_does_not_stop_scoring(classroom: Classroom, monkeypatch
         monkeypatch.setattr(collecting, "submit_answers", submit)
         assert await (await grade_and_release(classroom, quiz)).score(reread=True)
         assert submit.await_count == 1
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize("length", [3_000, 30_000])
+def test_reviews_of_any_size_are_released_and_hide_the_score(classroom: Classroom, length: int) -> None:
+    async def run() -> None:
+        staff, key = classroom.instructor, sample_quiz("short_answer")
+        key = key.corrected(0, replace(key.items[0], correct_feedback="!" * length))
+        quiz = await open_exam(staff, classroom.course, key=key)
+        for student, city in zip(classroom.students, ("Lisbon", "Madrid"), strict=True):
+            attempt = await start_attempt(student, quiz.assignment)
+            attempt.answer(Response(0, (city,)))
+            await student.wait_for_outcome(await attempt.submit(), "")
+        assert await QuizScorer(staff, quiz.assignment).score()
+        records = await load_records(staff, QuizReview, course=quiz.course)
+        assert len({len(record.row.ciphertext) for record in records}) == 1
+        assert {record.content.blob is None for record in records} == {length == 3_000}
+        await release_grades(staff, preview=await preview_release(staff, assignment=quiz.assignment))
+        await eventually(lambda: load_records(classroom.students[0], QuizReview, course=quiz.course))
+        assert [(await reviewed(student, quiz))[0] for student in classroom.students] == [200, 0]
+
+    asyncio.run(run())
+
+
+def test_a_batch_commits_in_order_around_a_rejected_command(classroom: Classroom) -> None:
+    async def run() -> None:
+        staff, count = classroom.instructor, MAX_BATCH_COMMANDS + 2
+        quiz = await open_exam(staff, classroom.course, key=sample_quiz("essay"))
+        commands = [QuizItemWithdraw(quiz.assignment, 0, number == count - 1) for number in range(count)]
+        commands[7] = QuizItemWithdraw(classroom.assignment, 0, True)
+        batch = await send_all(staff, [BatchWrite(command, "", str(n)) for n, command in enumerate(commands)])
+        assert (batch.accepted_count, [name for name, _reason in batch.rejected]) == (count - 1, ["7"])
+        assert (await load_quiz(staff, quiz.assignment)).withdrawn == (0,)
 
     asyncio.run(run())

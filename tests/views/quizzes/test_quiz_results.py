@@ -241,6 +241,7 @@ def test_release_warns_about_answers_that_cannot_be_rescored(
     omar.wait_until(lambda: mias_row(omar).grading.saved_grade)
     unreachable = AsyncMock(side_effect=NodeRequestError("unavailable", "No computer has it."))
     monkeypatch.setattr(collecting, "read_submitted_answers", unreachable)
+    monkeypatch.setattr(collecting, "read_autosaves", AsyncMock(return_value={}))
     omar.press("monitor.release")
     omar.wait_for_text("their grades may be out of date")
 
