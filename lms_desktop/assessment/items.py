@@ -19,6 +19,7 @@ from lms_desktop.assessment.prompts import (
     Response,
 )
 from lms_desktop.assessment.text import item_plain_text
+from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, Credit, InvalidItemError
 from lms_desktop.assessment.types.blanks import BLANK_MARKER, FillInBlanks
 from lms_desktop.assessment.types.essay import Essay
@@ -40,6 +41,7 @@ AnyBody = (
     | MultipleChoice
     | TrueFalse
     | Numeric
+    | Algebraic
     | ShortAnswer
     | FillInBlanks
     | Matching

@@ -1,13 +1,18 @@
-"""Reads typed numbers exactly: `1,5`, `1 500`, `3/2`, `1 1/2`, `3e8`, `3x10^8` and `9.81 m/s²`."""
+"""Reads typed numbers exactly: `1,5`, `1 500`, `3/2`, `1 1/2`, `1½`, `3e8`, `3x10^8` and `g = 9.81 m/s²`."""
 
 import re
+import unicodedata
 from decimal import Context, Decimal
 from fractions import Fraction
 from typing import Final, NamedTuple
 
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
+from lms_desktop.assessment.units import is_unit
 
-_SUPERSCRIPTS: Final = str.maketrans("⁰¹²³⁴⁵⁶⁷⁸⁹⁻⁺", "0123456789-+")
+SUPERSCRIPTS: Final = str.maketrans("⁰¹²³⁴⁵⁶⁷⁸⁹⁻⁺", "0123456789-+")
+VULGAR_FRACTION: Final = "[¼-¾⅐-⅞]"
+LEADING_NAME: Final = re.compile(r"\A(?P<name>[A-Za-zÀ-ω][A-Za-zÀ-ω0-9₀-₉_']*)?(?:\(\w+\))? ?[=≈] ?")
+"""The start of `v = 1.5` or `f(x) = 2x`."""
 _SIGNS: Final = str.maketrans("−–⁄’", "--/'")
 _DECIMAL: Final = r"(?:\d{1,3}(?:[ ']\d{3})+(?:[.,]\d+)?|[.,]?\d[\d.,]*)"
 _POWER: Final = r"10 ?(?:\^|\*\*) ?"
@@ -26,20 +31,24 @@ class Quantity(NamedTuple):
 
 def normalise_unit(unit: str) -> str:
     """Return the form in which units are compared. Case matters: mW is not MW."""
-    return re.sub(r"[\s*·^]", "", unit.translate(_SUPERSCRIPTS).translate(_SIGNS)).replace("µ", "μ")
+    return re.sub(r"[\s*·^]", "", unit.translate(SUPERSCRIPTS).translate(_SIGNS)).replace("µ", "μ")
 
 
-def parse_quantity(text: str, *, decimal_comma: bool = False) -> Quantity | None:
+def parse_quantity(text: str, *, decimal_comma: bool = False, any_unit: bool = False) -> Quantity | None:
     """Read a number with an optional unit, or return None.
 
     Args:
         text: What was typed. Either a point or a comma may be the decimal separator.
         decimal_comma: Read the ambiguous "1,500" as 1.5 instead of 1500.
+        any_unit: Also accept a unit that may change the value, as in "4π". The caller must check it.
     """
-    text = " ".join(text.translate(_SIGNS).split())
-    text = re.sub("(?<=10)[⁰¹²³⁴-⁹⁻⁺]+", lambda power: "^" + power[0].translate(_SUPERSCRIPTS), text)
-    text = re.sub(r"^([$€£¥]) ?(.*)", r"\2 \1", text)
+    text = re.sub(VULGAR_FRACTION, lambda part: f" {unicodedata.normalize('NFKC', part[0])} ", text)
+    text = LEADING_NAME.sub("", " ".join(text.translate(_SIGNS).split()))
+    text = re.sub("(?<=10)[⁰¹²³⁴-⁹⁻⁺]+", lambda power: "^" + power[0].translate(SUPERSCRIPTS), text)
+    text = re.sub(r"^([$€£¥]) ?(.*)(?<![\d ][mB])$", r"\2 \1", text)  # $5m is five million
     if len(text) > MAX_ANSWER_LENGTH or (match := _NUMBER.fullmatch(text)) is None:
+        return None
+    if match["unit"] and not (any_unit or is_unit(match["unit"])):
         return None
     try:
         value = _decimal(match["top"] or match["mantissa"] or match["plain"] or "1", decimal_comma)

@@ -1,6 +1,6 @@
 """What a student sees and sends. No record here has a field for an answer key or for feedback."""
 
-from typing import Annotated, Final
+from typing import Annotated, Final, Literal
 
 from msgspec import Meta
 
@@ -21,6 +21,7 @@ Markdown = Annotated[str, Meta(max_length=MAX_TEXT_LENGTH)]
 Line = Annotated[str, Meta(max_length=1_000)]
 ItemPoints = Annotated[int, Meta(ge=0, le=MAX_ITEM_POINTS)]
 """Hundredths of a point."""
+AlgebraicForm = Literal["any", "expanded", "collected", "factorised"]
 
 
 class ItemImage(Record):
@@ -40,6 +41,8 @@ class AnswerField(Record):
         shuffle: Each attempt shows the options in its own order.
         has_unit: A unit may follow the number.
         order: Option IDs in the order of one attempt, or empty for the stored order.
+        variables: Those that an expression may use.
+        form: How an expression must be written.
     """
 
     kind: Line
@@ -48,6 +51,8 @@ class AnswerField(Record):
     shuffle: bool = False
     has_unit: bool = False
     order: Annotated[tuple[Count, ...], PARTS] = ()
+    variables: Annotated[tuple[Line, ...], Meta(max_length=500)] = ()
+    form: AlgebraicForm = "any"
 
     @property
     def displayed_options(self) -> list[tuple[int, str]]:

@@ -136,7 +136,7 @@ class QuizKey(Record):
         """
         item.validate()
         before, after = (
-            [(field.kind, field.label, field.options) for field in version.body.fields()]
+            [(field.kind, field.label, field.options, field.variables) for field in version.body.fields()]
             for version in (self.items[index], item)
         )
         if before != after:

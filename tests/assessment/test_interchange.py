@@ -213,8 +213,8 @@ def test_a_canvas_course_export_gives_each_question_once() -> None:
     assert [result.item and result.item.text for result in read_questions(buffer.getvalue())] == ["Full"]
 
 
-def test_export_and_import_preserve_every_type() -> None:
-    items = [replace(item, points=item.points * 2) for item in ITEMS.values()]
+def test_export_and_import_preserve_every_type_that_moodle_has() -> None:
+    items = [replace(item, points=item.points * 2) for kind, item in ITEMS.items() if kind != "algebraic"]
     items += [
         result.item for result in read_questions((EXPORTS / "rexams_moodle.xml").read_bytes()) if result.item
     ]
@@ -225,6 +225,12 @@ def test_export_and_import_preserve_every_type() -> None:
     assert report == []
     for item, result in zip(items, read_questions(data), strict=True):
         assert result.item == item
+
+
+def test_an_algebraic_question_is_exported_as_a_short_answer() -> None:
+    data, (entry,) = write_moodle_xml([ITEMS["algebraic"]])
+    assert "only the listed answers" in entry.notes[0]
+    assert percent(only(data.decode()), "(x+1)(x+2)") == 100
 
 
 def test_export_reports_what_moodle_will_score_differently() -> None:

@@ -2,6 +2,7 @@
 
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import FixedQuestion, QuizKey, QuizPlan, QuizSettings, build_quiz
+from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.essay import Essay
@@ -49,6 +50,7 @@ ITEMS = {
         ),
         ("Why are there seasons?", Essay("SECRET tilt")),
         ("Upload your drawing.", FileUpload("SECRET labels")),
+        ("Factorise x² + 3x + 2.", Algebraic(answers(**{"(x+1)(x+2)": 100}), "x", "factorised")),
         ("Check your answers.", TextOnly()),
     )
 }

@@ -14,6 +14,7 @@ from lms_desktop.assessment.interchange.xml_tree import Element
 from lms_desktop.assessment.items import QuizItem, used_images
 from lms_desktop.assessment.numbers import format_number
 from lms_desktop.assessment.text import item_html, needs_rich_text
+from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import (
     FULL_CREDIT,
     STANDARD_CREDITS,
@@ -140,6 +141,11 @@ class _MoodleWriter:
                 for answer in body.answers:
                     self._answer(_pattern(body, answer), answer.credit, answer.feedback)
                 return "shortanswer"
+            case Algebraic():
+                self.notes.append(
+                    _("Moodle will accept only the listed answers, not equivalent expressions.")
+                )
+                return self._body(ShortAnswer(body.answers, case_sensitive=True))
             case Numeric():
                 self._numeric(body)
                 return "numerical"

@@ -21,7 +21,7 @@ from lms_desktop.assessment.interchange.qti_scoring import (
 )
 from lms_desktop.assessment.interchange.xml_tree import Element, child_text, inner_html, require_well_formed
 from lms_desktop.assessment.items import AnyBody, QuizItem
-from lms_desktop.assessment.numbers import parse_quantity
+from lms_desktop.assessment.numbers import LEADING_NAME, parse_quantity
 from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.blanks import blank_marker
 from lms_desktop.assessment.types.essay import Essay
@@ -312,7 +312,7 @@ def _canvas_score(part: Interaction, selection: Selection) -> Fraction:
 
 def _is_number(text: str) -> bool:
     quantity = parse_quantity(text)
-    return quantity is not None and not quantity.unit
+    return quantity is not None and not quantity.unit and not LEADING_NAME.match(text)
 
 
 def _range(test: Element) -> NumericAnswer:

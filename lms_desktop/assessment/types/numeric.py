@@ -1,4 +1,4 @@
-"""Type a number, possibly with a unit. The first answer in range counts. Arithmetic is exact."""
+"""Type a number, possibly with a unit. The first answer in range counts."""
 
 from fractions import Fraction
 from functools import lru_cache
@@ -23,10 +23,13 @@ from lms_desktop.assessment.types.base import (
     credit_fraction,
     require_correct_answer,
 )
+from lms_desktop.assessment.units import is_unit
 from lms_desktop.i18n import N_, _
 from lms_desktop.wire import Record
 
 ANY_NUMBER: Final = "*"
+_FLOAT_NOISE: Final = Fraction(1, 10**14)
+"""The relative error that Moodle allows, because generated keys look like 0.30000000000000004."""
 
 
 class NumericAnswer(Record):
@@ -42,9 +45,12 @@ class NumericAnswer(Record):
     def accepts(self, number: Fraction) -> bool:
         if self.value == ANY_NUMBER:
             return True
-        error, tolerance = number - exact_number(self.value), abs(exact_number(self.tolerance))
-        is_excluded = self.excludes_lower if error < 0 else self.excludes_upper
-        return abs(error) < tolerance or (abs(error) == tolerance and not is_excluded)
+        value, tolerance = exact_number(self.value), abs(exact_number(self.tolerance))
+        excess = abs(number - value) - tolerance
+        is_whole = "." not in self.value and excess.denominator == 1
+        if abs(excess) > (0 if is_whole else _FLOAT_NOISE * max(abs(value), tolerance)):
+            return excess < 0
+        return not (self.excludes_lower if number < value else self.excludes_upper)
 
 
 class NumericUnit(Record):
@@ -79,12 +85,15 @@ class Numeric(ItemBody, tag="numeric"):
             raise InvalidItemError(_("Each unit needs a name and a multiplier above zero"))
 
     def evaluate(self, response: Response) -> Evaluation:
-        if (quantity := parse_quantity(response.value(), decimal_comma=response.decimal_comma)) is None:
+        quantity = parse_quantity(response.value(), decimal_comma=response.decimal_comma, any_unit=True)
+        if quantity is None:
             return Evaluation(Fraction(0))
         multipliers = {normalise_unit(unit.name): unit.multiplier for unit in self.units}
         number, share = quantity.value, Fraction(1)
         if multiplier := multipliers.get(normalise_unit(quantity.unit)):
             number /= exact_number(multiplier)
+        elif quantity.unit and not is_unit(quantity.unit):
+            return Evaluation(Fraction(0))
         elif self.units and self.unit_penalty:
             share -= credit_fraction(self.unit_penalty)
         elif self.units and quantity.unit:

@@ -20,7 +20,9 @@ from lms_desktop.assessment.types.base import (
 )
 from lms_desktop.i18n import N_, _
 
-_QUOTES: Final = str.maketrans("‘’“”", "''\"\"")
+_TYPOGRAPHY: Final = str.maketrans("‘’“”−", "''\"\"-")
+_OPERATOR: Final = r"[-+*/^=<>≤≥≠≈±×÷·→%&|:()]|!="
+_OPERATOR_SPACE: Final = re.compile(rf" ?({_OPERATOR}) ?")
 
 
 class ShortAnswer(ItemBody, tag="short_answer"):
@@ -43,15 +45,23 @@ class ShortAnswer(ItemBody, tag="short_answer"):
     def evaluate(self, response: Response) -> Evaluation:
         typed = self._normalise(response.value())
         for answer in self.answers if typed else ():
-            if _matches(self._literals(self._normalise(answer.text)), typed):
+            if self._accepts(self._normalise(answer.text), typed):
                 return Evaluation(credit_fraction(answer.credit), (answer.feedback,))
         return Evaluation(Fraction(0))
 
     def solution(self) -> tuple[str, ...]:
         return ("*".join(self._literals(max(self.answers, key=lambda answer: answer.credit).text)),)
 
+    def _accepts(self, pattern: str, typed: str) -> bool:
+        literals = self._literals(pattern)
+        if _tighten("*".join(literals)) == _tighten(typed):  # An imported `2 * x` has a wildcard.
+            return True
+        return len(literals) > 1 and (
+            _matches(literals, typed) or _matches(list(map(_tighten, literals)), _tighten(typed))
+        )
+
     def _normalise(self, text: str) -> str:
-        text = " ".join(unicodedata.normalize("NFC", text).translate(_QUOTES).split())
+        text = " ".join(unicodedata.normalize("NFC", text).translate(_TYPOGRAPHY).split())
         return text if self.case_sensitive else text.lower()
 
     def _literals(self, pattern: str) -> list[str]:
@@ -60,10 +70,12 @@ class ShortAnswer(ItemBody, tag="short_answer"):
         return [part.replace(r"\*", "*") for part in re.split(r"(?<!\\)\*", pattern)]
 
 
+def _tighten(text: str) -> str:
+    return "".join(_OPERATOR_SPACE.split(text))
+
+
 def _matches(literals: list[str], typed: str) -> bool:
     """Match literals separated by wildcards, without a regular expression's backtracking."""
-    if len(literals) == 1:
-        return typed == literals[0]
     first, *middle, last = literals
     position = len(first)
     for literal in middle:

@@ -11,6 +11,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from lms_desktop.assessment.prompts import ItemPrompt, Response
+from lms_desktop.assessment.readings import is_unreadable
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.overrides import get_own_permit
 from lms_desktop.client.encryption import encrypt_item
@@ -214,6 +215,16 @@ class QuizAttempt:
             if prompt.item in responses
             and len(prompt.fields) > 1
             and not all(responses[prompt.item].value(field).strip() for field in range(len(prompt.fields)))
+        }
+
+    @property
+    def unreadable(self) -> set[int]:
+        """The questions with a number or an expression that cannot be read, by `ItemPrompt.item`."""
+        responses = self.responses
+        return {
+            prompt.item
+            for prompt in self.questions
+            if prompt.item in responses and is_unreadable(prompt, responses[prompt.item])
         }
 
     def answer(self, response: Response) -> None:

@@ -156,6 +156,19 @@ def test_partly_answered_question_is_pointed_out(mia: Actor) -> None:
     mia.wait_for_text("1 question is partly answered")
 
 
+@pytest.mark.parametrize(
+    ("kind", "typed", "reading"), [("numeric", "v = 1½ m", "1.5, unit m"), ("algebraic", "2x^2", "2·x²")]
+)
+def test_unreadable_answer_is_pointed_out(mia: Actor, kind: str, typed: str, reading: str) -> None:
+    begin(mia, first=kind)
+    mia.find(answer_field(mia)).setText(typed)
+    mia.wait_for_text(f"Read as {reading}")
+    mia.type(answer_field(mia), "12 or 13")
+    assert mia.find("attempt.question.0").accessibleName() == "Question 1 of 2, cannot be read"
+    mia.press("attempt.submit")
+    mia.wait_for_text("Your answer to question 1 cannot be read")
+
+
 def test_full_store_is_shown_and_the_attempt_can_still_be_submitted(mia: Actor) -> None:
     async def fill(session: Session) -> None:
         for size in (700_000, 50_000, 5_000):

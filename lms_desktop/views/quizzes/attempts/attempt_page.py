@@ -368,6 +368,15 @@ class AttemptView(QStackedWidget):
             (flagged, ngettext("{n} question is flagged.", "{n} questions are flagged.", flagged)),
         )
         warnings = [text.format(n=count) for count, text in counts if count]
+        if unreadable := self.attempt.unreadable:
+            questions = (prompt for prompt in self.attempt.prompts if prompt.fields)
+            numbers = [str(number) for number, prompt in enumerate(questions, 1) if prompt.item in unreadable]
+            text = ngettext(
+                "Your answer to question {numbers} cannot be read, so it may earn no points.",
+                "Your answers to questions {numbers} cannot be read, so they may earn no points.",
+                len(numbers),
+            )
+            warnings.insert(0, text.format(numbers=", ".join(numbers)))
         message = " ".join([*warnings, _("You cannot change your answers after you submit.")])
         prompt = ConfirmPrompt(_("Submit the quiz?"), message, _("&Submit"))
         confirm(self, "submit_attempt", prompt, self._context.messages, self._submit_attempt)

@@ -47,7 +47,8 @@ class QuestionOverview(Card):
     def refresh(self) -> None:
         """Update the buttons whose state has changed."""
         attempt, partly = self._attempt, self._attempt.partly_answered
-        complete = attempt.responses.keys() - partly
+        unreadable = attempt.unreadable
+        complete = attempt.responses.keys() - partly - unreadable
         self._progress.setText(
             _("{answered} of {total} answered").format(
                 answered=attempt.answered_count, total=len(attempt.questions)
@@ -56,6 +57,7 @@ class QuestionOverview(Card):
         for position, (prompt, target) in enumerate(zip(attempt.prompts, self._buttons, strict=True)):
             marks = (
                 (prompt.item in attempt.quiz.withdrawn, "minus", "muted", _("withdrawn")),
+                (prompt.item in unreadable, "alert", "danger", _("cannot be read")),
                 (prompt.item in attempt.flagged, "flag", "warning", _("flagged")),
                 (prompt.item in partly, "edit", "warning", _("partly answered")),
                 (prompt.item in complete, "check", "accent", _("answered")),

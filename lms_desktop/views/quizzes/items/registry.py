@@ -4,6 +4,7 @@ from typing import NamedTuple
 
 from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget
 from lms_desktop.views.quizzes.items.body_editor import BodyEditor
+from lms_desktop.views.quizzes.items.types.algebraic import AlgebraicEditor, AlgebraicWidget
 from lms_desktop.views.quizzes.items.types.blanks import BlanksEditor, BlanksWidget
 from lms_desktop.views.quizzes.items.types.choice import (
     ChoiceWidget,
@@ -28,6 +29,7 @@ TYPE_WIDGETS = {
     "multiple_choice": TypeWidgets(ChoiceWidget, MultipleChoiceEditor),
     "true_false": TypeWidgets(ChoiceWidget, TrueFalseEditor),
     "numeric": TypeWidgets(NumericWidget, NumericEditor),
+    "algebraic": TypeWidgets(AlgebraicWidget, AlgebraicEditor),
     "short_answer": TypeWidgets(ShortAnswerWidget, ShortAnswerEditor),
     "blanks": TypeWidgets(BlanksWidget, BlanksEditor),
     "matching": TypeWidgets(MatchingWidget, MatchingEditor),

@@ -1,12 +1,11 @@
 """Numeric answers, with a line that shows how the input was read."""
 
-import re
 from contextlib import suppress
 
 from PySide6.QtWidgets import QLabel
 
-from lms_desktop.assessment.numbers import format_number, parse_quantity
-from lms_desktop.assessment.prompts import AnswerField
+from lms_desktop.assessment.numbers import format_number
+from lms_desktop.assessment.readings import read_input
 from lms_desktop.assessment.types.base import InvalidItemError
 from lms_desktop.assessment.types.numeric import NumericAnswer, NumericUnit, exact_number
 from lms_desktop.i18n import _, decimal_separator
@@ -19,34 +18,18 @@ from lms_desktop.views.quizzes.items.body_editor import (
     credit_columns,
 )
 from lms_desktop.views.quizzes.items.types.short_answer import ShortAnswerWidget
-from lms_desktop.views.widgets.common import label
-
-
-def describe_number(text: str, field: AnswerField, decimal_comma: bool) -> str:
-    """Say how scoring will read `text`."""
-    if not text.strip():
-        return _("Enter a number and its unit.") if field.has_unit else _("Enter a number.")
-    if (quantity := parse_quantity(text, decimal_comma=decimal_comma)) is None:
-        return _("This is not a number. Write it like 1.5, 3/2 or 3x10^8.")
-    number = format_number(quantity.value, 15).replace(".", decimal_separator())
-    number = re.sub(r"e\+?", " × 10^", number)
-    if field.has_unit:
-        template = (
-            _("Read as {number}, unit {unit}") if quantity.unit else _("Read as {number}, with no unit")
-        )
-    else:
-        template = _("Read as {number}; “{unit}” is ignored") if quantity.unit else _("Read as {number}")
-    return template.format(number=number, unit=quantity.unit)
+from lms_desktop.views.widgets.common import label, restyle
 
 
 def reading_label(owner: AnswerWidget, index: int, caption: str = "") -> QLabel:
-    """Create a label that follows the owner's numeric input at `index`."""
+    """Create a label that follows the owner's number or expression at `index`."""
     reading, edit = label("", "muted", wrap=True), owner.inputs[index]
     reading.setObjectName(f"{edit.objectName()}.reading")
 
     def update() -> None:
-        text = describe_number(edit.value(), owner.prompt.fields[index], owner.decimal_comma)
+        text, is_unreadable = read_input(edit.value(), owner.prompt.fields[index], owner.decimal_comma)
         reading.setText(f"{caption}: {text}" if caption else text)
+        restyle(reading, tone="danger" if is_unreadable else "")
         edit.setAccessibleDescription(text)
 
     edit.changed.connect(update)

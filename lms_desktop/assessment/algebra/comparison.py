@@ -1,0 +1,100 @@
+"""Whether two expressions are equivalent, and whether one is expanded or factorised.
+
+Equivalence is tested at pseudo-random points (Schwartz, 1980), so nothing is ever multiplied out. The points
+are fixed, so that every computer gives the same score.
+"""
+
+from collections.abc import Iterator
+from decimal import Decimal, localcontext
+from functools import lru_cache
+from math import gcd
+from typing import Final
+
+from lms_desktop.assessment.algebra.expressions import ARITHMETIC, Expression, value_at
+from lms_desktop.assessment.shuffling import derive_seed
+
+_POINTS: Final = 60
+_MIN_DEFINED_POINTS: Final = 4
+_SCALES: Final = (1, 3, 10, 100, 1_000)
+_RELATIVE_ERROR: Final = Decimal("1e-50")
+_ABSOLUTE_ERROR: Final = Decimal("1e-75")
+
+
+def _coordinate(name: str, index: int) -> Decimal:
+    """Every third point is positive throughout, so that roots of several variables are defined somewhere."""
+    bits = int.from_bytes(derive_seed(b"", name, index)[:6])
+    sign = -1 if index % 3 and bits % 2 else 1
+    return Decimal(sign * bits * _SCALES[index % len(_SCALES)]) / 2**48
+
+
+def _are_close(first: Decimal, second: Decimal) -> bool:
+    with localcontext(ARITHMETIC, traps=[]):
+        return abs(first - second) <= _RELATIVE_ERROR * abs(first) + _ABSOLUTE_ERROR
+
+
+@lru_cache(maxsize=4_096)
+def are_equivalent(first: Expression, second: Expression) -> bool:
+    """Return whether they agree wherever both have a real value. So `x²/x` is `x`, but `sqrt(x²)` is not."""
+    names, agreed = first.variables | second.variables, 0
+    for index in range(_POINTS):
+        point = {name: _coordinate(name, index) for name in names}
+        left, right = value_at(first, point), value_at(second, point)
+        if left is not None and right is not None:
+            if not _are_close(left, right):
+                return False
+            agreed += 1
+    return agreed >= _MIN_DEFINED_POINTS
+
+
+def terms(expression: Expression) -> tuple[Expression, ...]:
+    """Return the operands of a sum, or else the expression alone."""
+    return expression.operands if expression.kind == "sum" else (expression,)
+
+
+def _factors(expression: Expression, *through: str) -> Iterator[Expression]:
+    """Yield the factors without their signs, also looking into nodes of the kinds in `through`."""
+    if expression.kind in ("product", "negative", *through):
+        for operand in expression.operands[: 1 if expression.kind == "power" else None]:
+            yield from _factors(operand, *through)
+    else:
+        yield expression
+
+
+def is_expanded(expression: Expression) -> bool:
+    """Return whether no brackets are left to multiply out, except in divisors and functions' arguments."""
+    for term in terms(expression):
+        for factor in _factors(term):
+            is_whole_power = factor.kind == "power" and factor.operands[1].text.isdecimal()
+            base = factor.operands[0] if is_whole_power else factor
+            if base.kind == "sum" or (base.variables and base.kind in ("product", "negative")):
+                return False
+            if is_whole_power and not is_expanded(base):
+                return False
+    return True
+
+
+def is_factorised(expression: Expression, key: Expression) -> bool:
+    """Return whether an expression that is equivalent to `key` is factorised at least as far.
+
+    Each sum among its factors must be one of the key's, up to its sign, or be linear without a common factor.
+    """
+    allowed = [factor for factor in _factors(key, "power", "inverse") if factor.kind == "sum"]
+    allowed += [Expression("negative", (factor,)) for factor in allowed]
+    return all(
+        _is_primitive_linear(factor) or any(are_equivalent(factor, other) for other in allowed)
+        for factor in _factors(expression, "power", "inverse")
+        if factor.kind == "sum"
+    )
+
+
+def _is_primitive_linear(total: Expression) -> bool:
+    coefficients: dict[frozenset[str], Decimal] = {}
+    for term in total.operands:
+        varying = [factor.kind for factor in _factors(term) if factor.variables]
+        value = value_at(term, dict.fromkeys(term.variables, Decimal(1)))
+        if varying not in ([], ["variable"]) or term.variables in coefficients or not value:
+            return False
+        coefficients[term.variables] = abs(value)
+    if all(value == value.to_integral_value() for value in coefficients.values()):
+        return gcd(*map(int, coefficients.values())) == 1
+    return any(names and value == 1 for names, value in coefficients.items())

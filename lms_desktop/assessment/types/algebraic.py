@@ -1,0 +1,97 @@
+"""Type an expression. The first equivalent answer counts, if the response has the required form."""
+
+import re
+from fractions import Fraction
+from typing import Annotated, Final
+
+from lms_desktop.assessment.algebra.comparison import are_equivalent, is_expanded, is_factorised, terms
+from lms_desktop.assessment.algebra.expressions import FUNCTIONS, Expression
+from lms_desktop.assessment.algebra.parser import UnreadableExpressionError, parse_expression
+from lms_desktop.assessment.prompts import PARTS, AlgebraicForm, AnswerField, Line, Response
+from lms_desktop.assessment.types.base import (
+    Evaluation,
+    InvalidItemError,
+    ItemBody,
+    WeightedAnswer,
+    credit_fraction,
+    require_correct_answer,
+)
+from lms_desktop.assessment.types.numeric import require_unambiguous
+from lms_desktop.i18n import N_, _
+
+_VARIABLE: Final = re.compile(r"[A-Za-zΑ-ω][A-Za-zΑ-ω0-9₀-₉_]{0,19}")
+
+
+class Algebraic(ItemBody, tag="algebraic"):
+    """`variables` are separated by commas or spaces. Students see them and `form`."""
+
+    LABEL = N_("Algebraic expression")
+
+    answers: Annotated[tuple[WeightedAnswer, ...], PARTS] = ()
+    variables: Line = "x"
+    form: AlgebraicForm = "any"
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """The variables, sorted so that their order does not hint at the answer."""
+        return tuple(sorted(set(re.findall(r"[^\s,;]+", self.variables))))
+
+    def fields(self) -> tuple[AnswerField, ...]:
+        return (AnswerField(self.kind(), variables=self.names, form=self.form),)
+
+    def validate(self, text: str) -> None:
+        require_correct_answer(answer.credit for answer in self.answers)
+        for name in self.names:
+            if name in FUNCTIONS or not _VARIABLE.fullmatch(name):
+                raise InvalidItemError(
+                    _("“{text}” cannot be a variable").format(text=name[:40]),
+                    hint=_("List names such as x, y, v0."),
+                )
+        for answer in self.answers:
+            self._validate_answer(answer)
+
+    def _validate_answer(self, answer: WeightedAnswer) -> None:
+        location = answer.text[:40]
+        try:
+            key = parse_expression(answer.text, self.names)
+        except UnreadableExpressionError as error:
+            raise InvalidItemError(error.message, location=location, hint=error.hint) from error
+        require_unambiguous(*re.findall(r"[\d.,]+", answer.text))
+        if not are_equivalent(key, key):
+            raise InvalidItemError(
+                _("The answer has too few real values to be compared"),
+                location=location,
+                hint=_("Check its divisors, roots and powers."),
+            )
+        has_form = key.kind != "sum" if self.form == "factorised" else self._has_form(key, key)
+        if answer.credit > 0 and not has_form:
+            raise InvalidItemError(
+                _("The answer is not in the required form"),
+                location=location,
+                hint=_("Rewrite it, or accept any form."),
+            )
+
+    def evaluate(self, response: Response) -> Evaluation:
+        try:
+            typed = parse_expression(response.value(), self.names, decimal_comma=response.decimal_comma)
+        except UnreadableExpressionError:
+            return Evaluation(Fraction(0))
+        for answer in self.answers:
+            key = parse_expression(answer.text, self.names)
+            if are_equivalent(key, typed) and (answer.credit <= 0 or self._has_form(typed, key)):
+                return Evaluation(credit_fraction(answer.credit), (answer.feedback,))
+        return Evaluation(Fraction(0))
+
+    def _has_form(self, typed: Expression, key: Expression) -> bool:
+        match self.form:
+            case "any":
+                return True
+            case "expanded":
+                return is_expanded(typed)
+            case "collected":
+                return is_expanded(typed) and len(terms(typed)) <= len(terms(key))
+            case "factorised":
+                return is_factorised(typed, key)
+
+    def solution(self) -> tuple[str, ...]:
+        return (max(self.answers, key=lambda answer: answer.credit).text,)
