@@ -30,7 +30,7 @@ class GradeItemRule(Record):
     """How one grade item counts.
 
     Attributes:
-        item: An assignment's stable ID, or the ID of a manual column.
+        item: An assignment's stable ID, or the slot of a manual column or quiz draft.
         category: An index into the scheme's categories, or None if the item does not count.
         extra_credit: It adds to the points earned but not to the points possible.
     """
@@ -80,9 +80,10 @@ class GradingScheme(Record):
         if any((rule.category or 0) >= len(self.categories) for rule in self.rules):
             raise ValueError("a rule refers to a category that does not exist")
 
-    def rule_for(self, item: int) -> GradeItemRule:
-        """Return an item's rule, or the default one."""
-        return next((rule for rule in self.rules if rule.item == item), GradeItemRule(item))
+    def rule_for(self, item: int, source: int = 0) -> GradeItemRule:
+        """Return an item's rule, or else that of the item `source` that it stems from, or the default."""
+        rules = (rule for number in (item, source) for rule in self.rules if rule.item == number)
+        return replace(next(rules, GradeItemRule(item)), item=item)
 
     def with_rule(self, rule: GradeItemRule) -> "GradingScheme":
         """Return the scheme with one item's rule added or replaced."""

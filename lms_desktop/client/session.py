@@ -169,6 +169,8 @@ class Session:
         """Serialises grade writes per (assignment, student), since each must reference the previous one."""
         self.last_overrides: dict[tuple[int, int], tuple[int, Any]] = {}
         """(ID, content) of this session's latest override, by (assignment, student)."""
+        self.last_schemes: dict[int, tuple[int, Any]] = {}
+        """(ID, content) of this session's latest grading scheme, by course."""
         self.edits: dict[int, tuple[int, Any]] = {}
         """Maps a version that the user edited to the newest (version, content) known to this session."""
 

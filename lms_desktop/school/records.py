@@ -270,6 +270,7 @@ CREATE TABLE IF NOT EXISTS school_records (
     position INTEGER NOT NULL,
     conflicting INTEGER NOT NULL,
     is_released INTEGER NOT NULL,
+    released_at INTEGER,
     linked_bytes INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_records_address ON school_records (
@@ -441,6 +442,7 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
         position=ctx.index,
         conflicting=conflicting,
         is_released=is_released,
+        released_at=ctx.timestamp if is_released else None,
         linked_bytes=command.linked_bytes,
     )
     links = [(ctx.index, manifest) for manifest in command.linked_blobs]
@@ -501,7 +503,11 @@ def _apply_record_share(db: Database, command: RecordShare, ctx: CommandContext)
         shared.append((key, policy.is_releasable))
     for key, is_released in shared:
         set_recipient(db, key.item, key.recipient, key.wrapped_key)
-        db.execute("UPDATE school_records SET is_released = ? WHERE item = ?", (is_released, key.item))
+        db.execute(
+            "UPDATE school_records SET is_released = ?, released_at = coalesce(released_at, ?) "
+            "WHERE item = ?",
+            (is_released, ctx.timestamp if is_released else None, key.item),
+        )
     effects = tuple((key.item, key.recipient) for key, _is_released in shared)
     return RuleResult(effects, changes, course=command.course, count=len({item for item, _to in effects}))
 
@@ -534,6 +540,7 @@ class RecordRow(EncryptedRow):
         item: The version's ID.
         conflicting: It replaced a version that its author had not seen.
         is_released: At least one student has its key.
+        released_at: When the first one got it.
     """
 
     item: int
@@ -544,6 +551,7 @@ class RecordRow(EncryptedRow):
     author_name: str
     conflicting: bool
     is_released: bool
+    released_at: int | None
 
 
 class StableIdRow(Row):

@@ -6,7 +6,7 @@ whole days in their own time zone, across daylight saving changes.
 """
 
 import dataclasses
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
 
@@ -21,6 +21,8 @@ from lms_desktop.client.courses.drafts import (
     get_solved_assignment,
     list_drafts,
 )
+from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
+from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import (
     CannotDecryptError,
@@ -47,6 +49,7 @@ from lms_desktop.school.courses.materials import (
     list_materials,
 )
 from lms_desktop.school.courses.sections import Section, SectionPublish, list_sections
+from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
 from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.quizzes.bank import QuizDraft
@@ -158,7 +161,7 @@ async def preview_copy(
     materials = await session.query(list_materials, course, session.person.number)
     assignments = await session.query(list_assignments, course)
     comment_rows = await session.query(list_records, BankComment.TYPE, session.person.number, course)
-    records = tuple(await load_copyable_records(session, course=course))
+    records = await _load_course_records(session, course, assignments)
     now = await session.now_ms()
     start = min([now, *(row.published for row in materials), *(row.published for row in assignments)])
 
@@ -218,6 +221,40 @@ async def preview_copy(
         len({row.item for row in comment_rows} - {record.row.item for record in records}),
         tuple(map(shift_record, records)),
         course,
+    )
+
+
+async def _load_course_records(
+    session: Session, course: int, assignments: Sequence[AssignmentRow]
+) -> list[LoadedRecord[RecordContent]]:
+    """Return the records to copy. A quiz is copied as its draft, which takes over its category and edits."""
+    published, scheme, records = (
+        {row.assignment: row for row in assignments},
+        await load_scheme(session, course),
+        [],
+    )
+    for record in await load_copyable_records(session, course=course):
+        content = record.content
+        if isinstance(content, QuizDraft) and (row := published.get(content.published_as)):
+            rules = (rule for rule in scheme.rules if rule.item != record.row.slot)
+            scheme = remap_ids(replace(scheme, rules=tuple(rules)), {row.stable_id: record.row.slot})
+            content = await _with_published_edits(session, content, row)
+        if not (isinstance(content, ManualColumn) and content.deleted):
+            records.append(LoadedRecord(record.row, content))
+    return [
+        LoadedRecord(record.row, replace(record.content, scheme=scheme))
+        if isinstance(record.content, CourseScheme)
+        else record
+        for record in records
+    ]
+
+
+async def _with_published_edits(session: Session, draft: QuizDraft, row: AssignmentRow) -> QuizDraft:
+    first = (await list_revisions(session, Assignment, row.assignment))[-1].content
+    shared = set(draft.__struct_fields__) & set(first.__struct_fields__)
+    edits = {name: value for name in shared if (value := getattr(row.content, name)) != getattr(first, name)}
+    return replace(
+        draft, **edits, plan=replace(draft.plan, settings=row.quiz or draft.plan.settings), published_as=0
     )
 
 
@@ -290,7 +327,19 @@ async def reuse_assignment(session: Session, *, assignment: int, course: int, du
     ):
         await copier.copy_tutor_setting(assignment, number, is_draft=True)
         await copier.copy_records({assignment: number, row.stable_id: number})
+        await _copy_rule(session, row, course, number)
     return await copier.finish()
+
+
+async def _copy_rule(session: Session, row: AssignmentRow, course: int, item: int) -> None:
+    """Make `item` count like `row`, in the category of the same name if `course` has one."""
+    source, target = await load_scheme(session, row.course), await load_scheme(session, course)
+    rule = source.rule_for(item, row.stable_id)
+    if rule.category is not None:
+        indexes = {category.name: index for index, category in enumerate(target.categories)}
+        rule = replace(rule, category=indexes.get(source.categories[rule.category].name, 0))
+    if rule != target.rule_for(item):
+        await save_item_rule(session, course, rule)
 
 
 async def _require_quorum(session: Session) -> None:

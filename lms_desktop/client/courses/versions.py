@@ -34,6 +34,12 @@ async def list_revisions(session: Session, content_type: type[C], item_id: int) 
     ]
 
 
+def merge_edit(base: C, edited: C, current: C) -> C:
+    """Return `current` with the fields in which `edited` differs from `base`."""
+    fields = {name: getattr(edited, name) for name in edited.__struct_fields__}
+    return replace(current, **{name: value for name, value in fields.items() if value != getattr(base, name)})
+
+
 async def send_edit(
     session: Session, build_command: Callable[[int, C], Command], item_id: int, base_revision: int, content: C
 ) -> WriteResult:
@@ -55,10 +61,8 @@ async def send_edit(
     if replaces not in uncommitted and replaces not in revisions:
         replaces, newer = base_revision, content
     base = revisions.get(base_revision)
-    changed = {name: getattr(content, name) for name in content.__struct_fields__}
     if base is not None:
-        changed = {name: value for name, value in changed.items() if value != getattr(base, name)}
-    content = replace(newer, **changed)
+        content = merge_edit(base, content, newer)
     sent = await session.send(
         build_command(replaces, content), label=_("Changes to “{title}”").format(title=content.title)
     )

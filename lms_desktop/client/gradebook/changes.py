@@ -20,6 +20,7 @@ from lms_desktop.client.gradebook.book import (
     GradebookCell,
     GradebookLine,
     GradeItem,
+    GradeMark,
     calculate_line,
 )
 from lms_desktop.client.gradebook.explanation import format_percent, format_total
@@ -157,7 +158,7 @@ def _edit_column(item: int, change: Callable[[GradeItem], GradeItem]) -> Edit:
     )
 
 
-def edit_cells(
+def _edit_cells(
     item: int, students: Collection[int], change: Callable[[int, GradebookCell], GradebookCell]
 ) -> Edit:
     """Replace these students' cells in a column with `change(student, cell)`."""
@@ -182,6 +183,11 @@ def set_scheme(scheme: GradingScheme) -> Edit:
         return replace(book, scheme=scheme, columns=(*items, book.columns[-1]))
 
     return edit
+
+
+def set_rule(rule: GradeItemRule) -> Edit:
+    """Change how one item counts."""
+    return _edit_column(rule.item, lambda column: replace(column, rule=rule))
 
 
 def set_assignment(item: int, content: Assignment) -> Edit:
@@ -220,28 +226,38 @@ def set_archived(item: int, archived: bool) -> Edit:
 
 def set_exempt(item: int, students: Collection[int], exempt: bool) -> Edit:
     """Grant or remove exemptions."""
-    return edit_cells(
+    return _edit_cells(
         item, students, lambda _student, cell: cell._replace(released=cell.released._replace(exempt=exempt))
     )
 
 
 def set_extension(item: int, students: Collection[int], until: int | None) -> Edit:
     """Grant extensions until a time in Unix ms, or remove them."""
-    return edit_cells(item, students, lambda _student, cell: cell._replace(extended=until))
+    return _edit_cells(item, students, lambda _student, cell: cell._replace(extended=until))
+
+
+def set_submitted(item: int, students: Collection[int], submitted: bool) -> Edit:
+    """Collect work, so that it is no longer missing, or the reverse."""
+    return _edit_cells(item, students, lambda _student, cell: cell._replace(submitted=submitted))
+
+
+def set_mark(item: int, student: int, mark: GradeMark) -> Edit:
+    """Replace a released grade in a manual column."""
+    return _edit_cells(item, [student], lambda _student, cell: cell._replace(released=mark))
 
 
 def release_drafts(item: int, students: Collection[int]) -> Edit:
     """Release these students' saved drafts."""
-    return edit_cells(item, students, lambda _student, cell: cell._replace(released=cell.latest))
+    return _edit_cells(item, students, lambda _student, cell: cell._replace(released=cell.latest))
 
 
-def set_scores(item: int, scores: Mapping[int, Score | None]) -> Edit:
+def set_scores(item: int, scores: Mapping[int, Score | None], *, unreadable: bool = False) -> Edit:
     """Replace released scores, by student."""
 
     def change(student: int, cell: GradebookCell) -> GradebookCell:
-        return cell._replace(released=cell.released._replace(score=scores[student], unreadable=False))
+        return cell._replace(released=cell.released._replace(score=scores[student], unreadable=unreadable))
 
-    return edit_cells(item, scores, change)
+    return _edit_cells(item, scores, change)
 
 
 def set_grades(item: int, grades: Iterable[tuple[GradingRow, GradeContent]]) -> Edit:

@@ -12,6 +12,7 @@ from lms_desktop.client.courses.extensions import set_exemption
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreachableError, SignedOutError
 from lms_desktop.client.files.name_matching import PersonMatcher
+from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem, GradeMark
 from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, MAX_CONCURRENT_WRITES
 from lms_desktop.client.grading.grades import GradingRow, load_grading_roster, save_grade_draft
@@ -111,6 +112,15 @@ def parse_paste(book: Gradebook, text: str, *, row: int, column: int) -> list[Ce
                 CellEdit(0, cells[0], book.columns[number], value, error=reason) for number, value in values
             ]
     return edits
+
+
+def immediate_edits(edits: Sequence[CellEdit]) -> list[changes.Edit]:
+    """Return, for a preview, the part of `save_edits` that students see without a release."""
+    return [
+        changes.set_exempt(edit.item.id, [edit.student], edit.mark.exempt)
+        for edit in edits
+        if edit.item.assignment and not edit.error and edit.mark.exempt != edit.before.latest.exempt
+    ]
 
 
 async def save_edits(

@@ -14,6 +14,7 @@ from lms_desktop.assessment.grading_scheme import (
     GradingScheme,
     ScaleStep,
 )
+from lms_desktop.client.courses.scheme import store_scheme
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.records import load_record, load_records, save_record
@@ -76,21 +77,26 @@ def format_scale(scale: Sequence[ScaleStep]) -> str:
     return "\n".join(f"{step.label} {format_points(step.minimum)}" for step in scale)
 
 
+def check_scheme(scheme: GradingScheme) -> None:
+    """Raise `InvalidInputError` if a weighted scheme has no weights."""
+    if scheme.weighted and not any(category.weight for category in scheme.categories):
+        raise InvalidInputError(_("Give at least one category a weight above 0."))
+
+
 async def save_scheme(session: Session, *, course: int, scheme: GradingScheme, replaces: int | None) -> None:
     """Save a grading scheme, which changes students' totals at once.
 
     Raises:
         InvalidInputError: All weights are 0, or a colleague has changed the scheme since version `replaces`.
     """
-    if scheme.weighted and not any(category.weight for category in scheme.categories):
-        raise InvalidInputError(_("Give at least one category a weight above 0."))
+    check_scheme(scheme)
     for current in await load_records(session, CourseScheme, course=course):
         if current.row.item != replaces and current.row.author != session.person.number:
             raise InvalidInputError(
                 _("{name} has just changed the grading scheme.").format(name=current.row.author_name),
                 hint=_("Press Esc to keep your changes as a draft, then reopen the form."),
             )
-    await save_record(session, CourseScheme(scheme), course=course, replaces=replaces)
+    await store_scheme(session, course, scheme, replaces)
 
 
 async def save_manual_column(

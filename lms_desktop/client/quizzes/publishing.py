@@ -41,7 +41,7 @@ class QuizPaper:
 
 
 async def publish_quiz(session: Session, course: int, content: Assignment, key: QuizKey) -> int:
-    """Publish a quiz and return its assignment ID. Its points come from `key`, or are 0 for practice.
+    """Publish a quiz and return its assignment ID. Its points are `key`'s, scaled, or 0 for practice.
 
     Every computer downloads the encrypted questions. An exam stays locked until `start_sitting`; any other
     quiz is open at once. Without a quorum, the quiz is published when the cluster can commit again.
@@ -63,7 +63,7 @@ async def publish_quiz(session: Session, course: int, content: Assignment, key: 
         replace(
             content,
             files=None,
-            points=0 if settings.practice else key.points,
+            points=0 if settings.practice else content.scale.apply(key.points),
             grading=GradingType.UNGRADED if settings.practice else GradingType.POINTS,
         ),
         quiz=QuizDefinition(settings, manifest, len(ciphertext), None if settings.exam_mode else content_key),

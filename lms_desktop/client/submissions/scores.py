@@ -4,15 +4,14 @@ from typing import NamedTuple, Self
 
 from msgspec.structs import replace
 
-from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
+from lms_desktop.assessment.grading_scheme import LatePolicy
 from lms_desktop.assessment.rubrics import AttemptScore
 from lms_desktop.assessment.scaling import PointScale
+from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.records import load_record
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_grade
 from lms_desktop.school.deadlines import days_late
-from lms_desktop.school.gradebook.gradebook import CourseScheme
 from lms_desktop.school.grading.grades import GradeRow
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 
@@ -55,12 +54,6 @@ class Score(NamedTuple):
             for other in self.others
         )
         return max(first, *others, key=lambda pair: pair[0] - late.penalty(pair[0], possible, pair[1]))
-
-
-async def load_scheme(session: Session, course: int) -> GradingScheme:
-    """Return a course's grading scheme, or the default. Raises like `load_record`."""
-    record = await load_record(session, CourseScheme, course=course)
-    return record.content.scheme if record else GradingScheme()
 
 
 async def load_own_grade(session: Session, row: GradeRow, status: SubmissionStatusRow) -> GradeContent:

@@ -5,6 +5,7 @@ from typing import Final
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
 from lms_desktop.i18n import N_
+from lms_desktop.school.courses.assignments import AssignmentArchive
 from lms_desktop.school.courses.courses import can_view_student_sql
 from lms_desktop.school.encrypted_items import ITEM_COLUMNS, join_item
 from lms_desktop.school.outcomes import Changes, Outcome
@@ -173,3 +174,22 @@ def list_manual_grades(db: Database, course: int, students: Numbers) -> list[Rec
         ORDER BY d.position
         """
     return fetch_rows(RecordRow, db.execute(sql, (course, ManualGrade.TYPE, FinalOverride.TYPE)))
+
+
+class ArchivalRow(Row):
+    """An assignment was archived or unarchived."""
+
+    assignment: int
+    archived: bool
+    timestamp: int
+
+
+@query
+def list_archivals(db: Database, course: int) -> list[ArchivalRow]:
+    """Return these events from a course's audit log, oldest first."""
+    sql = """
+        SELECT r.item AS assignment, u.count AS archived, u.timestamp
+        FROM school_audit u JOIN school_revisions r ON r.position = u.subject_index
+        WHERE u.course = ? AND u.kind = ? ORDER BY u.position
+        """
+    return fetch_rows(ArchivalRow, db.execute(sql, (course, AssignmentArchive.KIND)))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QTimer, Signal
 from PySide6.QtGui import QPaintEvent
 from PySide6.QtWidgets import QWidget
@@ -111,7 +112,7 @@ class AnnouncementDialog(PublishDialog):
             button_text = _("&Save for the whole school") if item else _("&Post to the whole school")
             relabel(self.submit_button, button_text)
         self._item = item
-        old = item.content if item else Announcement("", "")
+        self._initial = old = item.content if item else Announcement("", "")
         self.title = line_edit("announcement_dialog.title", _("Title"), old.title, limits.MAX_TITLE_LENGTH)
         height = self.fontMetrics().lineSpacing() * 8
         self.text = text_edit("announcement_dialog.text", _("Message"), old.text, height)
@@ -125,7 +126,7 @@ class AnnouncementDialog(PublishDialog):
 
     async def submit_form(self) -> None:
         title, session, old = self.require_text(self.title, _("a title")), self.session, self._item
-        content = Announcement(title, self.text.toPlainText().strip())
+        content = replace(self._initial, title=title, text=self.text.toPlainText().strip())
         if not isinstance(old, AnnouncementRow) and self.course:
             await self.publish_or_save(content)
         elif not isinstance(old, AnnouncementRow):

@@ -5,18 +5,24 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
+from msgspec.structs import replace
 from PySide6.QtWidgets import (
     QLineEdit,
     QWidget,
 )
 
+from lms_desktop.assessment.grading_scheme import GradeItemRule
 from lms_desktop.client.courses import copy as copy_api
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.drafts import Draft, validate_files
 from lms_desktop.client.courses.roster import load_roster
+from lms_desktop.client.courses.scheme import save_item_rule
+from lms_desktop.client.courses.versions import merge_edit
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading.grading_type import check_grading_change
 from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType, SubmissionType
@@ -25,6 +31,12 @@ from lms_desktop.school.deadlines import has_passed
 from lms_desktop.views.courses.base import FilesField, FormDialog
 from lms_desktop.views.courses.file_requirements import FileRequirementFields
 from lms_desktop.views.courses.publishing import PublishDialog
+from lms_desktop.views.grade_changes.category import CategoryField
+from lms_desktop.views.grade_changes.preview import (
+    confirm_edits,
+    confirm_new_maximum,
+    confirm_publication,
+)
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import hbox, label, named, vbox
@@ -34,6 +46,7 @@ from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.formatting import now_ms
 
 DEFAULT_POINTS = 1000
+_NEW_ITEM = 1  # stands in for the ID until the assignment is saved
 
 
 class AssignmentDialog(PublishDialog):
@@ -54,7 +67,7 @@ class AssignmentDialog(PublishDialog):
         self._item = item
         self._is_quiz = isinstance(item, AssignmentRow) and item.quiz is not None
         name, zone = "assignment_dialog", context.zone
-        old = item.content if item else Assignment("", "", None, 0, zone, DEFAULT_POINTS)
+        self._original = old = item.content if item else Assignment("", "", None, 0, zone, DEFAULT_POINTS)
         self.title = line_edit(f"{name}.title", _("Title"), old.title, limits.MAX_TITLE_LENGTH)
         self.text = text_edit(f"{name}.text", _("Instructions"), old.text, 120)
         self.text.setPlaceholderText(_("You can use Markdown, and formulas such as $x^2$."))
@@ -71,9 +84,18 @@ class AssignmentDialog(PublishDialog):
         note = DueDateNotice(self.due, past_due_warning, self.fit_if_visible)
         self.files = FilesField(self, f"{name}.file", _("Attachments"), old.files)
         self.requirements = FileRequirementFields(context, self.tasks, course, old, self.fit_if_visible)
+        stable_id = item.row.stable_id if isinstance(item, Draft) else item.stable_id if item else _NEW_ITEM
+        self.category = CategoryField(self, self.session, course, stable_id)
+        self._category_field = form_field(_("Category"), self.category)
         self._create_choices(name, old)
         self.add(
-            hbox(form_field(_("&Title"), self.title), self._section_field, gap=16, stretch=0),
+            hbox(
+                form_field(_("&Title"), self.title),
+                self._section_field,
+                self._category_field,
+                gap=16,
+                stretch=0,
+            ),
             form_field(_("Inst&ructions"), self.text),
             hbox(
                 vbox(
@@ -118,7 +140,8 @@ class AssignmentDialog(PublishDialog):
         self._section_field.hide()
 
     def _update_fields(self) -> None:
-        self._points_field.setVisible(self.grading.currentIndex() != GradingType.UNGRADED)
+        for field in (self._points_field, self._category_field):
+            field.setVisible(self.grading.currentIndex() != GradingType.UNGRADED)
         self.requirements.setVisible(self.submission_type.currentIndex() == SubmissionType.FILES)
         self.fit_if_visible()
 
@@ -138,7 +161,7 @@ class AssignmentDialog(PublishDialog):
         submission_type = SubmissionType(self.submission_type.currentIndex())
         is_graded = grading is not GradingType.UNGRADED
         points = (parse_points(self.points.text(), maximum=limits.MAX_POINTS) or 0) if is_graded else 0
-        if is_graded and not points and not self._is_quiz:
+        if is_graded and not points:
             self.points.setFocus()
             raise InvalidInputError(_("Enter the points possible."))
         session, old, paths = self.session, self._item, self.files.paths
@@ -147,12 +170,14 @@ class AssignmentDialog(PublishDialog):
             if submission_type is SubmissionType.FILES
             else ((), False, limits.DEFAULT_SUBMISSION_BYTES)
         )
-        content = Assignment(
+        due = self.due.validated_timestamp()
+        content = replace(
+            self._original,
             title=title,
             text=self.text.toPlainText().strip(),
             files=self.files.existing,
-            due=self.due.validated_timestamp(),
-            zone=session.zone,
+            due=due,
+            zone=self._original.zone if due == self._original.due else session.zone,
             points=points,
             required_files=requirements,
             required_files_only=is_restricted,
@@ -161,13 +186,44 @@ class AssignmentDialog(PublishDialog):
             submission_type=submission_type,
             section=self.section.currentData(),
         )
-        if not isinstance(old, AssignmentRow):
-            await self.publish_or_save(content, await validate_files(paths))
-        else:
+        rule, scheme = await self.category.value()
+        is_moved = rule != scheme.rule_for(rule.item)
+        if isinstance(old, AssignmentRow):
             await check_grading_change(session, old, content)
+            rescale = await self._confirm_edit(old, content, rule)
             await courses_api.edit_assignment(
-                session, assignment=old.assignment, replaces=old.revision, content=content, paths=paths
+                session,
+                assignment=old.assignment,
+                replaces=old.revision,
+                content=content,
+                paths=paths,
+                rescale=rescale,
             )
+        else:
+            if not self.is_saving_draft:
+                await confirm_publication(self, self.context, self.course, content, rule)
+            rule = replace(rule, item=await self.publish_or_save(content, await validate_files(paths)))
+        if is_moved:
+            await save_item_rule(session, self.course, rule)
+
+    async def _confirm_edit(self, old: AssignmentRow, content: Assignment, rule: GradeItemRule) -> bool:
+        """Preview the effect on grades, and return whether to rescale them."""
+        current = (await courses_api.get_assignment(self.session, old.assignment)).content
+
+        def edits(rescale: bool) -> list[changes.Edit]:
+            edited = merge_edit(
+                old.content, courses_api.with_scale(old.content, content, rescale=rescale), current
+            )
+            return [changes.set_assignment(old.assignment, edited), changes.set_rule(rule)]
+
+        if old.content.points in (0, content.points) or content.grading is not GradingType.POINTS:
+            await confirm_edits(self, self.context, self.course, *edits(True))
+            return True
+        choice = await confirm_new_maximum(self, self.context, self.course, old.assignment, edits)
+        if choice is not None:
+            return choice
+        rubric = await load_rubric(self.session, course=self.course, assignment=old.assignment)
+        return rubric is None or rubric.factor.apply(rubric.points) == old.content.points
 
 
 class ReuseAssignmentDialog(FormDialog):

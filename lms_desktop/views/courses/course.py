@@ -12,6 +12,8 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts as drafts_api
 from lms_desktop.client.courses import extensions as extensions_api
 from lms_desktop.client.courses.drafts import Draft
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook.changes import preview_changes, set_archived
 from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
@@ -37,6 +39,7 @@ from lms_desktop.views.courses.materials import MaterialsTab
 from lms_desktop.views.courses.publishing import DraftsCard
 from lms_desktop.views.courses.roster import DueDateDialog, ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
+from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.grading.rubric_editor import edit_rubric
 from lms_desktop.views.people.invitations import ReinviteDialog, show_invitations
 from lms_desktop.views.programming.suite_editor import edit_suite
@@ -278,19 +281,37 @@ class AssignmentsTab(CourseTab):
             )
         if item.archived:
             actions[_("Un&archive")] = lambda: self.run_action(
-                courses_api.archive_assignment(session, assignment=number, archived=False),
+                self._archive(item, archived=False),
                 _("“{title}” unarchived").format(title=title),
             )
         else:
             actions[_("&Unpublish")] = lambda: self.run_action(
-                drafts_api.unpublish(session, course=self.course, item_id=number, content=item.content),
+                self._unpublish(item),
                 format_unpublished_message(title),
             )
             actions[_("&Archive")] = lambda: self.run_action(
-                courses_api.archive_assignment(session, assignment=number),
+                self._archive(item, archived=True),
                 _("“{title}” archived").format(title=title),
             )
         return actions
+
+    async def _archive(self, item: AssignmentRow, *, archived: bool) -> None:
+        note = _("Archived assignments do not count towards totals.")
+        await confirm_edits(
+            self, self.context, self.course, set_archived(item.assignment, archived), note=note
+        )
+        await courses_api.archive_assignment(self.session, assignment=item.assignment, archived=archived)
+
+    async def _unpublish(self, item: AssignmentRow) -> None:
+        # Unpublishing deletes the revisions that would explain the change to students.
+        if await preview_changes(self.session, self.course, set_archived(item.assignment, True)):
+            raise InvalidInputError(
+                _("This assignment already counts in students' grades, so it cannot be unpublished."),
+                hint=_("Archive it or change its due date instead."),
+            )
+        await drafts_api.unpublish(
+            self.session, course=self.course, item_id=item.assignment, content=item.content
+        )
 
     def _open(self, item: AssignmentRow) -> None:
         if self.details is None or not (self.details.row.teaches or self.details.row.is_student):

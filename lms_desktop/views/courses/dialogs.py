@@ -48,7 +48,7 @@ class CourseDialog(FormDialog):
             self.show_audience_size(old.course, format_save_label)
         self._old = old
         self.course = old.course if old else 0
-        initial = old.content if old else Course("", "", "")
+        self._initial = initial = old.content if old else Course("", "", "")
         self.title = line_edit("course_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
         self.code = line_edit("course_dialog.code", _("Code"), initial.code, limits.MAX_COURSE_CODE_LENGTH)
         self.description = text_edit("course_dialog.description", _("Description"), initial.description, 100)
@@ -61,7 +61,9 @@ class CourseDialog(FormDialog):
 
     async def submit_form(self) -> None:
         title, code = self.require_text(self.title, _("a title")), self.require_text(self.code, _("a code"))
-        content = Course(title, code, self.description.toPlainText().strip())
+        content = replace(
+            self._initial, title=title, code=code, description=self.description.toPlainText().strip()
+        )
         if self._old is None:
             self.course = (await courses_api.create_course(self.session, content)).record_id
         else:

@@ -290,7 +290,7 @@ class LinkDialog(PublishDialog):
         title = _("Edit link") if old else _("Add link")
         super().__init__(parent, context, "link_dialog", title, (course, old), on_done)
         self._old = old
-        initial = old.content if old else Material("")
+        self._initial = initial = old.content if old else Material("")
         self.link = line_edit("link_dialog.link", _("Web address"), initial.link, limits.MAX_LINK_LENGTH)
         self.link.setPlaceholderText("https://scratch.mit.edu")
         self.title = line_edit("link_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
@@ -307,8 +307,11 @@ class LinkDialog(PublishDialog):
         link = self.require_text(self.link, _("a web address"))
         if "://" not in link:
             link = f"https://{link}"
-        content = Material(
-            self.require_text(self.title, _("a title")), link=link, solutions=self.solutions.value
+        content = replace(
+            self._initial,
+            title=self.require_text(self.title, _("a title")),
+            link=link,
+            solutions=self.solutions.value,
         )
         await save_material(self, self._old, content)
 
@@ -397,7 +400,7 @@ class PageDialog(PublishDialog):
         title = _("Edit page") if old else _("New page")
         super().__init__(parent, context, "page_dialog", title, (course, old), on_done)
         self._old = old
-        initial = old.content if old else Material("")
+        self._initial = initial = old.content if old else Material("")
         self.title = line_edit("page_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
         self.text = text_edit("page_dialog.text", _("Page content"), initial.text, 0)
         self.text.setPlaceholderText(_("Type here. Use the buttons above to add headings, lists and links."))
@@ -467,7 +470,9 @@ class PageDialog(PublishDialog):
         if not text:
             self.text.setFocus()
             raise InvalidInputError(_("Enter the page content."))
-        await save_material(self, self._old, Material(title, text=text, solutions=self.solutions.value))
+        await save_material(
+            self, self._old, replace(self._initial, title=title, text=text, solutions=self.solutions.value)
+        )
 
 
 class SolutionsField(QWidget):

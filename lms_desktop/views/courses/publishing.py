@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.courses import drafts as api
 from lms_desktop.client.courses import solutions
 from lms_desktop.client.courses.course import CourseDetails, load_course_details
+from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.preflight import CheckedFile
@@ -27,6 +28,7 @@ from lms_desktop.views.courses.base import (
     format_save_label,
     format_unpublished_message,
 )
+from lms_desktop.views.grade_changes.preview import confirm_publication
 from lms_desktop.views.grading.rubric_editor import edit_rubric
 from lms_desktop.views.programming.suite_editor import edit_suite
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -127,11 +129,14 @@ class PublishDialog(FormDialog):
 
     async def publish_or_save(
         self, content: api.Content, files: Sequence[CheckedFile] = (), on_progress: Progress | None = None
-    ) -> None:
+    ) -> int:
         """Publish, schedule or draft `content`, depending on the button pressed, and report the result.
 
         Args:
             files: If not empty, these replace the content's attachments.
+
+        Returns:
+            The item's stable ID.
         """
         session, course, title = self.session, self.course, content.title
         save = partial(api.save_draft, publish_at=self._publish_at) if self.is_saving_draft else api.publish
@@ -141,8 +146,7 @@ class PublishDialog(FormDialog):
         if not self.is_saving_draft:
             undo = partial(api.undo_publish, session, course=course, sent=sent, kind=type(content))
             self.notify_published(title, undo, format_unpublished_message(title))
-            return
-        if await api.is_conflicting(session, course=course, draft=sent.record_id):
+        elif await api.is_conflicting(session, course=course, draft=sent.record_id):
             self.messages.warning(
                 _("Someone else changed or published “{title}” while you were editing.").format(title=title),
                 hint=_("Your changes were saved as a separate draft. Review both versions."),
@@ -154,6 +158,7 @@ class PublishDialog(FormDialog):
             self.messages.success(
                 _("“{title}” scheduled for {time}").format(title=title, time=formatted_time)
             )
+        return self.draft.row.stable_id if self.draft else sent.record_id
 
 
 def _get_item_id(item: PublishedItem | api.Draft[Any] | None) -> int:
@@ -264,7 +269,6 @@ class DraftsCard(Card):
         unschedule = partial(
             api.save_draft, tab.session, course=tab.course, content=draft.content, draft=draft
         )
-        publish = partial(api.publish, tab.session, course=tab.course, content=draft.content, draft=draft)
         actions: MenuActions = {_("&Edit ..."): lambda: self._on_edit(draft)}
         if isinstance(draft.content, Assignment) and draft.content.grading is GradingType.POINTS:
             actions[_("Ru&bric ...")] = lambda: tab.page.tasks.start(
@@ -278,12 +282,19 @@ class DraftsCard(Card):
             actions[_("&Release solutions ...")] = lambda: self._release(draft)
         else:
             published = _("“{title}” published").format(title=title)
-            actions[_("&Publish now")] = lambda: tab.run_action(publish(), published)
+            actions[_("&Publish now")] = lambda: tab.run_action(self._publish(draft), published)
         if draft.row.scheduled_at is not None:
             unscheduled = _("“{title}” is no longer scheduled").format(title=title)
             actions[_("Ca&ncel schedule")] = lambda: tab.run_action(unschedule(), unscheduled)
         actions[_("&Delete ...")] = lambda: self._delete(draft)
         return actions
+
+    async def _publish(self, draft: api.Draft[Any]) -> None:
+        tab = self._tab
+        if isinstance(draft.content, Assignment):
+            rule = (await load_scheme(tab.session, tab.course)).rule_for(draft.row.stable_id)
+            await confirm_publication(tab, tab.context, tab.course, draft.content, rule)
+        await api.publish(tab.session, course=tab.course, content=draft.content, draft=draft)
 
     def _release(self, draft: api.Draft[Any]) -> None:
         self._tab.page.tasks.start(self._confirm_release(draft), key="release")

@@ -17,6 +17,7 @@ from lms_desktop.client.courses.copy import shift_by_days
 from lms_desktop.client.courses.roster import AssignmentRoster, load_roster
 from lms_desktop.client.errors import EditConflictError, InvalidInputError
 from lms_desktop.client.files.printouts import safe_file_name
+from lms_desktop.client.gradebook import changes
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.changes import ChangeSet
@@ -26,6 +27,7 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.revisions import ReaderRow
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.views.courses.base import FormDialog, format_save_label
+from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import button, hbox, label, relabel, vbox, wrap_layout
@@ -73,6 +75,7 @@ class DueDateDialog(FormDialog):
     async def submit_form(self) -> None:
         row = self._row
         content = replace(row.content, due=self.due.validated_timestamp(), zone=self.context.zone)
+        await confirm_edits(self, self.context, row.course, changes.set_assignment(row.assignment, content))
         try:
             await courses_api.edit_assignment(
                 self.session, assignment=row.assignment, replaces=row.revision, content=content
@@ -148,6 +151,11 @@ class _OverrideDialog(FormDialog):
 
     def on_roster_loaded(self, roster: AssignmentRoster) -> None:
         """Hook for subclasses, called once the student list has been filled."""
+
+    async def confirm(self, edit: changes.Edit) -> None:
+        """Preview the override's effect on grades."""
+        row = await courses_api.get_assignment(self.session, self.assignment)
+        await confirm_edits(self, self.context, row.course, edit)
 
     def report_result(self, batch: BatchResult, success_message: str) -> None:
         """Show the result of the batch.
@@ -241,6 +249,7 @@ class ExtensionDialog(_OverrideDialog):
 
     async def submit_form(self) -> None:
         selected = self.choices.selected_people()
+        await self.confirm(changes.set_extension(self.assignment, selected, self.due.validated_timestamp()))
         batch = await extensions_api.grant_extension(
             self.session,
             assignment=self.assignment,
@@ -263,6 +272,7 @@ class ExtensionDialog(_OverrideDialog):
 
     async def _remove_extensions(self) -> None:
         selected = self._selected_with_extension()
+        await self.confirm(changes.set_extension(self.assignment, selected, None))
         batch = await extensions_api.remove_extension(
             self.session, assignment=self.assignment, students=selected, reason=self.reason.text().strip()
         )
@@ -327,6 +337,7 @@ class ExemptionDialog(_OverrideDialog):
 
     async def submit_form(self) -> None:
         selected = self.choices.selected_people()
+        await self.confirm(changes.set_exempt(self.assignment, selected, self._exempt))
         batch = await extensions_api.set_exemption(
             self.session,
             assignment=self.assignment,

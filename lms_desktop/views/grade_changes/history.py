@@ -1,5 +1,8 @@
 """Shows how grades and totals have changed."""
 
+from collections.abc import Sequence
+
+from lms_desktop.client.gradebook.history import PastChange
 from lms_desktop.client.grading.grade_history import HistoryEntry
 from lms_desktop.client.grading.points import format_points_with_unit
 from lms_desktop.i18n import _
@@ -32,6 +35,34 @@ def history_card(history: tuple[HistoryEntry, ...], zone: str) -> Card:
                 ),
                 label(_("{kind}, by {by}").format(kind=kind, by=grade.author_name), "small"),
                 *([RichTextLabel("grade.history.feedback", _("Feedback"), feedback)] if feedback else []),
+                gap=3,
+            )
+        )
+    return card
+
+
+def changes_card(history: Sequence[PastChange], zone: str) -> Card:
+    """Build a card that says when and why a student's grades and total changed."""
+    card = Card(gap=8)
+    if not history:
+        card.body.addWidget(label(_("No released grades yet"), "muted"))
+    for index, (timestamp, reason, change) in enumerate(history):
+        if index:
+            card.body.addWidget(divider())
+        total = (
+            _("Total: {before} → {after}")
+            if change.total_before != change.total_after
+            else _("Total: still {after}")
+        )
+        effects = [total.format(before=change.total_before, after=change.total_after)]
+        if change.before:
+            effects.insert(0, _("Grade: {before} → {after}").format(before=change.before, after=change.after))
+        title = label(change.title or _("Course total"), "strong", wrap=True)
+        card.body.addLayout(
+            vbox(
+                hbox(title, label(format_datetime(timestamp, zone, now_ms()), "small"), stretch=0),
+                label(reason, wrap=True),
+                label("  ·  ".join(effects), "muted", wrap=True),
                 gap=3,
             )
         )

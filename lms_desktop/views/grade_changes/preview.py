@@ -10,15 +10,22 @@ from collections.abc import Callable, Sequence
 from PySide6.QtWidgets import QRadioButton, QWidget
 from shiboken6 import isValid
 
+from lms_desktop.assessment.grading_scheme import GradeItemRule
+from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.gradebook.changes import (
     Edit,
     GradeChange,
+    add_assignment,
     find_changes,
     has_points,
     load_baseline,
     preview_changes,
+    set_grades,
 )
+from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.deadlines import has_passed
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, clear_layout, label, named, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
@@ -54,9 +61,17 @@ class ChangesTable(QWidget):
             self._box.addWidget(table)
         self.setVisible(bool(changes))
 
-    async def preview(self, context: PageContext, course: int, *edits: Edit, student: int = 0) -> None:
+    async def preview(self, context: PageContext, course: int, *edits: Edit) -> None:
         """Show the result of `preview_changes`."""
-        self.show_changes(await preview_changes(context.session, course, *edits, student=student))
+        self.show_changes(await preview_changes(context.session, course, *edits))
+
+    async def preview_grade(
+        self, context: PageContext, row: GradingRow, grade: GradeContent, *edits: Edit
+    ) -> None:
+        """Show the result of releasing one grade, under the row's name, which may be a pseudonym."""
+        release = set_grades(row.assignment, [(row, grade)])
+        changes = await preview_changes(context.session, row.course, release, *edits, student=row.student)
+        self.show_changes([change._replace(name=row.name, title="") for change in changes])
 
 
 class GradeChangesDialog(Dialog):
@@ -110,6 +125,16 @@ async def confirm_edits(
     if edits:
         changes = await preview_changes(context.session, course, *edits, student=student)
         await confirm_changes(parent, context, changes, note=note)
+
+
+async def confirm_publication(
+    parent: QWidget, context: PageContext, course: int, content: Assignment, rule: GradeItemRule
+) -> None:
+    """Ask before publishing overdue work that would count as zero at once."""
+    if has_passed(content.due, await context.session.now_ms()):
+        await confirm_edits(
+            parent, context, course, add_assignment(content, rule), note=_("This due date is in the past.")
+        )
 
 
 async def confirm_new_maximum(

@@ -8,6 +8,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading import grades as api
 from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict, load_grade_history
 from lms_desktop.client.grading.grades import GradingRow, ReleaseLine
@@ -15,6 +16,7 @@ from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grade_changes.history import history_card
+from lms_desktop.views.grade_changes.preview import ChangesTable
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, hbox, label, vbox
@@ -69,7 +71,7 @@ class ReleaseDialog(Dialog):
             identity=lambda line: line.row.student,
         )
         table.set_rows(preview.lines)
-        table.fit_to_rows(10)
+        table.fit_to_rows(5 if preview.release_count else 10)
         released_count = sum(
             line.row.student in already_released and not line.will_release for line in preview.lines
         )
@@ -96,6 +98,11 @@ class ReleaseDialog(Dialog):
             _("You can update a released grade, but you cannot hide it again."), "muted", wrap=True
         )
         self.add(Banner(text, "accent"), outdated_banner, _unscored_banner(preview), table, notice)
+        if rows := [line.row for line in preview.lines if line.will_release]:
+            release = changes.release_drafts(preview.assignment, {row.student for row in rows})
+            effects = ChangesTable("release.changes", 4)
+            self.add(effects)
+            self.tasks.start(effects.preview(context, rows[0].course, release), on_error=self.show_error)
         self.submit_button.setEnabled(preview.release_count > 0)
         self.on_submit = self._release
         self.accepted.connect(on_released)
@@ -153,6 +160,9 @@ class RegradeDialog(Dialog):
             hbox(before, after, gap=12),
             label(_("The previous grade stays in the grade history."), "muted", wrap=True),
         )
+        effects = ChangesTable("correction.changes")
+        self.add(effects)
+        self.tasks.start(effects.preview_grade(context, student, content), on_error=self.show_error)
         self.on_submit = self._regrade
 
     async def _regrade(self) -> None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+from PySide6.QtWidgets import QTabWidget
+
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.gradebook.book import Gradebook
@@ -16,11 +18,13 @@ from lms_desktop.client.gradebook.explanation import (
     explain_total,
     format_total,
 )
+from lms_desktop.client.gradebook.history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report, report_name
 from lms_desktop.i18n import _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.grade_changes.history import changes_card
 from lms_desktop.views.gradebook.dialogs import print_reports, report_menu
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
@@ -31,6 +35,7 @@ from lms_desktop.views.widgets.common import (
     divider,
     hbox,
     label,
+    named,
     set_visible,
     vbox,
     wrap_layout,
@@ -66,13 +71,19 @@ class CourseGradesPage(Page):
             sortable=False,
         )
         self.table.row_activated.connect(self._open)
+        self._history = ScrollPage(padding=0)
+        self._tabs = named(QTabWidget(), "course_grades.tabs", _("Grades"))
+        named(self._tabs.tabBar(), "course_grades.tab_bar", _("Grades"))
+        for title, tab in ((_("Grades"), self.table), (_("History"), self._history)):
+            self._tabs.addTab(wrap_layout(vbox(tab, margins=(0, 12, 0, 0))), title)
+        self._tabs.currentChanged.connect(lambda _index: self._refresh_history())
         self._calculation = Card(gap=10)
         side = ScrollPage(self._calculation, None, padding=0)
         side.setFixedWidth(SIDE_WIDTH)
         header = hbox(vbox(self._title, self._subtitle, gap=2), self._report, stretch=0)
         self.set_content(
             wrap_layout(
-                vbox(header, hbox(self.table, side, gap=16), gap=14, margins=(24, 20, 24, 20), stretch=1)
+                vbox(header, hbox(self._tabs, side, gap=16), gap=14, margins=(24, 20, 24, 20), stretch=1)
             )
         )
 
@@ -94,6 +105,7 @@ class CourseGradesPage(Page):
                 draft = _("Draft: {grade}").format(grade=mark_text(cell.latest) or "–")
                 rows[number] = row._replace(note=" · ".join(filter(None, (draft, row.note))))
         self.table.set_rows(rows)
+        self._refresh_history()
         steps = [
             vbox(label(name, "strong", wrap=True), label(value, wrap=True), gap=2)
             for name, value in explain_total(book, line)
@@ -104,6 +116,15 @@ class CourseGradesPage(Page):
         self._calculation.body.addLayout(
             vbox(label(_("Course total"), "muted"), total, divider(), *steps, divider(), rules, gap=10)
         )
+
+    def _refresh_history(self) -> None:
+        if self._tabs.currentIndex():
+            self.tasks.start(self._load_history(), key="history")
+
+    async def _load_history(self) -> None:
+        history = await load_change_history(self.session, course=self._course, student=self._student)
+        clear_layout(self._history.body)
+        self._history.body.addLayout(vbox(changes_card(history, self.context.zone), None))
 
     def _open(self, row: ExplainedItem) -> None:
         if (assignment := row.item.assignment) is None:

@@ -9,21 +9,32 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
+from msgspec.structs import replace
 from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.assessment.totals import to_percent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook, GradeItem
-from lms_desktop.client.gradebook.editing import CellEdit, mark_text, release_manual_grades, save_edits
+from lms_desktop.client.gradebook.editing import (
+    CellEdit,
+    immediate_edits,
+    mark_text,
+    release_manual_grades,
+    save_edits,
+)
 from lms_desktop.client.gradebook.explanation import format_percent
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import merge_reports, report_name, save_reports
 from lms_desktop.client.gradebook.settings import delete_manual_column, save_manual_column
 from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.client.records import load_record
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
+from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.gradebook.gradebook import ManualColumn
+from lms_desktop.views.grade_changes.preview import ChangesTable, confirm_edits, confirm_new_maximum
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
@@ -46,7 +57,7 @@ class ManualColumnDialog(Dialog):
             _("&Save"),
             context.messages,
         )
-        self._session, self._course, self._item = context.session, course, item.id if item else None
+        self._context, self._course, self._item = context, course, item.id if item else None
         self._title = line_edit(
             "column_dialog.title", _("Title"), item.title if item else "", limits.MAX_TITLE_LENGTH
         )
@@ -65,29 +76,50 @@ class ManualColumnDialog(Dialog):
         )
         if not title or not points:
             raise InvalidInputError(_("Enter a title and the points possible."))
+        session, course, item = self._context.session, self._course, self._item
+        saved = await load_record(session, ManualColumn, course=course, slot=item) if item else None
+        old, rescale = saved.content if saved else ManualColumn(title, points), None
+        if item and old.points != points:
+            scales = {True: old.scale.rescaled(old.points, points), False: old.scale}
+            rescale = await confirm_new_maximum(
+                self,
+                self._context,
+                course,
+                item,
+                lambda choice: [changes.set_maximum(item, points, scales[choice])],
+            )
+        column = replace(old, title=title, points=points)
         await save_manual_column(
-            self._session, course=self._course, column=ManualColumn(title, points), item=self._item
+            session, course=course, column=column, item=item, rescale=rescale is not False
         )
 
 
-def confirm_delete_column(parent: QWidget, context: PageContext, course: int, item: GradeItem) -> None:
+def _add_changes(dialog: Dialog, affected: Sequence[changes.GradeChange]) -> None:
+    table = ChangesTable(f"{dialog.objectName()}.changes")
+    dialog.add(table)
+    table.show_changes(affected)
+
+
+async def confirm_delete_column(parent: QWidget, context: PageContext, course: int, item: GradeItem) -> None:
     """Ask before deleting a manual column."""
     prompt = ConfirmPrompt(
         _("Delete “{title}”?").format(title=item.title),
-        _("Its grades will be deleted too. To keep them, choose “Not counted” in the grading scheme."),
+        _("Its grades will be removed too. To keep them, choose “Not counted” in the grading scheme."),
         _("&Delete"),
         danger=True,
     )
-    confirm(
+    affected = await changes.preview_changes(context.session, course, changes.set_archived(item.id, True))
+    dialog = confirm(
         parent,
         "delete_column",
         prompt,
         context.messages,
         lambda: delete_manual_column(context.session, course=course, item=item.id),
     )
+    _add_changes(dialog, affected)
 
 
-def confirm_release_column(parent: QWidget, context: PageContext, course: int, item: GradeItem) -> None:
+async def confirm_release_column(parent: QWidget, context: PageContext, course: int, item: GradeItem) -> None:
     """Ask before releasing a manual column or the final overrides."""
 
     async def release() -> None:
@@ -104,7 +136,9 @@ def confirm_release_column(parent: QWidget, context: PageContext, course: int, i
         _("Students will see their grade in this column, and their totals will be updated."),
         _("&Release"),
     )
-    confirm(parent, "release_column", prompt, context.messages, release)
+    ready = {row.person for row in await context.session.query(list_members, course) if row.encryption}
+    affected = await changes.preview_changes(context.session, course, changes.release_drafts(item.id, ready))
+    _add_changes(confirm(parent, "release_column", prompt, context.messages, release), affected)
 
 
 def _add_progress_bar(dialog: Dialog) -> QProgressBar:
@@ -123,7 +157,7 @@ class PasteGradesDialog(Dialog):
         super().__init__(
             parent, "paste_grades", _("Paste grades"), _("&Save drafts"), context.messages, width=860
         )
-        self._session, self._course = context.session, course
+        self._context, self._session, self._course = context, context.session, course
         self._summary = Banner()
         self._table: Table[CellEdit] = Table(
             "paste_grades.cells",
@@ -161,6 +195,7 @@ class PasteGradesDialog(Dialog):
         self._table.fit_to_rows(10)
 
     async def _save(self) -> None:
+        await confirm_edits(self, self._context, self._course, *immediate_edits(self._changes))
         count = len(self._changes)
         self._bar.setMaximum(count)
         self._bar.show()

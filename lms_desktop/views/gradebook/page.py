@@ -15,13 +15,14 @@ from shiboken6 import isValid
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
-from lms_desktop.client.gradebook.editing import CellEdit, parse_paste, save_edits
+from lms_desktop.client.gradebook.editing import CellEdit, immediate_edits, parse_paste, save_edits
 from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
 from lms_desktop.client.gradebook.loading import GradebookLoader
 from lms_desktop.client.grading.grades import preview_release
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.gradebook import dialogs
 from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, ITEM_WIDTH, NAME_WIDTH, GradeGrid
 from lms_desktop.views.gradebook.scheme_dialog import SchemeDialog
@@ -74,7 +75,7 @@ class GradebookPage(Page):
         self._complete = asyncio.Event()
         self._cell_locks: defaultdict[tuple[int, int], asyncio.Lock] = defaultdict(asyncio.Lock)
         self.table = GradeGrid()
-        self.table.rows.edited.connect(lambda edit: context.run_save(self._save(edit)))
+        self.table.rows.edited.connect(self._on_edit)
         self.table.rows.reverted.connect(lambda key: context.messages.resolved.emit(f"gradebook.{key}"))
         self.table.open_requested.connect(self._open_cell)
         self.table.student_clicked.connect(self._open_student)
@@ -161,6 +162,7 @@ class GradebookPage(Page):
     async def load(self) -> None:
         """Show the first screen of grades, and mark every line for loading."""
         self._complete.clear()
+        self._window = self.window()  # a preview may outlive the page
         loader = await GradebookLoader.open(
             self.session, self._course, include_drafts=self._drafts.isChecked(), previous=self._loader
         )
@@ -230,11 +232,30 @@ class GradebookPage(Page):
         await self._complete.wait()
         return replace(self.table.rows.book, lines=self.table.rows.rows)
 
+    def _on_edit(self, edit: CellEdit) -> None:
+        if immediate_edits([edit]):  # locking the window must not wait for its preview
+            self.context.run_in_background(self._save(edit))
+        else:
+            self.context.run_save(self._save(edit))
+
+    async def _confirm(self, edit: CellEdit) -> None:
+        """Preview an exemption, and restore its cell if the user declines."""
+        try:
+            await confirm_edits(
+                self._window, self.context, self._course, *immediate_edits([edit]), student=edit.student
+            )
+        except asyncio.CancelledError:
+            self.table.rows.unsaved.pop((edit.student, edit.item.id), None)
+            if isValid(self.table):
+                self.table.viewport().update()
+            raise
+
     async def _save(self, edit: CellEdit) -> bool:
         """Save one cell, even if the page closes meanwhile. A failed edit stays in its cell."""
         key, unsaved = (edit.student, edit.item.id), self.table.rows.unsaved
         try:
             async with self._cell_locks[key]:
+                await self._confirm(edit)
                 failed = (
                     [edit]
                     if edit.error
@@ -280,7 +301,7 @@ class GradebookPage(Page):
         dialogs.ManualColumnDialog(self, self.context, self._course, self._require_item(manual=True)).open()
 
     async def _delete_column(self) -> None:
-        dialogs.confirm_delete_column(self, self.context, self._course, self._require_item(manual=True))
+        await dialogs.confirm_delete_column(self, self.context, self._course, self._require_item(manual=True))
 
     async def _release_column(self) -> None:
         from lms_desktop.views.grade_changes.release_dialogs import (
@@ -294,7 +315,7 @@ class GradebookPage(Page):
             async with lock:  # include the grade that was typed last
                 pass
         if item.assignment is None:
-            dialogs.confirm_release_column(self, self.context, self._course, item)
+            await dialogs.confirm_release_column(self, self.context, self._course, item)
             return
         preview = await preview_release(self.session, assignment=item.assignment.assignment)
         released = {

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import NamedTuple
 
+from msgspec.structs import replace
 from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QCheckBox, QComboBox, QLineEdit, QSpinBox, QTabWidget, QWidget
 
@@ -17,14 +18,14 @@ from lms_desktop.assessment.grading_scheme import (
     MAX_LABEL_LENGTH,
     GradeCategory,
     GradeItemRule,
-    GradingScheme,
-    LatePolicy,
 )
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.explanation import category_name, format_percent
 from lms_desktop.client.gradebook.settings import (
     SCALE_PRESETS,
+    check_scheme,
     format_scale,
     parse_percent,
     parse_scale,
@@ -32,6 +33,7 @@ from lms_desktop.client.gradebook.settings import (
 )
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _
+from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import (
@@ -81,6 +83,8 @@ class CategoriesEditor(QWidget):
         scheme = book.scheme
         # Includes the rules of archived and unpublished assignments, which have no fields.
         self._rules = {rule.item: rule for rule in (*scheme.rules, *(item.rule for item in book.items))}
+        self._ruled = {rule.item for rule in scheme.rules}
+        self._names = {category.name for category in scheme.categories}
         self._fields: list[_CategoryFields] = []
         self._items: dict[int, tuple[QComboBox, QCheckBox]] = {}
         self.weighted = _check_box("scheme.weighted", _("&Weight the total by category"), scheme.weighted)
@@ -121,11 +125,19 @@ class CategoriesEditor(QWidget):
         inputs = self._inputs()
         if len({name.casefold() for name, _weight, _drop in inputs if name}) < len(inputs):
             raise InvalidInputError(_("Give each category a different name."))
-        return tuple(GradeCategory(name, parse_percent(weight), drop) for name, weight, drop in inputs)
+        unnamed = "" in self._names and category_name(GradeCategory())  # it stays translatable
+        return tuple(
+            GradeCategory("" if name == unnamed else name, parse_percent(weight), drop)
+            for name, weight, drop in inputs
+        )
 
     def rules(self) -> tuple[GradeItemRule, ...]:
-        """Return the rules that differ from the default."""
-        return tuple(rule for rule in self._rules.values() if rule != GradeItemRule(rule.item))
+        """Return the rules that were saved before or differ from the default."""
+        return tuple(
+            rule
+            for rule in self._rules.values()
+            if rule.item in self._ruled or rule != GradeItemRule(rule.item)
+        )
 
     def draft_text(self) -> str:
         """Return the input as JSON, for autosave."""
@@ -178,16 +190,18 @@ class CategoriesEditor(QWidget):
         """Remove a category and move its items to the first one."""
         for item, rule in self._rules.items():
             if rule.category is not None and rule.category >= number:
-                self._rules[item] = GradeItemRule(
-                    item, 0 if rule.category == number else rule.category - 1, rule.extra_credit
+                self._rules[item] = replace(
+                    rule, category=0 if rule.category == number else rule.category - 1
                 )
         self._set_inputs([row for index, row in enumerate(self._inputs()) if index != number])
 
     def _on_item_change(self, item: int, *_value: object) -> None:
         category, extra = self._items[item]
         index = category.currentIndex()
-        self._rules[item] = GradeItemRule(
-            item, index if index < len(self._fields) else None, extra.isChecked()
+        self._rules[item] = replace(
+            self._rules[item],
+            category=index if index < len(self._fields) else None,
+            extra_credit=extra.isChecked(),
         )
         self.draft_changed.emit()
 
@@ -220,7 +234,7 @@ class SchemeDialog(Dialog):
         super().__init__(
             parent, "scheme", _("Grading scheme"), _("&Save"), context.messages, risk="visible", width=720
         )
-        self._session, self._book = context.session, book
+        self._context, self._book = context, book
         scheme = book.scheme
         self._categories = CategoriesEditor(book)
         self._per_day = line_edit(
@@ -271,16 +285,25 @@ class SchemeDialog(Dialog):
         self._tabs.addTab(ScrollPage(*items, None, gap=12, padding=10), title)
 
     async def _save(self) -> None:
-        scheme = GradingScheme(
-            self._categories.categories(),
-            self._categories.weighted.isChecked(),
-            self._categories.rules(),
-            LatePolicy(
-                parse_percent(self._per_day.text()), parse_percent(self._limit.text().strip() or "100")
-            ),
-            self._missing.isChecked(),
-            parse_scale(self._scale.toPlainText()),
+        old = self._book.scheme
+        per_day, limit = (
+            parse_percent(self._per_day.text()),
+            parse_percent(self._limit.text().strip() or "100"),
         )
+        scheme = replace(
+            old,
+            categories=self._categories.categories(),
+            weighted=self._categories.weighted.isChecked(),
+            rules=self._categories.rules(),
+            late=replace(old.late, per_day=per_day, limit=limit),
+            missing_as_zero=self._missing.isChecked(),
+            scale=parse_scale(self._scale.toPlainText()),
+        )
+        check_scheme(scheme)
+        await confirm_edits(self, self._context, self._book.course.course, changes.set_scheme(scheme))
         await save_scheme(
-            self._session, course=self._book.course.course, scheme=scheme, replaces=self._book.scheme_record
+            self._context.session,
+            course=self._book.course.course,
+            scheme=scheme,
+            replaces=self._book.scheme_record,
         )

@@ -16,6 +16,7 @@ from lms_desktop.client.grading.regrade_requests import (
     reply_to_request,
 )
 from lms_desktop.i18n import _
+from lms_desktop.views.grade_changes.preview import ChangesTable
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.submissions.rubric_card import thread_card
@@ -78,6 +79,10 @@ class RegradeReplyDialog(Dialog):
             form_field(_("Reply"), self._text),
             Banner(effect.format(before=before, after=format_points(grade.points))),
         )
+        if self._new_grade is not None:
+            effects = ChangesTable("regrade_reply.changes")
+            self.add(effects)
+            self.tasks.start(effects.preview_grade(context, row, grade), on_error=self.show_error)
         self.on_submit = self._send
         FormAutosave(self, context, str(thread.request.row.item))
 

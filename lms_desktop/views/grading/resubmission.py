@@ -2,11 +2,13 @@
 
 from lms_desktop.client.courses.extensions import set_resubmission
 from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.points import format_grade
 from lms_desktop.client.grading.resubmission import return_for_resubmission
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
+from lms_desktop.views.grade_changes.preview import ChangesTable
 from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page
@@ -66,6 +68,10 @@ class ResubmissionDialog(Dialog):
                 "This work was late. The new due date removes any late penalty, even without a resubmission."
             )
             self.add(Banner(text, "warning"))
+        extension = changes.set_extension(row.assignment, [row.student], NO_DUE_DATE)  # like any future date
+        effects = ChangesTable("resubmission.changes")
+        self.add(effects)
+        self.tasks.start(effects.preview_grade(page.context, row, grade, extension), on_error=self.show_error)
         self.on_submit = self._return
         FormAutosave(self, page.context, str(row.submission))
 

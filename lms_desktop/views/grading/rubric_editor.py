@@ -12,8 +12,10 @@ from PySide6.QtCore import QTimer, Signal
 from PySide6.QtWidgets import QLineEdit, QProgressBar, QWidget
 
 from lms_desktop.assessment.rubrics import MAX_CRITERIA, MAX_ITEMS, MAX_TEXT_LENGTH, CriterionKind, Rubric
+from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook.changes import GradeChange
 from lms_desktop.client.grading.grades import GradingRoster, load_grading_roster, save_rescored_drafts
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.rubric_scores import load_rubric
@@ -25,9 +27,10 @@ from lms_desktop.client.grading.rubric_text import (
     import_rubric,
     parse_rubric,
 )
-from lms_desktop.client.grading.rubrics import RescoreLine, preview_rescore, save_rubric
+from lms_desktop.client.grading.rubrics import RescoreLine, inherit_factor, preview_rescore, save_rubric
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
+from lms_desktop.views.grade_changes.preview import ChangesTable
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import (
@@ -44,7 +47,6 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import Dialog, choose_file, choose_save_path, line_edit
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.tables import Column, Table
 
 KIND_LABELS = (N_("Levels"), N_("Deductions"), N_("Additions"), N_("Typed points"))
 """In the order of `CriterionKind`."""
@@ -167,6 +169,16 @@ def _blank_criterion() -> CriterionText:
     return CriterionText(items=[RubricItemText() for _level in range(3)])
 
 
+def _as_change(line: RescoreLine) -> GradeChange:
+    before = format_points(line.before)
+    return GradeChange(
+        line.row.student,
+        line.row.name,
+        before=before if line.row.released else _("Draft: {grade}").format(grade=before),
+        after=_("To grade") if line.after is None else format_points(line.after),
+    )
+
+
 class RubricDialog(Dialog):
     """Edits the rubric of a draft or published assignment, and rescores its draft grades."""
 
@@ -191,22 +203,7 @@ class RubricDialog(Dialog):
             notice = _("Students can see the rubric as soon as you save it.")
         self.editor = CriteriaEditor(format_rubric(rubric) if rubric else [_blank_criterion()])
         self._summary = Banner()
-        self._effects: Table[RescoreLine] = Table(
-            "rubric.effects",
-            _("Grades that change"),
-            [
-                Column(_("Student"), lambda line: line.row.name, strong=True),
-                Column(_("Status"), lambda line: _("Released") if line.row.released else _("Draft"), 120),
-                Column(_("Before"), lambda line: format_points(line.before), 90, right=True),
-                Column(
-                    _("After"),
-                    lambda line: _("To grade") if line.after is None else format_points(line.after),
-                    110,
-                    right=True,
-                ),
-            ],
-            identity=lambda line: line.row.student,
-        )
+        self._effects = ChangesTable("rubric.effects", 3)
         self._progress = named(QProgressBar(), "rubric.progress", _("Rescoring"))
         self._progress.setTextVisible(False)
         self.add(
@@ -226,16 +223,25 @@ class RubricDialog(Dialog):
 
     def _preview(self) -> None:
         try:
-            rubric = parse_rubric(self.editor.criteria)
+            rubric = inherit_factor(parse_rubric(self.editor.criteria), self._base, self._maximum)
         except InvalidInputError:
             return  # still being typed; saving reports it
         lines, maximum = preview_rescore(self._roster, rubric) if self._roster else [], self._maximum
         text = _("Total: {total} points.")
         if not rubric.criteria:
             text = _("Saving removes the rubric. Existing grades keep their points.")
+        elif rubric.factor != UNSCALED:
+            text = _("The rubric's {total} points are scaled to {scaled}. The assignment is worth {maximum}.")
         elif rubric.points != maximum:
             text = _("The rubric adds up to {total} points, but the assignment is worth {maximum}.")
-        sentences = [text.format(total=format_points(rubric.points), maximum=format_points(maximum))]
+        scaled = rubric.factor.apply(rubric.points)
+        sentences = [
+            text.format(
+                scaled=format_points(scaled),
+                total=format_points(rubric.points),
+                maximum=format_points(maximum),
+            )
+        ]
         released = sum(line.row.released is not None for line in lines)
         if drafts := len(lines) - released:
             sentences.append(ngettext("{n} draft changes.", "{n} drafts change.", drafts).format(n=drafts))
@@ -247,11 +253,9 @@ class RubricDialog(Dialog):
             )
             sentences.append(text.format(n=released))
         self._summary.set_message(
-            " ".join(sentences), "warning" if released or rubric.points != maximum else "accent"
+            " ".join(sentences), "warning" if released or scaled != maximum else "accent"
         )
-        self._effects.set_rows(lines)
-        self._effects.fit_to_rows(3)
-        self._effects.setVisible(bool(lines))
+        self._effects.show_changes(list(map(_as_change, lines)))
 
     def _choose_import(self) -> None:
         choose_file(
@@ -283,7 +287,7 @@ class RubricDialog(Dialog):
             self._base,
             await load_rubric(self._session, course=course, assignment=assignment),
         )
-        if self._base not in (seen, rubric):
+        if self._base != seen and (self._base or Rubric()).criteria != rubric.criteria:
             raise InvalidInputError(
                 _("Someone else changed this rubric while you were editing."),
                 hint=_("Save again to replace their version, or discard your changes to keep it."),

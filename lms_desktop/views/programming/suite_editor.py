@@ -182,7 +182,12 @@ class SuiteDialog(Dialog):
 
     def _suite(self) -> CodeTestSuite:
         cases = (case if self._has_points else replace(case, points=0) for case in self._editor.cases)
-        return CodeTestSuite(tuple(cases), self._script.text().strip(), self._prompts.isChecked())
+        return replace(
+            self._base,
+            cases=tuple(cases),
+            script=self._script.text().strip(),
+            ignore_prompts=self._prompts.isChecked(),
+        )
 
     def _show_total(self) -> None:
         text = _("Points are scaled so that the tests and any other rubric criteria add up to {points}.")

@@ -4,17 +4,18 @@ from collections.abc import Iterator
 
 from PySide6.QtWidgets import QProgressBar, QWidget
 
+from lms_desktop.client.gradebook.restoring import preview_restore
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.recovery import changes, restorer
 from lms_desktop.client.recovery.changes import LostChange
-from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.tutor.tutor import TutorMode
+from lms_desktop.views.grade_changes.preview import confirm_changes
+from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.tutor.tutor_management import format_tutor_mode
 from lms_desktop.views.widgets.common import button, hbox, label, named, relabel
 from lms_desktop.views.widgets.dialogs import Dialog, text_edit
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
-from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tables import Column, Table
 
 _TEXT_FIELD_LABELS = {
@@ -67,7 +68,8 @@ def _fields(change: LostChange, zone: str) -> Iterator[tuple[str, str]]:
 class LostChangesDialog(Dialog):
     """Lists the changes with their content. The main button restores all that can be restored."""
 
-    def __init__(self, parent: QWidget, session: Session, messages: Notifier) -> None:
+    def __init__(self, parent: QWidget, context: PageContext) -> None:
+        session, messages = context.session, context.messages
         super().__init__(
             parent,
             "lost_changes",
@@ -77,7 +79,7 @@ class LostChangesDialog(Dialog):
             risk="visible",
             width=900,
         )
-        self._session = session
+        self._context, self._session = context, session
         self._changes: list[LostChange] = []
         self._failures: dict[int, str] = {}
         self.table: Table[LostChange] = Table(
@@ -179,6 +181,7 @@ class LostChangesDialog(Dialog):
         self._progress.setValue(done)
 
     async def _restore(self) -> None:
+        await confirm_changes(self, self._context, await preview_restore(self._session, self._changes))
         self._failures = await restorer.restore_changes(
             self._session, self._changes, on_progress=self._show_progress
         )

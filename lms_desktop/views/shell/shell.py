@@ -478,7 +478,7 @@ class Shell(QWidget):
         """Open the list of the person's changes that a recovery left out."""
         from lms_desktop.views.recovery.lost_changes import LostChangesDialog  # rarely needed, slow to import
 
-        LostChangesDialog(self, self.session, self.messages).open()
+        LostChangesDialog(self, self.context).open()
 
     async def _recover_lost_submissions(self) -> None:
         for warning in await self._lost_work.run():

@@ -5,6 +5,7 @@ from __future__ import annotations
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.rubrics import RubricAssessment
+from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
 from lms_desktop.client.grading.regrade_requests import (
     Regrades,
@@ -63,6 +64,11 @@ def rubric_card(assessment: RubricAssessment) -> Card:
             card.body.addLayout(hbox(12, label(item.text, role, wrap=True), *mark, points, stretch=1))
         if selection is not None and selection.comment:
             card.body.addLayout(hbox(12, label(selection.comment, wrap=True, selectable=True)))
+    if (rubric := assessment.rubric).factor != UNSCALED:
+        old, new = format_points(rubric.points), format_points(rubric.factor.apply(rubric.points))
+        text = _("Rescaled from {old} to {new} points").format(old=old, new=new)
+        card.body.addWidget(divider())
+        card.body.addWidget(label(text, "strong", wrap=True))
     if assessment.adjustment and assessment.points is not None:
         card.body.addWidget(divider())
         card.body.addWidget(label(describe_adjustment(assessment.adjustment), "strong", wrap=True))

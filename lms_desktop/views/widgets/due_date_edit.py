@@ -24,7 +24,7 @@ class DueDateEdit(QDateTimeEdit):
     def __init__(self, object_name: str, accessible_name: str, zone: str, ms: int | None = None) -> None:
         super().__init__()
         named(self, object_name, accessible_name)
-        self._zone = zone
+        self._zone, self._initial = zone, ms
         # UTC stops Qt from applying this computer's daylight saving rules to the value.
         self.setTimeZone(QTimeZone(QTimeZone.Initialization.UTC))
         self.setDisplayFormat(_("ddd d MMM yyyy, HH:mm"))
@@ -64,6 +64,10 @@ class DueDateEdit(QDateTimeEdit):
         Raises:
             `InvalidInputError`: Daylight saving skips the selected time.
         """
+        if self._initial is not None:  # it may have seconds, or be in the hour that daylight saving repeats
+            initial = deadlines.to_local(self._initial, self._zone).replace(second=0, tzinfo=None)
+            if initial == self._local_time():
+                return self._initial
         try:
             return deadlines.from_local(self._local_time(), self._zone)
         except deadlines.NonexistentTimeError as error:

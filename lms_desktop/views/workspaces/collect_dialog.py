@@ -6,9 +6,11 @@ from dataclasses import replace
 from PySide6.QtWidgets import QProgressBar
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow
 from lms_desktop.client.workspaces.collecting import CollectableWork, collect_work, preview_collection
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.views.grade_changes.preview import confirm_changes
 from lms_desktop.views.quizzes.monitor.dialogs import report_waiting
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import label, named
@@ -26,7 +28,7 @@ class CollectDialog(Dialog):
         super().__init__(
             page, "collect", _("Collect work"), _("Collect work"), page.messages, risk="visible", width=760
         )
-        self._page = page
+        self._page, self._assignment, self._hide_names = page, roster.row, hide_names
         self.table: Table[CollectableWork] = Table(
             "collect.students",
             _("Students"),
@@ -71,6 +73,11 @@ class CollectDialog(Dialog):
     async def _collect(self) -> None:
         session, queued, errors = self._page.session, [], []
         due = [work for work in self.table.rows.rows if not work.skip_reason]
+        edit = changes.set_submitted(self._assignment.assignment, {work.row.student for work in due}, True)
+        affected = await changes.preview_changes(session, self._assignment.course, edit)
+        if self._hide_names:
+            affected = [change._replace(name=_("Hidden")) for change in affected]
+        await confirm_changes(self, self._page.context, affected)
         for done, work in enumerate(due, 1):
             try:
                 queued.append((work, await collect_work(session, work)))

@@ -144,11 +144,13 @@ def test_scheme_form_autosaves_and_scales_weights_that_do_not_sum_to_100(omar) -
     omar.press("gradebook.scheme")
     omar.wait_for_text("Your unsaved changes were restored.")
     omar.press("scheme.ok")
+    omar.press("grade_changes.ok")
     omar.wait_until(lambda: mia(omar).percent == 8500)
     omar.wait_until_closed("scheme")
     omar.press("gradebook.scheme")
     omar.press("scheme.category.0.remove")
     omar.press("scheme.ok")
+    omar.press("grade_changes.ok")
     omar.wait_until_closed("scheme")
     scheme = omar.run(load_gradebook(omar.window.session, course=omar.page.course_id)).scheme
     assert ([category.name for category in scheme.categories], scheme.rules) == (["In class"], ())

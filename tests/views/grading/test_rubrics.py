@@ -108,8 +108,8 @@ def test_keys_grade_and_an_edit_rescores_after_a_preview(omar: Actor, scenario: 
     omar.type("rubric.2.1.points", "0.5")
     omar.wait_for_text("1 draft changes. 1 released grade changes")
     assert [(line.before, line.after) for line in omar.find("rubric.effects").rows.rows] == [
-        (1850, 1950),
-        (950, 1050),
+        ("18.5", "19.5"),
+        ("Draft: 9.5", "10.5"),
     ]
     omar.press("rubric.ok")
     omar.wait_until_closed("rubric")

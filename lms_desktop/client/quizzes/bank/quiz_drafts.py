@@ -7,6 +7,8 @@ from contextlib import suppress
 from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizKey, QuizPlan, build_quiz
+from lms_desktop.assessment.scaling import UNSCALED
+from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.errors import ClientError, InvalidInputError, as_input_error
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.publishing import publish_quiz
@@ -34,6 +36,15 @@ async def save_quiz_draft(bank: ItemBank, slot: int, draft: QuizDraft) -> WriteR
     return await save_record(bank.session, draft, course=bank.course, slot=slot)
 
 
+def as_assignment(draft: QuizDraft, key: QuizKey, zone: str) -> Assignment:
+    """Return the assignment that a draft becomes."""
+    scale = UNSCALED.rescaled(key.points, draft.points)
+    points = 0 if key.settings.practice else scale.apply(key.points)
+    return Assignment(
+        draft.title, draft.text, None, draft.due, zone, points, section=draft.section, scale=scale
+    )
+
+
 async def publish_quiz_draft(bank: ItemBank, slot: int, draft: QuizDraft) -> int:
     """Save a draft, publish it as a new assignment and return that assignment's ID."""
     key = await build_key(bank, draft.plan)
@@ -45,8 +56,12 @@ async def publish_quiz_draft(bank: ItemBank, slot: int, draft: QuizDraft) -> int
             hint=_("Change the points of its questions."),
         )
     await save_quiz_draft(bank, slot, draft)
-    content = Assignment(draft.title, draft.text, None, draft.due, bank.session.zone, key.points)
+    content = as_assignment(draft, key, bank.session.zone)
+    scheme = await load_scheme(bank.session, bank.course)
     assignment = await publish_quiz(bank.session, bank.course, content, key)
     with suppress(ClientError):  # reporting a failure now would invite publishing twice
+        rule = replace(scheme.rule_for(slot, draft.published_as), item=assignment)
+        if rule != scheme.rule_for(assignment):
+            await save_item_rule(bank.session, bank.course, rule)
         await save_quiz_draft(bank, slot, replace(draft, published_as=assignment))
     return assignment

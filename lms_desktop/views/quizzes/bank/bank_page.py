@@ -202,7 +202,9 @@ class ItemBankPage(Page):
         )
         actions: MenuActions = {
             _("Edit"): edit,
-            _("Make a copy"): lambda: self.edit_quiz(replace(draft, published_as=0)),
+            _("Make a copy"): lambda: self.edit_quiz(
+                replace(draft, published_as=0), source=draft.published_as or record.row.slot
+            ),
             _("Delete ..."): lambda: confirm(
                 self,
                 "bank.delete_quiz",
@@ -215,8 +217,8 @@ class ItemBankPage(Page):
             row, more_menu(f"{name}.more", _("More actions for {title}").format(title=draft.title), actions)
         )
 
-    def edit_quiz(self, draft: QuizDraft, slot: int = 0) -> None:
-        QuizDialog(self, self.context, self.bank, draft, slot).open()
+    def edit_quiz(self, draft: QuizDraft, slot: int = 0, source: int = 0) -> None:
+        QuizDialog(self, self.context, self.bank, draft, slot, source).open()
 
     def _selected_ids(self) -> list[int]:
         return [row.question for row in self.browser.table.selected_rows()]

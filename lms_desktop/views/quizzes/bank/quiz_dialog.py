@@ -6,13 +6,22 @@ from typing import Any
 from msgspec.structs import replace
 from PySide6.QtWidgets import QTabWidget, QWidget
 
-from lms_desktop.assessment.quiz import MAX_ATTEMPTS, MAX_MINUTES, MAX_QUESTIONS, QuizPlan, QuizSettings
+from lms_desktop.assessment.quiz import MAX_ATTEMPTS, MAX_MINUTES, MAX_QUESTIONS, QuizPlan
+from lms_desktop.client.courses.scheme import save_item_rule
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
-from lms_desktop.client.quizzes.bank.quiz_drafts import build_key, publish_quiz_draft, save_quiz_draft
+from lms_desktop.client.quizzes.bank.quiz_drafts import (
+    as_assignment,
+    build_key,
+    publish_quiz_draft,
+    save_quiz_draft,
+)
 from lms_desktop.i18n import N_, _
 from lms_desktop.school import limits
 from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.views.grade_changes.category import CategoryField
+from lms_desktop.views.grade_changes.preview import confirm_publication
 from lms_desktop.views.quizzes.bank.browser import notify_saved
 from lms_desktop.views.quizzes.bank.quiz_entries import QuizEntriesField, spin_box
 from lms_desktop.views.quizzes.bank.quiz_preview import QuizPreviewDialog
@@ -34,10 +43,19 @@ SETTING_TITLES = {
 
 
 class QuizDialog(Dialog):
-    """Edits, previews and publishes the draft in `slot`, or a new one if `slot` is 0."""
+    """Edits, previews and publishes the draft in `slot`, or a new one if `slot` is 0.
+
+    A copy starts in the category of the draft or assignment `source`.
+    """
 
     def __init__(
-        self, parent: QWidget, context: PageContext, bank: ItemBank, draft: QuizDraft, slot: int = 0
+        self,
+        parent: QWidget,
+        context: PageContext,
+        bank: ItemBank,
+        draft: QuizDraft,
+        slot: int = 0,
+        source: int = 0,
     ) -> None:
         is_published = bool(draft.published_as)
         super().__init__(
@@ -52,6 +70,12 @@ class QuizDialog(Dialog):
         self._context, self._bank, self._original, self._slot = context, bank, draft, slot or random_id()
         self.title = line_edit("quiz_dialog.title", _("Title"), draft.title, limits.MAX_TITLE_LENGTH)
         self.due = OptionalDueDateEdit("quiz_dialog.due", _("Due date"), context.zone, draft.due or None)
+        self.category = CategoryField(
+            self, context.session, bank.course, self._slot, source or draft.published_as
+        )
+        points = format_points(draft.points) if draft.points else ""
+        self.points = line_edit("quiz_dialog.possible", _("Points possible"), points, 10)
+        self.points.setPlaceholderText(_("Sum of the questions"))
         self.questions = QuizEntriesField(context, bank, draft.plan.entries)
         self.tabs = named(QTabWidget(), "quiz_dialog.tabs", _("Quiz"))
         named(self.tabs.tabBar(), "quiz_dialog.tab_bar", _("Quiz"))
@@ -64,6 +88,7 @@ class QuizDialog(Dialog):
         self.add(
             hbox(
                 form_field(_("&Title"), self.title),
+                form_field(_("Category"), self.category),
                 form_field(due_title, self.due),
                 vbox(None, self.due.no_date, 6),
                 gap=12,
@@ -104,7 +129,12 @@ class QuizDialog(Dialog):
         )
         return wrap_layout(
             vbox(
-                form_field(_("Instructions"), self.text),
+                hbox(
+                    form_field(_("Instructions"), self.text),
+                    vbox(form_field(_("Points possible"), self.points), None),
+                    gap=12,
+                    stretch=0,
+                ),
                 hbox(*numbers, gap=12),
                 vbox(*self.flags.values(), gap=0),
                 None,
@@ -132,13 +162,14 @@ class QuizDialog(Dialog):
         if len(self.questions.entries) > MAX_QUESTIONS:
             raise InvalidInputError(_("Select 1 to {limit} questions.").format(limit=MAX_QUESTIONS))
         flags = {name: box.isChecked() for name, box in self.flags.items()}
-        settings = QuizSettings(
+        settings = replace(
+            self._original.plan.settings,
             attempts=self.attempts.value(),
             minutes=self.minutes.value(),
             counted_attempt=self.counted.currentData(),
             **flags,
         )
-        return QuizPlan(tuple(self.questions.entries), settings)
+        return replace(self._original.plan, entries=tuple(self.questions.entries), settings=settings)
 
     def _draft(self) -> QuizDraft:
         if not (title := " ".join(self.title.text().split())):
@@ -150,18 +181,28 @@ class QuizDialog(Dialog):
             text=self.text.value(),
             due=self.due.validated_timestamp(),
             plan=self._plan(),
+            points=parse_points(self.points.text(), maximum=limits.MAX_POINTS) or 0,
         )
 
     async def _preview(self) -> None:
         QuizPreviewDialog(self, self._context, await build_key(self._bank, self._plan())).open()
 
+    async def _save_category(self) -> None:
+        rule, scheme = await self.category.value()
+        if rule != scheme.rule_for(self._slot, self._original.published_as):
+            await save_item_rule(self._bank.session, self._bank.course, rule)
+
     async def _save(self) -> None:
-        notify_saved(
-            self._context, await save_quiz_draft(self._bank, self._slot, self._draft()), _("Draft saved")
-        )
+        draft = self._draft()
+        await self._save_category()
+        notify_saved(self._context, await save_quiz_draft(self._bank, self._slot, draft), _("Draft saved"))
         self.accept()
 
     async def _publish(self) -> None:
         draft = self._draft()
+        content = as_assignment(draft, await build_key(self._bank, draft.plan), self._context.zone)
+        rule, _scheme = await self.category.value()
+        await confirm_publication(self, self._context, self._bank.course, content, rule)
+        await self._save_category()
         await publish_quiz_draft(self._bank, self._slot, draft)
         self.messages.success(_("“{title}” published").format(title=draft.title))

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import cast
 
 import msgspec
+from msgspec.structs import replace
 from PySide6.QtCore import Signal
 from PySide6.QtGui import QShowEvent, QTextCursor
 from PySide6.QtWidgets import QApplication, QTabWidget, QWidget
@@ -156,7 +157,7 @@ class ItemDialog(Dialog):
         categories: Sequence[str] | None = None,
     ) -> None:
         super().__init__(parent, "item_dialog", _(item.body.LABEL), _("Save"), context.messages, width=880)
-        self._save = save
+        self._save, self._original = save, item
         self.name = line_edit("item_dialog.name", _("Name"), item.name, 1_000)
         self.name.setPlaceholderText(_("Optional; not shown to students"))
         self.category = line_edit("item_dialog.category", _("Category"), item.category, 1_000)
@@ -197,12 +198,13 @@ class ItemDialog(Dialog):
     def item(self) -> QuizItem:
         """Return the question as entered. Raises `InvalidInputError` if it is not valid."""
         text, feedback = self.text.value(), {name: field.value() for name, field in self.feedback.items()}
-        item = QuizItem(
-            text,
-            self.key.editor.value(),
-            parse_points(self.points.text(), maximum=MAX_ITEM_POINTS) or 0,
-            self.name.text().strip(),
-            normalise_category(self.category.text()),
+        item = replace(
+            self._original,
+            text=text,
+            body=self.key.editor.value(),
+            points=parse_points(self.points.text(), maximum=MAX_ITEM_POINTS) or 0,
+            name=self.name.text().strip(),
+            category=normalise_category(self.category.text()),
             images=used_images(self.insert.images, (text, self.key.draft_text(), *feedback.values())),
             **feedback,
         )

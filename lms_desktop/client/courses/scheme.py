@@ -1,0 +1,40 @@
+"""Loads and stores a course's grading scheme."""
+
+from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.records import load_record, save_record
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.gradebook.gradebook import CourseScheme
+
+
+async def load_scheme(session: Session, course: int) -> GradingScheme:
+    """Return a course's scheme with this session's unsynced edits. Raises like `load_record`."""
+    return (await _load_latest(session, course))[1]
+
+
+async def store_scheme(session: Session, course: int, scheme: GradingScheme, replaces: int | None) -> None:
+    """Save a scheme in place of the version `replaces`."""
+    sent = await save_record(session, CourseScheme(scheme), course=course, replaces=replaces)
+    session.last_schemes[course] = sent.record_id, scheme
+
+
+async def save_item_rule(session: Session, course: int, rule: GradeItemRule) -> None:
+    """Set how one item counts. Raises `InvalidInputError` if its category no longer exists."""
+    replaces, scheme = await _load_latest(session, course)
+    if (rule.category or 0) >= len(scheme.categories):
+        raise category_changed_error()
+    if rule not in scheme.rules:
+        await store_scheme(session, course, scheme.with_rule(rule), replaces)
+
+
+def category_changed_error() -> InvalidInputError:
+    """Return the error for a category that was removed while a form was open."""
+    return InvalidInputError(_("The course's categories have changed."), hint=_("Choose the category again."))
+
+
+async def _load_latest(session: Session, course: int) -> tuple[int | None, GradingScheme]:
+    if (last := session.last_schemes.get(course)) and last[0] in await session.uncommitted_ids():
+        return last
+    record = await load_record(session, CourseScheme, course=course)
+    return (record.row.item, record.content.scheme) if record else (None, GradingScheme())

@@ -1,0 +1,260 @@
+"""When and why a student's grades and total changed.
+
+Nothing is stored for this. Starting from today's gradebook, the events in the ledger are undone one by one.
+So no action can forget to report itself, and nodes do not learn whom an action affected.
+"""
+
+import asyncio
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+from lms_desktop.assessment.grading_scheme import GradingScheme
+from lms_desktop.client.courses.overrides import DecryptedOverride, load_overrides, resolve_effective
+from lms_desktop.client.courses.versions import list_revisions
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.errors import CannotDecryptError, ContentErasedError
+from lms_desktop.client.gradebook import changes
+from lms_desktop.client.gradebook.book import Gradebook, GradeMark
+from lms_desktop.client.gradebook.loading import manual_mark
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.records import decrypt_records, load_records
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.scores import Score
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
+from lms_desktop.school.deadlines import end_of_minute
+from lms_desktop.school.gradebook.gradebook import (
+    CourseScheme,
+    ManualColumn,
+    ManualGrade,
+    list_archivals,
+    list_manual_grades,
+    manual_grade_type,
+)
+from lms_desktop.school.grading.grades import list_released_grade_history
+from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
+
+MAX_ENTRIES: Final = 300
+_SCHEME_REASONS: Final = {
+    "categories": N_("Categories, weights or dropped grades changed"),
+    "weighted": N_("Categories, weights or dropped grades changed"),
+    "rules": N_("Category or extra credit changed"),
+    "late": N_("Late deduction changed"),
+    "missing_as_zero": N_("Rule for missing work changed"),
+    "scale": N_("Grading scale changed"),
+}
+
+
+class PastChange(NamedTuple):
+    """A change that a student saw at `timestamp` (Unix ms)."""
+
+    timestamp: int
+    reason: str
+    change: changes.GradeChange
+
+
+class _Event(NamedTuple):
+    """Something that `undo` reverses. Without edits, it is the passing of a due date."""
+
+    timestamp: int
+    reason: str
+    undo: Sequence[changes.Edit] = ()
+    title: str = ""
+
+
+async def load_change_history(session: Session, *, course: int, student: int) -> list[PastChange]:
+    """Return up to `MAX_ENTRIES` changes, newest first, as far back as the scheme's versions are kept."""
+    book = await changes.load_baseline(session, course, student)
+    if [line.student for line in book.lines] != [student]:
+        return []
+    events, since = await _scheme_events(session, course)
+    events += await _column_events(session, course) + await _manual_grade_events(session, course, student)
+    overrides, archivals = await load_overrides(session), await session.query(list_archivals, course)
+    for row in (item.assignment for item in book.items if item.assignment):
+        number = row.assignment
+        submissions = await session.query(list_assignment_submissions, number, (), (student,))
+        states = [
+            (0, False),
+            *((past.timestamp, past.archived) for past in archivals if past.assignment == number),
+        ]
+        own = [
+            *await _revision_events(session, row),
+            *_submission_events(submissions),
+            *await _grade_events(session, number, student, submissions),
+            *_override_events([past for past in overrides.history if past.target == (number, student)]),
+            *(
+                _Event(time, _("Archived") if new else _("Unarchived"), [changes.set_archived(number, old)])
+                for (_time, old), (time, new) in pairwise(states)
+            ),
+        ]
+        events += [event._replace(title=row.content.title) for event in own]
+    now = await session.now_ms()
+    return await asyncio.to_thread(
+        _replay, book, [event for event in events if since < event.timestamp <= now]
+    )
+
+
+def _replay(book: Gradebook, events: Sequence[_Event]) -> list[PastChange]:
+    history: list[PastChange] = []
+    due_dates = {event.timestamp: event for event in events if not event.undo}
+    ordered = sorted(
+        (*due_dates.values(), *(event for event in events if event.undo)), key=lambda event: event.timestamp
+    )
+    while ordered and len(history) < MAX_ENTRIES:
+        time, reason, undo, title = ordered.pop()
+        after = changes.apply_edits(book, (), time)
+        book = changes.apply_edits(book, undo, time if undo else time - 1)
+        for change in changes.compare(book, after):
+            history.append(PastChange(time, reason, change._replace(title=change.title or title)))
+    return history[:MAX_ENTRIES]
+
+
+async def _scheme_events(session: Session, course: int) -> tuple[list[_Event], int]:
+    """Return the events, and the time before which the scheme is unknown."""
+    records = await load_records(session, CourseScheme, course=course, history=True)
+    events, old = [], GradingScheme()
+    for record in records:
+        new = record.content.scheme
+        reasons = (
+            _(text) for name, text in _SCHEME_REASONS.items() if getattr(old, name) != getattr(new, name)
+        )
+        events.append(_Event(record.row.timestamp, _join(*dict.fromkeys(reasons)), [changes.set_scheme(old)]))
+        old = new
+    return events, records[0].row.timestamp if len(records) >= CourseScheme.POLICY.versions else 0
+
+
+async def _column_events(session: Session, course: int) -> list[_Event]:
+    events = []
+    previous: dict[int, ManualColumn] = {}
+    for record in await load_records(session, ManualColumn, course=course, history=True):
+        slot, new = record.row.slot, record.content
+        if old := previous.get(slot):
+            reason = _("Column deleted") if new.deleted else _maximum_reason(old, new) or _("Unarchived")
+            undo = changes.set_maximum(slot, old.points, old.scale), changes.set_archived(slot, old.deleted)
+            events.append(_Event(record.row.timestamp, reason, undo, new.title))
+        previous[slot] = new
+    return events
+
+
+async def _manual_grade_events(session: Session, course: int, student: int) -> list[_Event]:
+    events = []
+    previous: dict[int, GradeMark] = {}
+    for row in await session.query(list_manual_grades, course, (student,)):
+        if row.released_at is not None:
+            reason = _("Grade updated by {name}") if row.slot in previous else _("Graded by {name}")
+            undo = changes.set_mark(row.slot, student, previous.get(row.slot, GradeMark()))
+            events.append(_Event(row.released_at, reason.format(name=row.author_name), [undo]))
+            (grade,) = await decrypt_records(session, [row], manual_grade_type(row.slot))
+            previous[row.slot] = manual_mark(grade) if isinstance(grade, ManualGrade) else _unreadable(grade)
+    return events
+
+
+async def _revision_events(session: Session, row: AssignmentRow) -> list[_Event]:
+    revisions = [
+        past for past in await list_revisions(session, Assignment, row.assignment) if not past.conflicting
+    ]
+    events = [_Event(row.published, _("Published"), [changes.set_archived(row.assignment, True)])]
+    for earlier, later in pairwise(reversed(revisions)):
+        old, new = earlier.content, later.content
+        reason = _join(
+            _maximum_reason(old, new),
+            _("Due date changed") if old.due != new.due else "",
+            _("Grading type changed") if old.grading != new.grading else "",
+        )
+        events.append(_Event(later.timestamp, reason, [changes.set_assignment(row.assignment, old)]))
+    return events + [_due_event(past.content.due) for past in revisions]
+
+
+def _submission_events(submissions: Sequence[SubmissionRow]) -> Iterator[_Event]:
+    was_submitted = False
+    for row in sorted((row for row in submissions if not row.conflicting), key=lambda row: row.position):
+        if not was_submitted:
+            yield _Event(
+                row.timestamp, _("Submitted"), [changes.set_submitted(row.assignment, [row.student], False)]
+            )
+        if row.withdrawn:
+            yield _Event(
+                row.withdrawn,
+                _("Not submitted"),
+                [changes.set_submitted(row.assignment, [row.student], True)],
+            )
+        was_submitted = not row.withdrawn
+
+
+async def _grade_events(
+    session: Session, assignment: int, student: int, submissions: Sequence[SubmissionRow]
+) -> list[_Event]:
+    rows = (await session.query(list_released_grade_history, assignment, student))[::-1]
+    if student == session.person.number:
+        grades = await asyncio.to_thread(session.decryptor.decrypt_all_as_student, rows, GradeContent)
+    else:
+        grades = await session.decryptor.decrypt_all_as_staff(rows, GradeContent)
+    times = {row.submission: row.penalty_time for row in submissions}
+    events, mark = [], GradeMark()
+    for number, (row, grade) in enumerate(zip(rows, grades, strict=True)):
+        if not number:
+            reason = _("Graded by {name}")
+        elif row.submission != rows[number - 1].submission:
+            reason = _("New submission graded by {name}")
+        else:
+            reason = _regrade_reason(grades[number - 1], grade)
+        undo = changes.set_scores(assignment, {student: mark.score}, unreadable=mark.unreadable)
+        events.append(_Event(row.released or 0, reason.format(name=row.author_name), [undo]))
+        if isinstance(grade, GradeContent):
+            mark = GradeMark(score=Score.of(grade, grade.scale, times.get(row.submission or 0)))
+        else:
+            mark = _unreadable(grade)
+    return events
+
+
+def _regrade_reason(old: GradeContent | CannotDecryptError, new: GradeContent | CannotDecryptError) -> str:
+    if isinstance(old, GradeContent) and isinstance(new, GradeContent) and old.rubric and new.rubric:
+        if old.rubric.attempts != new.rubric.attempts:
+            return _("Quiz rescored by {name}")
+        if old.rubric.rubric.criteria != new.rubric.rubric.criteria:
+            return _("Rubric changed")
+    return _("Grade updated by {name}")
+
+
+def _override_events(overrides: Sequence[DecryptedOverride]) -> Iterator[_Event]:
+    until, exempt = None, False
+    for count, override in enumerate(overrides, 1):
+        item, student = override.target
+        time, new = override.row.timestamp, resolve_effective(overrides[:count])[item, student].content
+        if new.until != until:
+            reason = _join(
+                _("Extension granted") if new.until else _("Extension removed"), new.extension_reason
+            )
+            if new.until and new.resubmit:
+                reason = _("Returned with a new due date")
+            yield _Event(time, reason, [changes.set_extension(item, [student], until)])
+        if new.exempt != exempt:
+            reason = _join(_("Exempt") if new.exempt else _("Exemption removed"), new.exemption_reason)
+            yield _Event(time, reason, [changes.set_exempt(item, [student], exempt)])
+        if new.until:
+            yield _due_event(new.until)
+        until, exempt = new.until, new.exempt
+
+
+def _due_event(due: int) -> _Event:
+    return _Event(end_of_minute(due), _("Not submitted by the due date"))
+
+
+def _maximum_reason(old: Assignment | ManualColumn, new: Assignment | ManualColumn) -> str:
+    if old.points == new.points:
+        return ""
+    text = (
+        _("Points possible changed from {old} to {new}")
+        if old.scale == new.scale
+        else _("Rescaled from {old} to {new} points")
+    )
+    return text.format(old=format_points(old.points), new=format_points(new.points))
+
+
+def _unreadable(error: CannotDecryptError) -> GradeMark:
+    return GradeMark(unreadable=not isinstance(error, ContentErasedError))
+
+
+def _join(*reasons: str) -> str:
+    return " · ".join(filter(None, reasons))

@@ -1,0 +1,176 @@
+"""Staff actions that change grades, and forms that must not, in real windows."""
+
+from typing import Any
+
+from msgspec.structs import fields, replace
+
+from lms_desktop.assessment.grading_scheme import GradeItemRule
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
+from lms_desktop.assessment.scaling import PointScale
+from lms_desktop.client.courses import copy, course, drafts, materials
+from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
+from lms_desktop.client.gradebook.book import GradeItem
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
+from lms_desktop.client.records import load_record
+from lms_desktop.school.courses.assignments import Assignment, GradingType, RequiredFile, list_assignments
+from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
+from lms_desktop.views.courses.roster import ExemptionDialog
+from lms_desktop.views.quizzes.bank.quiz_dialog import QuizDialog
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets.formatting import now_ms
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+from tests.views.gradebook import test_gradebook
+from tests.views.gradebook.test_gradebook import enter, mia, select
+
+omar = test_gradebook.omar
+
+
+def graded(actor: Actor) -> GradeItem:
+    cells = zip(actor.page.table.rows.book.columns, mia(actor).cells, strict=True)
+    return next(item for item, cell in cells if cell.released.points)
+
+
+def previewed(actor: Actor, table: str = "grade_changes.table") -> tuple[str, ...]:
+    """Return Mia's grade before and after, then her total before and after."""
+    return next(row[3:] for row in actor.find(table).rows.rows if row.name.startswith("Mia"))
+
+
+def open_form(actor: Actor, row: Any) -> None:
+    AssignmentDialog(actor.page, actor.page.context, actor.page.course_id, row, lambda: None).open()
+    actor.settle()
+
+
+def test_new_maximum_offers_both_choices_and_the_student_sees_why(omar, open_app) -> None:
+    item = graded(omar)
+    open_form(omar, item.assignment)
+    omar.type("assignment_dialog.points", "40")
+    omar.press("assignment_dialog.ok")
+    assert previewed(omar)[1:] == ("36 / 40", "88% (B)", "88% (B)")
+    assert find_label_problems(omar.dialog("grade_changes")) == []
+    omar.press("grade_changes.cancel")
+    assert (graded(omar), omar.find("assignment_dialog.points").text()) == (item, "40")
+    omar.press("assignment_dialog.ok")
+    omar.press("grade_changes.keep")
+    assert previewed(omar) == ("18 / 20", "18 / 40", "88% (B)", "52% (F)")
+    omar.press("grade_changes.ok")
+    omar.wait_until(lambda: mia(omar).percent == 5200)
+
+    student = open_app("B").sign_in("mia")
+    student.window.shell.navigate(Route("course_grades", omar.page.course_id))
+    student.find("course_grades.tabs").setCurrentIndex(1)
+    student.wait_for_text("Points possible changed from 20 to 40")
+    student.wait_for_text("Total: 88% (B) → 52% (F)")
+
+
+def test_exemptions_releases_and_columns_are_previewed(omar) -> None:
+    item = graded(omar)
+    for answer, percent in (("cancel", 8800), ("ok", 8000)):
+        select(omar, item.title)
+        enter(omar, "EX")
+        assert previewed(omar) == ("18 / 20", "Exempt", "88% (B)", "80% (B)")
+        omar.press(f"grade_changes.{answer}")
+        assert (mia(omar).percent, omar.page.table.rows.unsaved) == (percent, {})
+    ExemptionDialog(
+        omar.page, omar.page.context, item.id, lambda: None, exempt=False, students=[mia(omar).student]
+    ).open()
+    omar.press("exemption_dialog.ok")
+    omar.press("grade_changes.ok")
+    select(omar, item.title)
+    enter(omar, "20")
+    omar.press("gradebook.release")
+    assert previewed(omar, "release.changes") == ("18 / 20", "20 / 20", "88% (B)", "96% (A)")
+    omar.press("release.cancel")
+    select(omar, "Participation")
+    omar.choose_menu_item("gradebook.columns", "gradebook.columns.edit")
+    omar.type("column_dialog.points", "5")
+    omar.press("column_dialog.ok")
+    omar.press("grade_changes.ok")
+    omar.choose_menu_item("gradebook.columns", "gradebook.columns.delete")
+    assert previewed(omar, "delete_column.changes") == ("4 / 5", "–", "88% (B)", "90% (A)")
+
+
+def test_unchanged_saves_and_copies_keep_every_field_of_an_assignment(omar) -> None:
+    session, number, run = omar.window.session, omar.page.course_id, omar.run
+    content = Assignment(
+        "Full",
+        "Text",
+        None,
+        now_ms() // DAY * DAY + 9 * DAY + 7000,
+        "Asia/Tokyo",
+        700,
+        required_files=(RequiredFile(("a.py",)),),
+        required_files_only=True,
+        max_bytes=1_234_567,
+        grading=GradingType.COMPLETION,
+        section=run(materials.add_section(session, course=number, title="Unit")).record_id,
+        scale=PointScale(7, 2),
+    )
+    defaults = [field.name for field in fields(content) if getattr(content, field.name) == field.default]
+    assert defaults == ["submission_type"], "give new fields a value here"
+    work = run(course.add_assignment(session, course=number, content=content)).record_id
+    run(save_item_rule(session, number, GradeItemRule(work, 1, True)))
+    scheme = run(load_scheme(session, number))
+    open_form(omar, run(course.get_assignment(session, work)))
+    omar.press("assignment_dialog.ok")
+    omar.wait_until_closed("assignment_dialog")
+    omar.press("gradebook.scheme")
+    omar.press("scheme.ok")
+    omar.wait_until_closed("scheme")
+    assert (run(course.get_assignment(session, work)).content, run(load_scheme(session, number))) == (
+        content,
+        scheme,
+    )
+
+    plan = run(copy.preview_copy(session, course=number, days=0))
+    new, _batch = run(copy.copy_course(session, plan=plan, content=plan.content))
+    run(copy.reuse_assignment(session, assignment=work, course=new, due_ms=content.due))
+    (copied,) = [row for row in run(session.query(list_assignments, new)) if row.content == content]
+    (reused,) = [
+        draft.row
+        for draft in run(drafts.list_drafts(session, course=new))
+        if draft.content == replace(content, zone=session.zone)
+    ]
+    assert {GradeItemRule(row.stable_id, 1, True) for row in (copied, reused)} <= set(
+        run(load_scheme(session, new)).rules
+    )
+
+
+def test_category_on_the_assignment_form_is_previewed_and_saved(omar) -> None:
+    open_form(omar, graded(omar).assignment)
+    omar.find("assignment_dialog.category").setCurrentText("Not counted")
+    omar.press("assignment_dialog.ok")
+    assert previewed(omar) == ("", "", "88% (B)", "80% (B)")
+    omar.press("grade_changes.ok")
+    omar.wait_until(lambda: mia(omar).percent == 8000)
+
+
+def test_quiz_keeps_its_category_and_later_edits_in_a_course_copy(omar) -> None:
+    session, number, run, slot = omar.window.session, omar.page.course_id, omar.run, 1 << 60
+    bank = ItemBank(session, number)
+    run(bank.load())
+    question = next(key for key, item in bank.items.items() if item.points)
+    questions = QuizPlan((FixedQuestion(question),), QuizSettings(attempts=3, counted_attempt="latest"))
+    draft = QuizDraft("Check", "Text", now_ms() // DAY * DAY + 9 * DAY, questions, points=700, section=5)
+    QuizDialog(omar.page, omar.page.context, bank, draft, slot).open()
+    omar.settle()
+    omar.find("quiz_dialog.category").setCurrentIndex(1)
+    omar.press("quiz_dialog.ok")
+    saved = run(load_record(session, QuizDraft, course=number, slot=slot)).content
+    assert replace(saved, published_as=0) == draft
+    row = run(course.get_assignment(session, saved.published_as))
+    edited = replace(row.content, title="Renamed", points=5000)
+    run(course.edit_assignment(session, assignment=row.assignment, replaces=row.revision, content=edited))
+
+    plan = run(copy.preview_copy(session, course=number, days=0))
+    new, _batch = run(copy.copy_course(session, plan=plan, content=plan.content))
+    copied = run(load_record(session, QuizDraft, course=new, slot=slot)).content
+    quiz = run(course.get_assignment(session, run(publish_quiz_draft(ItemBank(session, new), slot, copied))))
+    assert (quiz.content, quiz.quiz) == (
+        run(course.get_assignment(session, row.assignment)).content,
+        row.quiz,
+    )
+    assert run(load_scheme(session, new)).rule_for(quiz.stable_id).category == 1
