@@ -13,6 +13,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
+from msgspec import structs
+
 from lms_desktop.assessment.attempt_scores import (
     ResponseMark,
     ScoredResponse,
@@ -20,10 +22,20 @@ from lms_desktop.assessment.attempt_scores import (
     counted_attempt,
     score_response,
 )
+from lms_desktop.assessment.grading_scheme import LatePolicy
 from lms_desktop.assessment.item_analysis import ItemStatistics, analyse_items
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizKey
-from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricSelection, set_score
+from lms_desktop.assessment.rubrics import (
+    AttemptScore,
+    AttemptScores,
+    Criterion,
+    CriterionKind,
+    Rubric,
+    RubricSelection,
+    set_score,
+)
+from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.grades import (
@@ -45,6 +57,7 @@ from lms_desktop.client.quizzes.review import encode_review, review_record
 from lms_desktop.client.records import load_records, save_record, save_student_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
+from lms_desktop.school.deadlines import days_late
 from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey, QuizMark, QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.trust.primitives import domain_tag, keyed_hash
@@ -60,11 +73,21 @@ _MarkAddress = tuple[int, int, int]
 
 @dataclass(frozen=True, slots=True)
 class ScoredAttempt:
-    """One version of an attempt, with its questions in the order that the student saw."""
+    """One version of an attempt, with its questions in the order that the student saw.
+
+    `rivals` are the other attempts that could count under another due date or late policy.
+    """
 
     history: AttemptHistory
     version: AttemptVersion
     responses: tuple[ScoredResponse, ...]
+    rivals: AttemptScores = ()
+
+    @property
+    def score(self) -> AttemptScore:
+        """The total, with the time that decides its late deduction."""
+        submission = self.version.submission
+        return AttemptScore(submission.penalty_time if submission else None, self.total)
 
     @property
     def total(self) -> int | None:
@@ -92,6 +115,7 @@ class QuizResults:
     roster: GradingRoster
     histories: Mapping[int, list[AttemptHistory]]
     marks: Mapping[_MarkAddress, ResponseMark]
+    late: LatePolicy
 
     def mark(self, version: AttemptVersion, response: Response) -> ResponseMark:
         """Return a response's mark, which is empty if no grader has set one."""
@@ -114,7 +138,28 @@ class QuizResults:
         attempts = [self.score(history, history.submitted) for history in histories if history.submitted]
         if not attempts or len(attempts) < len(histories):
             return None
-        return attempts[counted_attempt([attempt.total for attempt in attempts], self.quiz.settings)]
+        if len(attempts) == 1:
+            return attempts[0]
+        row = next(row for row in self.roster.rows if row.student == student)
+        totals = [self._after_deduction(row, attempt.score) for attempt in attempts]
+        best = attempts.pop(counted_attempt(totals, self.quiz.settings))
+        if self.quiz.settings.counted_attempt == "latest":
+            return best
+        return replace(best, rivals=tuple(attempt.score for attempt in attempts))
+
+    def _after_deduction(self, row: GradingRow, score: AttemptScore) -> int | None:
+        if score.points is None:
+            return None
+        points = min(row.scale.apply(score.points), row.points)
+        return points - self.late.penalty(points, row.points, days_late(row.due, score.submitted))
+
+    def grade_for(self, row: GradingRow) -> GradeContent | None:
+        """Return the draft that scoring would give a student, counting ungraded responses as 0."""
+        if (attempt := self.counted(row.student)) is None:
+            return None
+        return _grade_with(
+            row, (structs.replace(attempt.score, points=attempt.graded_total), *attempt.rivals), grader=0
+        )
 
     def all_counted(self) -> dict[int, ScoredAttempt]:
         """Return each student's counted attempt."""
@@ -129,15 +174,11 @@ class QuizResults:
 
     def preview_key(self, key: QuizKey) -> list[RescoreLine]:
         """Return the students whose points another key would change. Ungraded responses count as 0."""
-        before, after = self.all_counted(), replace(self, key=key).all_counted()
-
-        def points(row: GradingRow, attempt: ScoredAttempt) -> int | None:
-            return _grade_with(row, attempt.graded_total, grader=0).points
-
+        corrected = replace(self, key=key)
         lines = [
-            RescoreLine(row, points(row, before[row.student]), points(row, after[row.student]))
+            RescoreLine(row, before.points, after.points)
             for row in self.roster.rows
-            if row.student in before
+            if (before := self.grade_for(row)) and (after := corrected.grade_for(row))
         ]
         return [line for line in lines if line.before != line.after]
 
@@ -148,24 +189,28 @@ def _mark_address(version: AttemptVersion, response: Response) -> _MarkAddress:
     return version.save.value.author, response.item, slot
 
 
-def _grade_with(row: GradingRow, total: int | None, grader: int) -> GradeContent:
+def _grade_with(row: GradingRow, attempts: AttemptScores, grader: int) -> GradeContent:
     grade = row.latest_grade or GradeContent()
-    rubric = Rubric((Criterion(_CRITERION, _("Quiz questions"), CriterionKind.POINTS, row.points),))
-    return rescore_grade(
-        grade, row.points, rubric, set_score(grade.scores, _CRITERION, grader, RubricSelection((), total))
+    criterion = Criterion(
+        _CRITERION, _("Quiz questions"), CriterionKind.POINTS, row.scale.unapply(row.points)
     )
+    scores = set_score(grade.scores, _CRITERION, grader, RubricSelection((), attempts[0].points))
+    grade = rescore_grade(grade, row.points, Rubric((criterion,), row.scale), scores)
+    assert grade.rubric is not None
+    return structs.replace(grade, rubric=structs.replace(grade.rubric, attempts=attempts))
 
 
-def _has_total(row: GradingRow, total: int | None) -> bool:
-    scores = row.saved_grade.scores if row.saved_grade and not row.is_outdated else ()
-    return {score.selection for score in scores if score.criterion == _CRITERION} == {
-        RubricSelection((), total)
-    }
+def _has_scores(row: GradingRow, attempts: AttemptScores) -> bool:
+    saved = row.saved_grade and row.saved_grade.rubric
+    if saved is None or row.is_outdated or saved.attempts != attempts:
+        return False
+    current = _grade_with(row, attempts, grader=0).rubric
+    return current is not None and current.total == saved.total
 
 
 class _NewScore(NamedTuple):
     submission: int | None
-    total: int | None
+    attempts: AttemptScores
     review: bytes
     digest: bytes
 
@@ -203,7 +248,13 @@ class QuizScorer:
             )
             histories = await self._load_histories(quiz, roster, None if reread else last)
             self._results = QuizResults(
-                quiz, paper, paper.answer_key, roster, histories, await self._load_marks(quiz)
+                quiz,
+                paper,
+                paper.answer_key,
+                roster,
+                histories,
+                await self._load_marks(quiz),
+                (await load_scheme(session, quiz.course)).late,
             )
             self._key_versions = versions
             return self._results
@@ -304,7 +355,7 @@ class QuizScorer:
             score = scores[row.student]
             if row.submission != score.submission or row.decryption_error:
                 return None
-            return _grade_with(row, score.total, session.person.number)
+            return _grade_with(row, score.attempts, session.person.number)
 
         return await update_grade_drafts(session, results.roster, scores.keys(), update)
 
@@ -318,12 +369,12 @@ def _next_batch(
     while remaining and len(batch) < _BATCH_STUDENTS and size < _BATCH_BYTES:
         row = remaining.popleft()
         attempt = results.counted(row.student)
-        if attempt is None or ((total := attempt.total) is None and row.saved_grade is None):
+        if attempt is None or (attempt.total is None and row.saved_grade is None):
             continue  # Without a draft, it stays in the queue of work to grade.
-        history = attempt.history
+        history, attempts = attempt.history, (attempt.score, *attempt.rivals)
         review = encode_review(results.key, history.row.attempt, history.number, attempt.responses)
         digest = hashlib.sha256(review).digest()
-        if digest != digests.get(row.student) or not _has_total(row, total):
-            batch[row.student] = _NewScore(row.submission, total, review, digest)
+        if digest != digests.get(row.student) or not _has_scores(row, attempts):
+            batch[row.student] = _NewScore(row.submission, attempts, review, digest)
             size += len(review)
     return batch

@@ -291,8 +291,10 @@ class Dialog(QDialog):
         return min(needed, self._available_size().width())
 
     def _available_size(self) -> QSize:
-        """Return the space in the parent window, or on the screen if that window is not visible yet."""
+        """Return the space in the main window, or on the screen if that window is not visible yet."""
         window = self.parentWidget().window() if self.parentWidget() is not None else None
+        while isinstance(window, Dialog) and window.parentWidget() is not None:
+            window = window.parentWidget().window()
         is_visible = window is not None and window.isVisible()
         available = window.size() if window is not None and is_visible else self.screen().availableSize()
         return available - QSize(WINDOW_MARGIN, WINDOW_MARGIN)

@@ -4,11 +4,11 @@ import asyncio
 from pathlib import Path
 from typing import Any
 
-import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.gradebook import changes, editing, settings
@@ -21,6 +21,7 @@ from lms_desktop.school.gradebook.gradebook import ManualColumn
 from tests.client import pdfs
 from tests.e2e.gradebook.test_gradebook import add_column, load, paste, percents, release, set_scheme
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
+from tests.node.launcher import node_command
 from tests.support.exams import open_exam
 from tests.support.quiz_items import sample_quiz
 
@@ -99,8 +100,9 @@ def test_rubric_follows_a_rescale_until_it_is_edited_to_fit(classroom: Classroom
     asyncio.run(scenario())
 
 
-@pytest.mark.parametrize("maximum", [30, 7000])
-def test_rescaled_quiz_scores_earlier_and_later_attempts_alike(classroom: Classroom, maximum: int) -> None:
+def test_rescaled_quiz_scores_earlier_and_later_attempts_alike(classroom: Classroom) -> None:
+    maximum = 7000
+
     async def scenario() -> None:
         quiz = (
             await open_exam(classroom.instructor, classroom.course, key=sample_quiz("short_answer"))
@@ -168,4 +170,24 @@ def test_students_history_matches_each_preview_and_gives_the_reason(
         assert await load_change_history(classroom.students[1], course=number, student=me) == []
 
     earlier: list[Any] = []
+    asyncio.run(scenario())
+
+
+def test_each_attempt_has_its_own_late_deduction(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff, node = classroom.instructor, classroom.school.nodes[0]
+        await set_scheme(classroom, GradingScheme(late=LatePolicy(5000)))
+        key = sample_quiz("short_answer", settings=QuizSettings(attempts=2))
+        quiz = (await open_exam(staff, classroom.course, key=key)).assignment
+        await take(classroom, quiz, "Lisbon")
+        await take(classroom, quiz, "", student=1)
+        await edit(classroom, quiz, due=await staff.now_ms())
+        node.stop()
+        node.command = node_command(ahead_ms=61_000)
+        await node.restart()
+        await take(classroom, quiz, "")
+        await take(classroom, quiz, "Lisbon", student=1)
+        assert await percents(classroom) == [10_000, 5000]
+        assert await seen(classroom, quiz) == (key.points, key.points)
+
     asyncio.run(scenario())

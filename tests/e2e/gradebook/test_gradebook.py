@@ -21,6 +21,7 @@ from lms_desktop.client.gradebook.explanation import explain_items
 from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report
+from lms_desktop.client.gradebook.restoring import preview_restore
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
@@ -198,7 +199,9 @@ def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) 
             await editing.release_manual_grades(classroom.instructor, course=classroom.course, item=0)
         session = await session_at(classroom.school, classroom.school.nodes[0], "omar")
         await eventually(lambda: changes.count_lost_changes(session))
-        assert await restorer.restore_changes(session, (await changes.load_lost_changes(session)).own) == {}
+        lost = (await changes.load_lost_changes(session)).own
+        assert "55% (F)" in [change.total_after for change in await preview_restore(session, lost)]
+        assert await restorer.restore_changes(session, lost) == {}
         assert await percents(classroom, session) == [8000, 5500]
         assert (await load(classroom, session)).scheme.weighted
 

@@ -44,6 +44,8 @@ STRUCTURAL_FIELDS = {
     ("AssignmentPublish", "content.zone"),
     ("AssignmentPublish", "quiz.settings"),
     ("AssignmentEdit", "content.zone"),
+    ("AssignmentPublish", "content.scale"),
+    ("AssignmentEdit", "content.scale"),
     ("TutorExchange", "conversation"),
     ("ThreadCreate", "conversation"),
     ("ReceiptClaim", "envelope"),

@@ -17,6 +17,7 @@ from lms_desktop.school.courses.assignments import Assignment, GradingType, Requ
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
+from lms_desktop.views.courses.course import AssignmentsTab
 from lms_desktop.views.courses.roster import ExemptionDialog
 from lms_desktop.views.quizzes.bank.quiz_dialog import QuizDialog
 from lms_desktop.views.screen.page import Route
@@ -55,6 +56,7 @@ def test_new_maximum_offers_both_choices_and_the_student_sees_why(omar, open_app
     assert (graded(omar), omar.find("assignment_dialog.points").text()) == (item, "40")
     omar.press("assignment_dialog.ok")
     omar.press("grade_changes.keep")
+    assert not omar.find("grade_changes.table").horizontalScrollBar().maximum()
     assert previewed(omar) == ("18 / 20", "18 / 40", "88% (B)", "52% (F)")
     omar.press("grade_changes.ok")
     omar.wait_until(lambda: mia(omar).percent == 5200)
@@ -174,3 +176,18 @@ def test_quiz_keeps_its_category_and_later_edits_in_a_course_copy(omar) -> None:
         row.quiz,
     )
     assert run(load_scheme(session, new)).rule_for(quiz.stable_id).category == 1
+
+
+def test_archiving_is_previewed_and_graded_work_cannot_be_unpublished(omar) -> None:
+    row = graded(omar).assignment
+    assert row is not None
+    omar.window.shell.navigate(Route("course", row.course))
+    omar.settle()
+    actions = omar.page.findChild(AssignmentsTab)._build_availability_actions(row)
+    actions["&Unpublish"]()
+    omar.wait_for_text("already counts in students' grades")
+    for answer, archived in (("cancel", False), ("ok", True)):
+        actions["&Archive"]()
+        assert previewed(omar) == ("18 / 20", "–", "88% (B)", "80% (B)")
+        omar.press(f"grade_changes.{answer}")
+        assert omar.run(course.get_assignment(omar.window.session, row.assignment)).archived == archived
