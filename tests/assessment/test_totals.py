@@ -96,6 +96,40 @@ def test_late_penalty_is_capped_and_never_makes_a_score_negative() -> None:
     assert [(part.earned, part.penalty) for part in total.contributions] == [(600, 200), (500, 300), (0, 100)]
 
 
+def test_late_penalty_rounds_in_the_students_favour() -> None:
+    assert LatePolicy(1000).penalty(points=99, possible=99, days_late=1) == 9
+
+
+def test_extra_credit_is_penalised_when_late_but_never_missing() -> None:
+    scheme = GradingScheme(late=LatePolicy(1000), missing_as_zero=True)
+    total = compute_total(
+        scheme,
+        [
+            entry(10, 10),
+            entry(5, 10, extra=True, days_late=1),
+            entry(1, 0),
+            entry(None, 10, extra=True, missing=True),
+        ],
+    )
+    assert total.percent == 15_000
+    assert [part.treatment for part in total.contributions[2:]] == [
+        Treatment.EXTRA_CREDIT,
+        Treatment.UNGRADED,
+    ]
+
+
+def test_zero_counts_but_ungraded_work_does_not() -> None:
+    entries = [entry(10, 10), entry(0, 10), entry(None, 10)]
+    assert compute_total(GradingScheme(missing_as_zero=True), entries).percent == 5000
+
+
+def test_each_item_has_its_own_rule_in_an_existing_category() -> None:
+    scheme = GradingScheme(rules=(GradeItemRule(1, None), GradeItemRule(2, 0, True)))
+    assert [scheme.rule_for(item) for item in (1, 2, 3)] == [*scheme.rules, GradeItemRule(3, 0, False)]
+    with pytest.raises(ValueError, match="does not exist"):
+        GradingScheme(rules=(GradeItemRule(1, 1),))
+
+
 def test_missing_work_counts_as_zero_only_if_the_scheme_says_so() -> None:
     entries = [entry(10, 10), entry(None, 10, missing=True), entry(None, 10, missing=True, exempt=True)]
     assert compute_total(GradingScheme(), entries).percent == 10_000

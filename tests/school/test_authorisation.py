@@ -120,7 +120,15 @@ from tests.school.world import (
     signing_key_for,
 )
 
-PEOPLE = ("administrator", "instructor", "assistant", "other teacher", "student", "outsider")
+PEOPLE = (
+    "administrator",
+    "instructor",
+    "assistant",
+    "other assistant",
+    "other teacher",
+    "student",
+    "outsider",
+)
 STAFF = ("instructor",)
 STAFF_OF_THE_STUDENT = ("instructor", "assistant")
 STAFF_AND_ADMINISTRATOR = ("instructor", "administrator")
@@ -201,9 +209,9 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     AnnouncementPublish: STAFF,
     AnnouncementEdit: STAFF,
     AnnouncementWithdraw: STAFF,
-    AnnouncementSeen: ("student", "instructor", "assistant"),
+    AnnouncementSeen: ("student", "instructor", "assistant", "other assistant"),
     Purge: ("administrator",),
-    Checkpoint: ("administrator", "instructor", "assistant", "other teacher"),
+    Checkpoint: ("administrator", "instructor", "assistant", "other assistant", "other teacher"),
     ReceiptClaim: ("student", "instructor", "administrator", "machine"),
 }
 
@@ -236,10 +244,16 @@ def _build_scenario() -> Scenario:
     token = world.add_token()
     assistant = world.add_person("tom", Role.INSTRUCTOR)
     group = world.add_group(instructor, course, [assistant], classroom.ann, classroom.bo)
+    other_assistant = world.add_person("una", Role.INSTRUCTOR)
+    classmate = world.add_person("cy")
+    world.accept(instructor, CourseEnrol(course, (classmate,)))
+    other_group = world.add_group(instructor, course, [other_assistant], classmate)
+    world.add_course(classroom.other_instructor, classroom.outsider, title="Music")
     authors = {
         "administrator": ADMIN,
         "instructor": instructor,
         "assistant": assistant,
+        "other assistant": other_assistant,
         "other teacher": classroom.other_instructor,
         "student": classroom.ann,
         "outsider": classroom.outsider,
@@ -291,7 +305,12 @@ def _build_scenario() -> Scenario:
         CourseSetStaff(
             course,
             make_generation(instructor, classroom.other_instructor, number=2),
-            (GroupKeyGeneration(group, make_generation(assistant, number=2, parent_generation=2)),),
+            (
+                GroupKeyGeneration(group, make_generation(assistant, number=2, parent_generation=2)),
+                GroupKeyGeneration(
+                    other_group, make_generation(other_assistant, number=2, parent_generation=2)
+                ),
+            ),
         ),
         CourseSetGroup(course, group, "Tuesday", (classroom.ann,), make_generation(assistant, number=2)),
         CohortSave(cohort, "8A", (classroom.ann,), ()),

@@ -1,11 +1,17 @@
 """A course's gradebook, from a real ledger."""
 
 import asyncio
+from dataclasses import replace
 from typing import Any, cast
 
+import pytest
+
+from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
+from lms_desktop.client.gradebook.book import GradebookLine
 from lms_desktop.client.gradebook.loading import GradebookLoader, load_gradebook
-from tests.client.fake_session import FakeSession
-from tests.school.world import Classroom
+from lms_desktop.school.deadlines import DAY, MINUTE
+from tests.client.fake_session import FakeSession, plaintext_override
+from tests.school.world import START, Classroom
 
 
 def test_cells_show_drafts_but_totals_count_released_grades() -> None:
@@ -45,3 +51,101 @@ async def load_in_steps() -> list[int]:
 
 def test_only_requested_cells_are_decrypted_and_each_only_once() -> None:
     assert asyncio.run(load_in_steps()) == [1, 2, 4, 4]
+
+
+DUE = START + 3 * DAY
+STRICT = GradingScheme(late=LatePolicy(per_day=100), missing_as_zero=True)
+"""Each day costs one of the five points that `FakeSession` gives."""
+
+
+def anns_line(room: Classroom, *, include_drafts: bool = False) -> GradebookLine:
+    async def load() -> GradebookLine:
+        session: Any = FakeSession(room.world, room.instructor)
+        loader = await GradebookLoader.open(
+            session, room.course, student=room.ann, include_drafts=include_drafts
+        )
+        loader.book = replace(loader.book, scheme=STRICT)
+        (line,) = await loader.load_lines(loader.book.lines)
+        return line
+
+    return asyncio.run(load())
+
+
+def submit_at(room: Classroom, time: int, replaces: int | None = None) -> int:
+    """Submit at a cluster time, from a computer whose clock claims that it is early."""
+    room.world.now = time - MINUTE
+    return room.world.accept(room.ann, room.world.make_submission(room.assignment, replaces, queued_at=START))
+
+
+def release_grade(room: Classroom, submission: int) -> int:
+    grade = room.world.draft_grade(room.instructor, room.assignment, room.ann, submission=submission)
+    room.world.release_grades(room.instructor, room.assignment, grade)
+    return grade
+
+
+@pytest.mark.parametrize("extension", [0, 2 * DAY])
+@pytest.mark.parametrize(
+    ("delay", "days"), [(-2 * DAY, 0), (MINUTE - 1, 0), (MINUTE, 1), (DAY + MINUTE - 1, 1), (DAY + MINUTE, 2)]
+)
+def test_each_late_day_starts_when_the_due_minute_ends(delay: int, days: int, extension: int) -> None:
+    room = Classroom()
+    if extension:
+        room.world.accept(
+            room.instructor, plaintext_override(room.assignment, room.ann, until=DUE + extension)
+        )
+    release_grade(room, submit_at(room, DUE + extension + delay))
+    line = anns_line(room)
+    assert (line.cells[0].released.days_late, line.cells[0].late) == (days, days > 0)
+    assert line.percent == 500 - 100 * days
+
+
+def test_penalty_follows_the_submission_that_was_graded() -> None:
+    room = Classroom()
+    on_time = submit_at(room, DUE)
+    grade = release_grade(room, on_time)
+    late = submit_at(room, DUE + DAY, on_time)
+    assert anns_line(room).cells[0].needs_grading
+    room.world.draft_grade(room.instructor, room.assignment, room.ann, replaces=grade, submission=late)
+    assert (anns_line(room).percent, anns_line(room, include_drafts=True).percent) == (500, 400)
+
+
+@pytest.mark.parametrize(
+    ("override", "delay", "missing"),
+    [
+        ({}, MINUTE - 1, False),
+        ({}, MINUTE, True),
+        ({"exempt": True}, DAY, False),
+        ({"until": DUE + DAY}, DAY, False),
+        ({"until": DUE + DAY}, DAY + MINUTE, True),
+    ],
+)
+def test_work_is_missing_once_the_students_own_deadline_has_passed(
+    override: dict[str, Any], delay: int, missing: bool
+) -> None:
+    room = Classroom()
+    if override:
+        room.world.accept(room.instructor, plaintext_override(room.assignment, room.ann, **override))
+    room.world.now = DUE + delay
+    line = anns_line(room)
+    assert (line.cells[0].missing, line.percent) == (missing, 0 if missing else None)
+
+
+def test_late_work_that_awaits_a_grade_is_not_a_zero() -> None:
+    room = Classroom()
+    submit_at(room, DUE + DAY)
+    assert anns_line(room).percent is None
+
+
+def test_exemption_takes_a_released_grade_out_of_the_total() -> None:
+    room = Classroom()
+    release_grade(room, submit_at(room, DUE + DAY))
+    room.world.accept(room.instructor, plaintext_override(room.assignment, room.ann, exempt=True))
+    line = anns_line(room)
+    assert (line.percent, line.cells[0].late) == (None, False)
+
+
+def test_override_of_zero_counts_and_an_unreadable_grade_hides_the_total() -> None:
+    room = Classroom()
+    release_grade(room, submit_at(room, DUE))
+    line = anns_line(room)
+    assert (line._replace(override=0).percent, line._replace(unreadable=True).percent) == (0, None)

@@ -30,6 +30,7 @@ from lms_desktop.client.workspaces.state import WorkspaceState
 from lms_desktop.client.workspaces.workspace import CHECKPOINT_INTERVAL_S, Workspace
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.node.backup.source import LedgerSource
+from lms_desktop.protocol.latest_values import ValueAck
 from lms_desktop.school.people.people import list_accounts
 from lms_desktop.trust.manifest import manifest_hash
 from tests.e2e.lab import Classroom, has_blob, new_assignment
@@ -413,6 +414,44 @@ def test_a_file_emptied_by_a_power_cut_can_be_restored(computers: Computers) -> 
         await save(crashed, {"main.py": "nine minutes of work"})
         write(crashed.folder.path, {"main.py": ""})
         assert b"nine minutes of work" in await restorable_versions(await computers.open("1"), "main.py")
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize("is_synced", [False, True])
+def test_restoring_keeps_the_current_version_although_no_checkpoint_is_due(
+    computers: Computers, is_synced: bool
+) -> None:
+    async def run() -> None:
+        workspace = await computers.open("1")
+        await save(workspace, {"main.py": "old"}, checkpoint=True)
+        write(workspace.folder.path, {"main.py": "current"})
+        if is_synced:
+            await workspace.sync()
+        await workspace.restore((await workspace.history())[0])
+        assert contents(workspace)["main.py"] == "old"
+        assert contents(await computers.open("2")) == contents(workspace)
+        assert b"current" in await restorable_versions(workspace, "main.py")
+
+    asyncio.run(run())
+
+
+def test_file_is_unsynced_until_it_is_durable(computers: Computers, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def run() -> None:
+        workspace = await computers.open("1")
+        call = workspace.session.link.call
+
+        async def without_second_copy(*args: Any, **kwargs: Any) -> Any:
+            response = await call(*args, **kwargs)
+            return ValueAck(copies=1, durable=False) if isinstance(response, ValueAck) else response
+
+        with monkeypatch.context() as patch:
+            patch.setattr(workspace.session.link, "call", without_second_copy)
+            await save(workspace, {"main.py": "one copy"})
+        assert (workspace.is_durable, list(workspace.unsynced)) == (False, ["main.py"])
+        assert [file.name for file in working_copies.list_edited_files(workspace.session)] == ["main.py"]
+        await workspace.sync()
+        assert (workspace.is_durable, workspace.unsynced) == (True, {})
 
     asyncio.run(run())
 

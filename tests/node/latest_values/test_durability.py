@@ -1,0 +1,210 @@
+"""When a value counts as durable, and how long it is kept, with real stores and a scripted network."""
+
+import asyncio
+from collections.abc import Collection, Iterator
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.node.errors import PeerError, RequestRejectedError
+from lms_desktop.node.latest_values.service import LatestValueService
+from lms_desktop.node.machine.runtime import Clock
+from lms_desktop.protocol.latest_values import GetValues, PutStatus, PutValue, ValueAck
+from lms_desktop.school.people.people import PersonSetActive
+from lms_desktop.school.quizzes.quizzes import AttemptStart
+from lms_desktop.trust.latest_value import LatestValue
+from lms_desktop.trust.manifest import Manifest
+from tests.school.world import ADMIN, Classroom, fake_encrypted_item, seed, signing_key_for
+from tests.support.polling import eventually
+
+WAIT_MS = 10_000
+BLOB = seed("blob")
+
+
+class Network:
+    """Machines numbered from 1. The first three that are not guests vote and are storage nodes.
+
+    Attributes:
+        replies: Machines that give this reply instead of storing a value. None means no reply.
+    """
+
+    def __init__(self, folder: Path, runner: asyncio.Runner) -> None:
+        self.folder, self.run, self.room = folder, runner.run, Classroom()
+        self.services: dict[int, LatestValueService] = {}
+        self.handlers: dict[int, dict[type, Any]] = {}
+        self.replies: dict[int, PutStatus | None] = {}
+        self.records: list[SimpleNamespace] = []
+        self.swarm = AsyncMock()
+        self.swarm.fetch_manifest.return_value = Manifest(10, 10, (BLOB,)).encode()
+
+    def start(self, count: int, *, guests: Collection[int] = (), removed: Collection[int] = ()) -> None:
+        numbers = range(1, count + 1)
+        voters = [number for number in numbers if number not in {*guests, *removed}][:3]
+        self.records = [
+            SimpleNamespace(
+                number=number,
+                active=number not in removed,
+                guest_token=1 if number in guests else None,
+                storage_node=number in voters,
+            )
+            for number in numbers
+        ]
+        for number in numbers:
+            self.run(self.boot(number))
+
+    async def boot(self, number: int) -> None:
+        if number in self.services:
+            await self.services[number].close()
+        world, voters = self.room.world, [record.number for record in self.records if record.storage_node]
+        me = Mock(folder=self.folder / str(number))
+        me.folder.mkdir(exist_ok=True)
+        me.cluster.cluster_id = world.genesis.cluster_id
+        register = self.handlers.setdefault(number, {}).__setitem__
+
+        async def request(machine: int, message: Any, _timeout_s: float) -> Any:
+            if machine not in self.replies:
+                return await self.handlers[machine][type(message)](Mock(machine=number), message)
+            if self.replies[machine] is None:
+                raise PeerError("timeout", "switched off")
+            return (self.replies[machine],) * len(message.values)
+
+        host = Mock(machine=number, voters=voters, clock=Clock(lambda: world.now, lambda: world.now))
+        host.ledger = Mock(db=world.db, machines=lambda: self.records, is_storage_node=voters.__contains__)
+        host.transport = Mock(request=request, on_request=register)
+        self.services[number] = LatestValueService(me, host, Mock(register=register), Mock(), self.swarm, set)
+        self.services[number].start()
+        await eventually(lambda: self.services[number].manifests() is not None)
+
+    def put(self, machine: int, *, wait_ms: int = WAIT_MS, signer: str = "ann", **fields: Any) -> ValueAck:
+        world = self.room.world
+        value = replace(LatestValue("test", 1, self.room.ann, b"", 1, 1, world.now, 60, b"work"), **fields)
+        signed = value.sign(world.genesis.cluster_id, signing_key_for(signer))
+        return self.run(self.handlers[machine][PutValue](PutValue(signed.raw, wait_ms)))
+
+    def wait_for_counters(self, machine: int, *counters: int) -> None:
+        async def has_exactly_these() -> bool:
+            page = await self.handlers[machine][GetValues](None, GetValues("test", 1, 0))
+            return tuple(LatestValue.parse(raw).counter for raw, _times in page.values) == counters
+
+        self.run(eventually(has_exactly_these, f"{counters} on machine {machine}"))
+
+
+@pytest.fixture
+def network(tmp_path: Path) -> Iterator[Network]:
+    with asyncio.Runner() as runner:
+        network = Network(tmp_path, runner)
+        yield network
+        for service in network.services.values():
+            runner.run(service.close())
+
+
+def test_copies_on_guests_are_not_durable(network: Network) -> None:
+    network.start(3, guests={3})
+    network.replies = {1: PutStatus.STORED, 2: None}
+    assert network.put(3, wait_ms=50) == ValueAck(copies=2, durable=False)
+    network.replies = {}
+    assert network.put(3, counter=2) == ValueAck(copies=3, durable=True)
+
+
+def test_one_copy_is_enough_only_without_a_second_permanent_machine(network: Network) -> None:
+    network.start(3, guests={2}, removed={3})
+    network.replies = {1: None, 2: None}
+    assert network.put(1) == ValueAck(copies=1, durable=True)
+    assert network.put(2, wait_ms=50) == ValueAck(copies=1, durable=False)
+
+
+@pytest.mark.parametrize("reply", [None, PutStatus.BAD_SIGNATURE, PutStatus.MISSING_BLOBS, PutStatus.ERASED])
+def test_only_stored_copies_count_and_two_are_enough(network: Network, reply: PutStatus | None) -> None:
+    network.start(3)
+    network.replies = {2: reply, 3: reply}
+    assert network.put(1, wait_ms=50) == ValueAck(copies=1, durable=False)
+    del network.replies[2]
+    assert network.put(1, counter=2) == ValueAck(copies=2, durable=True)
+    network.wait_for_counters(2, 2)
+
+
+def test_value_reaches_all_three_storage_nodes(network: Network) -> None:
+    network.start(5, guests={1})
+    assert network.put(5).durable
+    for machine in (2, 3, 4):
+        network.wait_for_counters(machine, 1)
+
+
+def test_other_members_stand_in_for_storage_nodes_that_are_off(network: Network) -> None:
+    network.start(4)
+    network.replies = {2: None, 3: None}
+    assert network.put(1).durable
+    network.wait_for_counters(4, 1)
+
+
+@pytest.mark.parametrize("refusal", [PutStatus.SUPERSEDED, PutStatus.FULL])
+def test_refusal_counts_only_from_a_storage_node_and_while_not_durable(
+    network: Network, refusal: PutStatus
+) -> None:
+    network.start(3, guests={3})
+    network.replies = {2: None, 3: refusal}
+    assert not network.put(1, wait_ms=50).durable
+    network.replies = {2: refusal, 3: None}
+    with pytest.raises(RequestRejectedError) as error:
+        network.put(1, counter=2, wait_ms=50)
+    assert error.value.code == refusal.name.lower()
+    network.replies = {}
+    network.start(3)
+    network.replies = {2: refusal}
+    assert network.put(1, counter=3).durable
+
+
+def test_replication_resumes_after_a_restart(network: Network) -> None:
+    network.start(2)
+    network.replies = {2: None}
+    network.put(1, wait_ms=50)
+    network.replies = {}
+    network.run(network.boot(1))
+    network.wait_for_counters(2, 1)
+
+
+@pytest.mark.parametrize(("declared_bytes", "error"), [(10, PeerError("timeout", "switched off")), (9, None)])
+def test_replica_keeps_the_previous_version_until_it_has_the_files(
+    network: Network, declared_bytes: int, error: Exception | None
+) -> None:
+    network.start(2)
+    assert network.put(1, blobs=(BLOB,), blob_bytes=10).durable
+    network.swarm.fetch.side_effect = error
+    assert not network.put(1, counter=2, blobs=(seed("new"),), blob_bytes=declared_bytes, wait_ms=200).durable
+    network.wait_for_counters(2, 1)
+    assert network.services[2].manifests() == {BLOB}
+
+
+def test_stale_forged_and_deactivated_writes_are_refused(network: Network) -> None:
+    network.start(1)
+    network.put(1, counter=2)
+    for stale in ({"counter": 1}, {"counter": 2, "ciphertext": b"other"}):
+        with pytest.raises(RequestRejectedError, match="newer version"):
+            network.put(1, **stale)
+    with pytest.raises(RequestRejectedError, match="Sign in again"):
+        network.put(1, counter=3, signer="bo")
+    network.room.world.accept(ADMIN, PersonSetActive(network.room.ann, False))
+    with pytest.raises(RequestRejectedError, match="Sign in again"):
+        network.put(1, counter=3)
+    network.wait_for_counters(1, 2)
+
+
+def test_values_expire_on_time_unless_their_attempt_is_unsubmitted(network: Network) -> None:
+    room, world = network.room, network.room.world
+    quiz = world.add_quiz(room.instructor, room.course, QuizSettings())
+    attempt = world.accept(room.ann, AttemptStart(quiz, 1, fake_encrypted_item(student=1)))
+    network.start(1)
+    network.put(1, slot=b"a", counter=1, ttl_s=60)
+    network.put(1, slot=b"b", counter=2, ttl_s=61)
+    network.put(1, slot=b"c", counter=3, ttl_s=1, attempt=attempt)
+    world.now += 60_000
+    network.run(network.boot(1))
+    network.wait_for_counters(1, 2, 3)
+    world.accept(room.ann, replace(world.make_submission(quiz), attempt=attempt))
+    network.run(network.boot(1))
+    network.wait_for_counters(1)
