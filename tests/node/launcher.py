@@ -84,9 +84,10 @@ def main(settings: Settings, arguments: list[str]) -> int:
         name = arguments[arguments.index("--name") + 1]
         identity.hardware_mac_hashes = lambda: (name.encode() * 32,)
     if settings.protocols:
-        local_server.PROTOCOLS = node.PROTOCOLS = settings.protocols
+        for module in (local_server, node):
+            vars(module).update(PROTOCOLS=settings.protocols)
     if settings.version:
-        node.__version__ = settings.version
+        vars(node).update(__version__=settings.version)
     if settings.inject_faults:
         data = Path(arguments[arguments.index("--data") + 1])
         options = replace(options, trace=_fault_injector(data.parent / TRIGGER_FILE))

@@ -3,8 +3,8 @@
 import asyncio
 import inspect
 import time
-from collections.abc import Awaitable, Callable
-from typing import TypeVar
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeVar, overload
 
 from tests.support.timeouts import WAIT_S
 
@@ -25,12 +25,17 @@ def until(
     return result
 
 
+@overload
 async def eventually(
-    probe: Callable[[], Awaitable[T | None] | T | None],
-    description: str = "the condition",
-    *,
-    timeout_s: float = WAIT_S,
-) -> T:
+    probe: Callable[[], Coroutine[Any, Any, T | None]], description: str = ..., *, timeout_s: float = ...
+) -> T: ...
+@overload
+async def eventually(
+    probe: Callable[[], T | None], description: str = ..., *, timeout_s: float = ...
+) -> T: ...
+async def eventually(
+    probe: Callable[[], Any], description: str = "the condition", *, timeout_s: float = WAIT_S
+) -> Any:
     """Like `until`, but let the event loop run. If `probe` returns a coroutine, its result counts."""
     started_at = time.monotonic()
     try:
