@@ -8,10 +8,10 @@ from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.cohorts import (
     CohortDelete,
-    CohortEnrolmentRow,
     CohortLink,
     CohortRow,
     CohortSave,
+    EnrolmentRow,
     list_cohort_enrolments,
     list_cohorts,
 )
@@ -38,7 +38,7 @@ async def check_title_available(session: Session, title: str, cohort: int | None
 
 async def preview_departures(
     session: Session, change: Callable[[CohortRow], CohortRow]
-) -> list[CohortEnrolmentRow]:
+) -> list[EnrolmentRow]:
     """Return the enrolments that would end if `change` were applied to every class's members and courses."""
     before = await session.query(list_cohorts)
     after = [change(row) for row in before]

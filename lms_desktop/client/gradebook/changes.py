@@ -55,7 +55,9 @@ class GradeChange(NamedTuple):
 
 async def load_baseline(session: Session, course: int, student: int = 0) -> Gradebook:
     """Load the gradebook to which edits apply, with every student whom the user teaches or only `student`."""
-    return await (await GradebookLoader.open(session, course, student=student, complete=True)).load_all()
+    return await (
+        await GradebookLoader.open(session, course, student=student, complete=True, former=True)
+    ).load_all()
 
 
 async def preview_changes(session: Session, course: int, *edits: Edit, student: int = 0) -> list[GradeChange]:

@@ -164,7 +164,7 @@ async def save_edits(
         if item.assignment is not None:
             students = {edit.student for edit in column}
             roster = await load_grading_roster(
-                session, assignment=item.assignment.assignment, students=students
+                session, assignment=item.assignment.assignment, students=students, former=students
             )
             rows = {row.student: row for row in roster.rows}
         await run_concurrently(column, partial(save, rows), limit=MAX_CONCURRENT_WRITES)
@@ -220,7 +220,7 @@ async def release_manual_grades(session: Session, *, course: int, item: int) -> 
     Returns:
         The number released, and the names of the students who were skipped because they have no keys yet.
     """
-    members = {member.person: member for member in await session.query(list_members, course)}
+    members = {member.person: member for member in await session.query(list_members, course, former=True)}
     records = await load_records(session, manual_grade_type(item), course=course, slot=item)
     drafts = [
         record.row for record in records if not record.row.is_released and record.row.student in members

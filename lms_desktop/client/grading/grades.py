@@ -224,12 +224,14 @@ async def load_grading_roster(
     assignment: int,
     previous: GradingRoster | None = None,
     students: Collection[int] | None = None,
+    former: Collection[int] = (),
 ) -> GradingRoster:
     """Load and decrypt each student's submissions and grade for an assignment.
 
     Args:
         previous: An earlier result, whose file lists are reused.
         students: If given, only these students get a row.
+        former: These students get a row even if they have left the course.
 
     Raises:
         InvalidInputError: The assignment does not exist.
@@ -239,7 +241,9 @@ async def load_grading_roster(
     course = await get_course(session, row.course)
     grader, student_allowances = session.person.number, await load_accommodations(session)
     only = None if students is None else tuple(students)
-    statuses = await session.query(list_assignment_statuses, assignment, grader, student_allowances, only)
+    statuses = await session.query(
+        list_assignment_statuses, assignment, grader, student_allowances, only, tuple(former)
+    )
     versions: dict[int, list[SubmissionRow]] = {}
     for version in await session.query(list_assignment_submissions, assignment, student_allowances, only):
         versions.setdefault(version.student, []).append(version)
@@ -324,10 +328,12 @@ async def reload_grading_rows(
 ) -> GradingRoster:
     """Return `roster` with fresh rows for `students`, or reload it all if one of them has joined or left."""
     assignment, rows = roster.row.assignment, {row.student: row for row in roster.rows}
-    fresh = await load_grading_roster(session, assignment=assignment, previous=roster, students=students)
+    fresh = await load_grading_roster(
+        session, assignment=assignment, previous=roster, students=students, former=rows
+    )
     changed = {row.student: row for row in fresh.rows}
     if changed.keys() != rows.keys() & students:
-        return await load_grading_roster(session, assignment=assignment, previous=fresh)
+        return await load_grading_roster(session, assignment=assignment, previous=fresh, former=rows)
     return dataclasses.replace(fresh, rows=tuple((rows | changed).values()))
 
 
@@ -436,7 +442,9 @@ async def update_grade_drafts(
             for student in await find_local_drafts(session, assignment, students)
         }
         uncommitted = await session.uncommitted_ids()
-        roster = await load_grading_roster(session, assignment=assignment, previous=roster, students=students)
+        roster = await load_grading_roster(
+            session, assignment=assignment, previous=roster, students=students, former=students
+        )
         staff = await session.decryptor.staff_recipients(roster.row.course, list(students))
         changed, writes = [(row, content) for row in roster.rows if (content := update(row))], []
         for row, content in changed:
@@ -471,13 +479,17 @@ async def _keep_scores(session: Session, row: GradingRow, content: GradeContent)
 
 
 async def save_rescored_drafts(
-    session: Session, *, assignment: int, on_progress: Callable[[int, int], None] = lambda done, total: None
+    session: Session,
+    *,
+    assignment: int,
+    former: Collection[int] = (),
+    on_progress: Callable[[int, int], None] = lambda done, total: None,
 ) -> GradingRoster:
     """Store the grades that a rubric edit or a merge has changed, as drafts, and return the new roster.
 
     Safe to interrupt and to repeat, because rosters are rescored whenever they are loaded.
     """
-    roster = await load_grading_roster(session, assignment=assignment)
+    roster = await load_grading_roster(session, assignment=assignment, former=former)
     rescored = [(row, row.saved_grade) for row in roster.rows if row.is_rescored and row.saved_grade]
     if not rescored or not (await session.status()).quorum:
         return roster
@@ -487,7 +499,7 @@ async def save_rescored_drafts(
             if await _grade_to_replace(session, assignment, row) == row.grade:
                 graded = replace(row, submission=row.graded_submission)
                 await _send_draft(session, assignment, graded, content, row.grade, None)
-    return await load_grading_roster(session, assignment=assignment, previous=roster)
+    return await load_grading_roster(session, assignment=assignment, previous=roster, former=former)
 
 
 @asynccontextmanager
@@ -537,10 +549,12 @@ def _draft_write(
     return BatchWrite(build, _("Draft grade for {name}").format(name=row.name), row.name)
 
 
-async def preview_release(session: Session, *, assignment: int) -> ReleasePreview:
+async def preview_release(
+    session: Session, *, assignment: int, former: Collection[int] = ()
+) -> ReleasePreview:
     """Finish any rescoring, then report which drafts would be released now, and why the others would not."""
     lines = []
-    for row in (await save_rescored_drafts(session, assignment=assignment)).rows:
+    for row in (await save_rescored_drafts(session, assignment=assignment, former=former)).rows:
         reason = _withhold_reason(row)
         will_release = not reason
         if will_release and row.submission is None:
@@ -774,7 +788,7 @@ def _rubric_withhold_reason(row: GradingRow, grade: GradeContent) -> str:
 
 
 async def _members_with_keys(session: Session, course: int, only: IdFilter = None) -> list[MemberRow]:
-    members = await session.query(list_members, course, only)
+    members = await session.query(list_members, course, only, former=True)
     return [member for member in members if member.encryption is not None]
 
 

@@ -218,7 +218,8 @@ class _NewScore(NamedTuple):
 class QuizScorer:
     """Loads and scores one quiz for the students whom the user teaches. It caches the key and the answers."""
 
-    def __init__(self, session: Session, assignment: int) -> None:
+    def __init__(self, session: Session, assignment: int, former: tuple[int, ...] = ()) -> None:
+        self._former = former
         self._session, self._assignment = session, assignment
         self._results: QuizResults | None = None
         self._key_versions: list[int] = []
@@ -244,7 +245,10 @@ class QuizScorer:
             )
             assert paper.answer_key is not None
             roster = await load_grading_roster(
-                session, assignment=quiz.assignment, previous=last.roster if last else None
+                session,
+                assignment=quiz.assignment,
+                previous=last.roster if last else None,
+                former=self._former,
             )
             histories = await self._load_histories(quiz, roster, None if reread else last)
             self._results = QuizResults(
@@ -312,8 +316,9 @@ class QuizScorer:
         async with self._score_lock:
             session, results = self._session, await self.load(reread=reread)
             quiz = results.quiz
-            rows = [row for row in results.roster.rows if row.versions and not row.is_inactive]
-            if quiz.settings.practice or not rows:
+            rows = [row for row in results.roster.rows if row.versions]
+            is_archived = results.roster.row.archived or results.roster.course.archived
+            if quiz.settings.practice or is_archived or not rows:
                 return True
             if not (await session.status()).quorum:
                 return False

@@ -228,8 +228,8 @@ def list_cohorts(db: Database) -> list[CohortRow]:
     return fetch_rows(CohortRow, db.execute("SELECT * FROM school_cohorts ORDER BY title, cohort"), related)
 
 
-class CohortEnrolmentRow(Row):
-    """An enrolment in an active course, which lasts while one of the course's cohorts has the student."""
+class EnrolmentRow(Row):
+    """A student in a course."""
 
     course: int
     title: str
@@ -238,7 +238,7 @@ class CohortEnrolmentRow(Row):
 
 
 @query
-def list_cohort_enrolments(db: Database, cohorts: Numbers) -> list[CohortEnrolmentRow]:
+def list_cohort_enrolments(db: Database, cohorts: Numbers) -> list[EnrolmentRow]:
     """Return the enrolments that depend on these cohorts, by course title and then by name."""
     sql = f"""
         SELECT DISTINCT e.course, r.title, e.student, p.name
@@ -248,4 +248,4 @@ def list_cohort_enrolments(db: Database, cohorts: Numbers) -> list[CohortEnrolme
         JOIN school_revisions r ON r.revision = c.revision
         JOIN school_people p ON p.person = e.student
         WHERE l.cohort IN {id_list_sql(cohorts)} ORDER BY r.title, e.course, {NAME_ORDER_SQL}"""
-    return fetch_rows(CohortEnrolmentRow, db.execute(sql))
+    return fetch_rows(EnrolmentRow, db.execute(sql))

@@ -667,16 +667,21 @@ JOIN school_revisions r ON r.revision = c.revision
 _VISIBLE_TO_PERSON = """
 WHERE EXISTS (SELECT 1 FROM school_staff s WHERE s.course = c.course AND s.person = :person)
     OR EXISTS (SELECT 1 FROM school_enrolments e
-        WHERE e.course = c.course AND e.student = :person AND e.active)
+        WHERE e.course = c.course AND e.student = :person AND (e.active OR :former))
     OR EXISTS (SELECT 1 FROM school_people p WHERE p.person = :person AND p.role = 1)
 ORDER BY r.title, c.course
 """
 
 
 @query
-def list_courses(db: Database, person: int) -> list[CourseRow]:
-    """Return the courses that a person teaches, assists or takes. Administrators get all courses."""
-    return fetch_rows(CourseRow, db.execute(_COURSES + _VISIBLE_TO_PERSON, {"person": person}))
+def list_courses(db: Database, person: int, former: bool = False) -> list[CourseRow]:
+    """Return the courses that a person teaches, assists or takes. Administrators get all courses.
+
+    With `former`, a student also gets those that they have left.
+    """
+    return fetch_rows(
+        CourseRow, db.execute(_COURSES + _VISIBLE_TO_PERSON, {"person": person, "former": former})
+    )
 
 
 @query
@@ -689,8 +694,8 @@ def get_course(db: Database, number: int, person: int) -> list[CourseRow]:
 
 
 @query
-def list_members(db: Database, course: int, people: IdFilter = None) -> list[MemberRow]:
-    """Return a course's staff followed by its enrolled students, each sorted by name."""
+def list_members(db: Database, course: int, people: IdFilter = None, former: bool = False) -> list[MemberRow]:
+    """Return a course's staff followed by its students, optionally with former ones, each sorted by name."""
     return fetch_rows(
         MemberRow,
         db.execute(
@@ -700,13 +705,14 @@ def list_members(db: Database, course: int, people: IdFilter = None) -> list[Mem
                 SELECT s.person AS person, 1 AS staff, 0 AS "group" FROM school_staff s
                 WHERE s.course = :course AND s."group" = 0
                 UNION ALL
-                SELECT e.student, 0, e."group" FROM school_enrolments e WHERE e.course = :course AND e.active
+                SELECT e.student, 0, e."group" FROM school_enrolments e
+                WHERE e.course = :course AND (e.active OR :former)
             ) m
             JOIN school_people p ON p.person = m.person
             WHERE {id_filter_sql("m.person", people)}
             ORDER BY m.staff DESC, {NAME_ORDER_SQL}
             """,
-            {"course": course},
+            {"course": course, "former": former},
         ),
     )
 

@@ -259,10 +259,19 @@ def get_student_status(
 
 @query
 def list_assignment_statuses(
-    db: Database, assignment: int, person: int, accommodations: Accommodations = (), students: IdFilter = None
+    db: Database,
+    assignment: int,
+    person: int,
+    accommodations: Accommodations = (),
+    students: IdFilter = None,
+    former: Numbers = (),
 ) -> list[SubmissionStatusRow]:
-    """Return the status in an assignment of each enrolled student whom the staff member `person` can see."""
-    where = f"a.assignment = ? AND e.active AND {can_view_student_sql('e.course', 'e.student')}"
+    """Return the status in an assignment of each enrolled student whom the staff member `person` can see.
+
+    The students in `former` are included even if they have left the course.
+    """
+    where = f"a.assignment = ? AND (e.active OR e.student IN {id_list_sql(former)})"
+    where += f" AND {can_view_student_sql('e.course', 'e.student')}"
     where += f" AND {id_filter_sql('e.student', students)}"
     return _select_statuses(db, accommodations, _FOR_STAFF, where, assignment, person)
 

@@ -2,23 +2,40 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
+from msgspec.structs import replace
 from PySide6.QtWidgets import QLineEdit, QWidget
 
 from lms_desktop.client.cohorts import cohorts as api
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook.changes import GradeChange
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
+from lms_desktop.school.cohorts.cohorts import CohortRow, EnrolmentRow, list_cohorts
 from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.people.people import list_people
+from lms_desktop.views.grade_changes.preview import confirm_changes
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import button, hbox, label, named, relabel
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 from lms_desktop.views.widgets.tables import Column, Table
+
+
+async def confirm_departures(
+    parent: QWidget, context: PageContext, enrolments: Iterable[EnrolmentRow]
+) -> None:
+    """Name who would leave which course. No grade is shown, because administrators cannot read any."""
+    changes = [
+        GradeChange(row.student, row.name, row.title, after=_("Leaves the course")) for row in enrolments
+    ]
+    note = _(
+        "Their work and grades are kept. Instructors find them under Former students in the gradebook, "
+        "and can transfer their grades to a new course."
+    )
+    await confirm_changes(parent, context, changes, note=note)
 
 
 class _CohortListDialog(Dialog):
@@ -142,6 +159,7 @@ class EditCohortDialog(Dialog):
             risk="visible",
         )
         self._session = context.session
+        self._context = context
         self._cohort = row.cohort if row else None
         self._members = set(row.members if row else ())
         self._title = line_edit(
@@ -169,6 +187,12 @@ class EditCohortDialog(Dialog):
         if not title:
             raise InvalidInputError(_("Enter a name for the class."))
         await api.check_title_available(self._session, title, self._cohort)
+
+        def change(row: CohortRow) -> CohortRow:
+            members = tuple(sorted(set(row.members) - (self._members - selected)))
+            return replace(row, members=members) if row.cohort == self._cohort else row
+
+        await confirm_departures(self, self._context, await api.preview_departures(self._session, change))
         await api.save_cohort(
             self._session,
             title=title,
@@ -209,7 +233,14 @@ class CourseCohortsDialog(_CohortListDialog):
             return
         linked = self._course not in row.courses
 
+        def unlink(other: CohortRow) -> CohortRow:
+            courses = tuple(course for course in other.courses if course != self._course)
+            return replace(other, courses=courses) if other.cohort == row.cohort else other
+
         async def save() -> None:
+            if not linked:
+                departures = await api.preview_departures(self.context.session, unlink)
+                await confirm_departures(self, self.context, departures)
             sent = await api.link_cohort(
                 self.context.session, course=self._course, cohort=row.cohort, linked=linked
             )
@@ -219,13 +250,4 @@ class CourseCohortsDialog(_CohortListDialog):
                 )
             self.refresh()
 
-        if linked:
-            self.tasks.start(save(), busy=self._toggle, on_error=self.show_error)
-            return
-        prompt = ConfirmPrompt(
-            _("Unenrol {name}?").format(name=row.title),
-            _("Students enrolled only through this class will leave the course. Their work is kept."),
-            _("&Unenrol"),
-            danger=True,
-        )
-        confirm(self, "course_classes.unenrol_ask", prompt, self.messages, save)
+        self.tasks.start(save(), busy=self._toggle, on_error=self.show_error)

@@ -19,12 +19,13 @@ from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.cohorts.cohorts import EnrolmentRow
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
 from lms_desktop.school.courses.courses import CourseRow, GroupRow, MemberRow
 from lms_desktop.school.deadlines import NO_DUE_DATE, DeadlineSource, has_passed
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
-from lms_desktop.views.cohorts.cohorts import CourseCohortsDialog
+from lms_desktop.views.cohorts.cohorts import CourseCohortsDialog, confirm_departures
 from lms_desktop.views.courses.announcements import AnnouncementsTab
 from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog, ReuseAssignmentDialog
 from lms_desktop.views.courses.base import CourseTab, format_unpublished_message
@@ -513,25 +514,16 @@ class PeopleTab(CourseTab):
 
     def _unenrol_selected(self) -> None:
         member = self.table.selected_row()
-        if member is None:
+        if member is None or self.details is None:
             return
+        enrolment = EnrolmentRow(self.course, self.details.row.content.title, member.person, member.name)
 
         async def unenrol() -> None:
+            await confirm_departures(self, self.context, [enrolment])
             await courses_api.unenrol(self.session, course=self.course, student=member.person)
             self.page.refresh()
 
-        confirm(
-            self,
-            "course.unenrol_ask",
-            ConfirmPrompt(
-                _("Unenrol {name}?").format(name=member.name),
-                _("They will no longer see this course. Their submissions and grades are kept."),
-                _("&Unenrol"),
-                danger=True,
-            ),
-            self.messages,
-            unenrol,
-        )
+        self.page.tasks.start(unenrol(), key="unenrol")
 
 
 def _format_member_status(member: MemberRow) -> str:

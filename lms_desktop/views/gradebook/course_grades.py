@@ -26,11 +26,13 @@ from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.history import changes_card
 from lms_desktop.views.gradebook.dialogs import print_reports, report_menu
+from lms_desktop.views.gradebook.transfers import OfferGradesDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     Card,
     ElidedLabel,
     ScrollPage,
+    button,
     clear_layout,
     divider,
     hbox,
@@ -58,6 +60,11 @@ class CourseGradesPage(Page):
         self._student: int = route.item or self.session.person.number
         self._title, self._subtitle = ElidedLabel("", "title"), ElidedLabel("", "muted")
         self._report = report_menu("course_grades.report", _("Signed &report"), self._choose_report)
+        self._transfer = button(
+            _("&Transfer grades ..."),
+            "course_grades.transfer",
+            on_click=lambda: OfferGradesDialog(self, context, self._course, self._book.lines[0]).open(),
+        )
         self.table: Table[ExplainedItem] = Table(
             "course_grades.items",
             _("Grades"),
@@ -80,7 +87,7 @@ class CourseGradesPage(Page):
         self._calculation = Card(gap=10)
         side = ScrollPage(self._calculation, None, padding=0)
         side.setFixedWidth(SIDE_WIDTH)
-        header = hbox(vbox(self._title, self._subtitle, gap=2), self._report, stretch=0)
+        header = hbox(vbox(self._title, self._subtitle, gap=2), self._transfer, self._report, stretch=0)
         self.set_content(
             wrap_layout(
                 vbox(header, hbox(self._tabs, side, gap=16), gap=14, margins=(24, 20, 24, 20), stretch=1)
@@ -92,13 +99,16 @@ class CourseGradesPage(Page):
 
     async def load(self) -> None:
         """Load the student's grades and total."""
-        book = await load_gradebook(self.session, course=self._course, student=self._student)
+        book = await load_gradebook(self.session, course=self._course, student=self._student, former=True)
         if not book.lines:
             raise InvalidInputError(_("This student is no longer in the course."))
         self._book, line = book, book.lines[0]
         self._title.set_full_text(_("Grades for {name}").format(name=line.name))
-        self._subtitle.set_full_text(book.title)
+        self._subtitle.set_full_text(
+            _("{course} (no longer enrolled)").format(course=book.title) if line.former else book.title
+        )
         set_visible(self._report, book.course.is_staff)
+        set_visible(self._transfer, book.course.is_staff)
         rows = explain_items(book, line)
         for number, (row, cell) in enumerate(zip(rows, line.cells, strict=False)):
             if cell.is_draft:

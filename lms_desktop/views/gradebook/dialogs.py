@@ -141,7 +141,8 @@ async def confirm_release_column(parent: QWidget, context: PageContext, course: 
     _add_changes(confirm(parent, "release_column", prompt, context.messages, release), affected)
 
 
-def _add_progress_bar(dialog: Dialog) -> QProgressBar:
+def add_progress_bar(dialog: Dialog) -> QProgressBar:
+    """Add a progress bar that is hidden until the work starts."""
     bar = named(QProgressBar(), f"{dialog.objectName()}.progress", _("Progress"))
     bar.setTextVisible(False)
     bar.setRange(0, 0)
@@ -179,7 +180,7 @@ class PasteGradesDialog(Dialog):
             "Blank cells are ignored. To match rows by student, copy a column of names or usernames too."
         )
         self.add(self._summary, self._table, label(hint, "muted", wrap=True))
-        self._bar = _add_progress_bar(self)
+        self._bar = add_progress_bar(self)
         self.on_submit = self._save
         self._show_edits(edits)
         self.submit_button.setEnabled(bool(self._changes))
@@ -302,7 +303,7 @@ class GradeReportsDialog(Dialog):
             "Earlier reports there are replaced."
         )
         self.add(label(text.format(folder=folder), wrap=True))
-        self._bar = _add_progress_bar(self)
+        self._bar = add_progress_bar(self)
         self.on_submit = self._save
 
     def _print(self, page: Page) -> None:

@@ -148,7 +148,8 @@ class GradebookModel(RowsModel[GradebookLine]):
         if role == _Role.ToolTipRole:
             return plain_tooltip(self.headerData(section, orientation) or "")
         if orientation == Qt.Orientation.Vertical and role == _Role.DisplayRole and section < self.rowCount():
-            return self.row_at(section).name
+            line = self.row_at(section)
+            return _("{name} (left)").format(name=line.name) if line.former else line.name
         return super().headerData(section, orientation, role)
 
     def flags(self, index: Index) -> Qt.ItemFlag:
@@ -265,8 +266,8 @@ class GradeGrid(QTableView):
             self.sortByColumn(-1, Qt.SortOrder.AscendingOrder)
             self.rows.set_columns(book)
         self.rows.book = book
-        shown = {(line.student, line.name, line.username): line for line in self.rows.rows}
-        lines = {(line.student, line.name, line.username): line for line in book.lines}
+        shown = {(line.student, line.name, line.username, line.former): line for line in self.rows.rows}
+        lines = {(line.student, line.name, line.username, line.former): line for line in book.lines}
         if shown.keys() != lines.keys():
             self.commit_editor()
             self.rows.set_rows([shown.get(key, line) for key, line in lines.items()])

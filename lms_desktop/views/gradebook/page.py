@@ -13,25 +13,31 @@ from PySide6.QtWidgets import QCheckBox
 from shiboken6 import isValid
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
-from lms_desktop.client.files.file_names import portable_name
+from lms_desktop.client.files.file_names import portable_name, summarize_names
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, immediate_edits, parse_paste, save_edits
 from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
 from lms_desktop.client.gradebook.loading import GradebookLoader
+from lms_desktop.client.gradebook.transfers import list_offers
 from lms_desktop.client.grading.grades import preview_release
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.gradebook.transfers import OfferRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.gradebook import dialogs
 from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, ITEM_WIDTH, NAME_WIDTH, GradeGrid
 from lms_desktop.views.gradebook.scheme_dialog import SchemeDialog
+from lms_desktop.views.gradebook.transfers import AcceptGradesDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
+    Banner,
     Card,
     ElidedLabel,
     EmptyState,
+    attach_menu,
     button,
+    escape_mnemonics,
     hbox,
     label,
     menu_button,
@@ -86,6 +92,10 @@ class GradebookPage(Page):
             QCheckBox(_("Include &drafts in totals")), "gradebook.drafts", _("Include drafts in totals")
         )
         self._drafts.toggled.connect(lambda _checked: self.refresh())
+        self._former = named(QCheckBox(_("&Former students")), "gradebook.former", _("Former students"))
+        self._former.toggled.connect(lambda _checked: self.refresh())
+        self._review = button(_("Review offers"), "gradebook.offers")
+        self._offers = Banner("", "accent", self._review)
         self._empty = Card(
             EmptyState("people", _("No students enrolled"), _("Enrol students on the course's People tab."))
         )
@@ -106,13 +116,19 @@ class GradebookPage(Page):
             pill(_("Needs grading"), "accent"),
             hint,
             self._status,
+            self._former,
             self._drafts,
             stretch=2,
         )
         self.set_content(
             wrap_layout(
                 vbox(
-                    header, legend, vbox(self.table, self._empty), gap=10, margins=(24, 20, 24, 20), stretch=2
+                    vbox(header, self._offers, gap=10),
+                    legend,
+                    vbox(self.table, self._empty),
+                    gap=10,
+                    margins=(24, 20, 24, 20),
+                    stretch=2,
                 )
             )
         )
@@ -164,7 +180,11 @@ class GradebookPage(Page):
         self._complete.clear()
         self._window = self.window()  # a preview may outlive the page
         loader = await GradebookLoader.open(
-            self.session, self._course, include_drafts=self._drafts.isChecked(), previous=self._loader
+            self.session,
+            self._course,
+            include_drafts=self._drafts.isChecked(),
+            former=self._former.isChecked(),
+            previous=self._loader,
         )
         book, course = loader.book, loader.book.course
         first_screen = []
@@ -183,6 +203,31 @@ class GradebookPage(Page):
         for widget in (self._columns, self._scheme):
             set_visible(widget, course.is_staff and not course.archived)
         self._start_loading(loader)
+        await self._load_offers()
+
+    async def _load_offers(self) -> None:
+        offers = await list_offers(self.session, course=self._course)
+        text = _("Grades from another course are waiting for {names}.")
+        self._offers.set_message(
+            text.format(names=summarize_names([row.name for row in offers])) if offers else ""
+        )
+        if (menu := self._review.menu()) is not None:
+            menu.deleteLater()
+        entries = [
+            (
+                str(number),
+                "grades",
+                escape_mnemonics(f"{row.name} · {row.source_title}"),
+                partial(self._open_offer, row),
+            )
+            for number, row in enumerate(offers)
+        ]
+        attach_menu(self._review, "gradebook.offers", entries)
+
+    def _open_offer(self, offer: OfferRow) -> None:
+        dialog = AcceptGradesDialog(self, self.context, offer)
+        dialog.accepted.connect(self.refresh)
+        dialog.open()
 
     async def apply_changes(self, changes: ChangeSet) -> None:
         """Reload only the lines of the students concerned, if possible."""
@@ -317,7 +362,8 @@ class GradebookPage(Page):
         if item.assignment is None:
             await dialogs.confirm_release_column(self, self.context, self._course, item)
             return
-        preview = await preview_release(self.session, assignment=item.assignment.assignment)
+        former = [line.student for line in self.table.rows.rows if line.former]
+        preview = await preview_release(self.session, assignment=item.assignment.assignment, former=former)
         released = {
             line.row.student
             for line in preview.lines

@@ -90,6 +90,7 @@ class GradingPage(Page):
         super().__init__(context)
         self._assignment = self.assignment_id = route.key
         self._initial_student: int | None = route.item
+        self._former = (route.item,) if route.item else ()  # The gradebook also links to former students.
         self._roster: api.GradingRoster | None = None
         self._row: GradingRow | None = None
         self._cache = SubmissionCache(context.session)
@@ -192,7 +193,7 @@ class GradingPage(Page):
 
     def _score_quiz(self) -> None:
         if self.quiz is None:
-            self.quiz = QuizAnswersPane(self, self._assignment)
+            self.quiz = QuizAnswersPane(self, self._assignment, self._former)
             self._viewer.addWidget(self.quiz)
             self._files_pane.hide()
         self.quiz.scoring.request()
@@ -225,7 +226,9 @@ class GradingPage(Page):
     async def load(self) -> None:
         """Reload the roster without overwriting edits in progress."""
         await self._show_loaded(
-            api.load_grading_roster(self.session, assignment=self._assignment, previous=self._roster)
+            api.load_grading_roster(
+                self.session, assignment=self._assignment, previous=self._roster, former=self._former
+            )
         )
 
     async def apply_changes(self, changes: ChangeSet) -> None:
@@ -584,7 +587,7 @@ class GradingPage(Page):
         await self.tasks.start(self.annotator.store.send())  # a failure is reported but blocks nothing
         if self.quiz is not None:
             await self.quiz.finish()
-        preview = await api.preview_release(self.session, assignment=self._assignment)
+        preview = await api.preview_release(self.session, assignment=self._assignment, former=self._former)
         already_released = {
             row.student for row in rows if row.released is not None and not row.has_unreleased_changes
         }

@@ -10,6 +10,7 @@ from shiboken6 import isValid
 
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.cohorts.cohorts import titles_by_member
+from lms_desktop.client.cohorts.year_end import end_year, is_awaiting_roster
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.people import people as api
 from lms_desktop.client.people.people import NewPerson
@@ -25,9 +26,10 @@ from lms_desktop.views.audit.erasure import ErasePersonDialog
 from lms_desktop.views.cohorts.cohorts import CohortsDialog
 from lms_desktop.views.people.invitations import ReinviteDialog, show_invitations
 from lms_desktop.views.people.roster_import import ImportRosterDialog, choose_roster_file
+from lms_desktop.views.people.year_end import YearEndDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.widgets.common import button, hbox, label, named, relabel, vbox
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
@@ -115,13 +117,16 @@ class PeoplePage(Page):
         )
         self.table.row_selected.connect(self._on_selection_changed)
         content = QWidget()
-        summary = hbox(self._count_label, self._invitations, None)
-        header = hbox(
-            vbox(label(_("People"), "display"), summary, gap=2), None, classes, self._import, self._add
+        self._year_end, self._awaits_roster = self._build_year_end_banner(), False
+        end = button(
+            _("End school &year ..."), "people.year_end", on_click=lambda: YearEndDialog(self, context).open()
         )
+        summary = hbox(self._count_label, self._invitations, None)
+        header = hbox(label(_("People"), "display"), None, end, classes, self._import, self._add)
         content.setLayout(
             vbox(
-                header,
+                vbox(header, summary, gap=2),
+                self._year_end,
                 hbox(
                     self.search,
                     FlowLayout(self._history, self._edit, self._invite, self._deactivate, self._erase),
@@ -129,13 +134,28 @@ class PeoplePage(Page):
                 self.table,
                 gap=12,
                 margins=(24, 24, 24, 20),
-                stretch=2,
+                stretch=3,
             )
         )
         self.set_content(content)
         self._on_selection_changed(None)
 
+    def _build_year_end_banner(self) -> Banner:
+        def skip() -> None:
+            self.tasks.start(end_year(self.session, awaits_roster=False))
+
+        banner = Banner(
+            "",
+            "warning",
+            button(_("Choose roster ..."), "people.new_roster", on_click=self._choose_roster_file),
+        )
+        banner.layout().addWidget(button(_("Finish without importing"), "people.skip_roster", on_click=skip))
+        return banner
+
     async def load(self) -> None:
+        self._awaits_roster = await is_awaiting_roster(self.session)
+        reminder = _("Import the new roster to finish the year end.")
+        self._year_end.set_message(reminder if self._awaits_roster else "", "warning")
         self._classes = titles_by_member(await self.session.query(list_cohorts))
         self.show_people(await api.list_accounts(self.session))
 
@@ -197,8 +217,10 @@ class PeoplePage(Page):
 
     async def _preview(self, path: Path) -> None:
         tables = await open_roster(path)
-        self._import_dialog = ImportRosterDialog(self, self.context, path.name, tables)
-        self._import_dialog.destroyed.connect(self.refresh)
+        self._import_dialog = ImportRosterDialog(
+            self, self.context, path.name, tables, new_year=self._awaits_roster
+        )
+        self._import_dialog.finished.connect(lambda _result: self.refresh())
         self._import_dialog.open()
 
     def _show_invitations(self, invitations: tuple[PrintableInvitation, ...]) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from PySide6.QtWidgets import QGridLayout, QSizePolicy, QTabWidget, QVBoxLayout,
 from shiboken6 import isValid
 
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.people.people import ROLE_LABELS, filter_never_signed_in
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.people.roster.columns import (
@@ -31,9 +33,12 @@ from lms_desktop.client.people.roster.rows import RosterEntry
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
+from lms_desktop.school.cohorts.cohorts import EnrolmentRow
+from lms_desktop.views.cohorts.cohorts import confirm_departures
 from lms_desktop.views.people.invitations import MAX_REJECTIONS_SHOWN, ReinviteDialog, show_invitation_result
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.check_list import CheckList
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import Dialog, choose_file, choose_save_path, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
@@ -52,6 +57,7 @@ FIELD_LABELS = {
     RosterField.STATUS: N_("Status"),
 }
 DECISION_LABELS = {None: N_("Not decided"), True: N_("Same person"), False: N_("Different person")}
+UNCERTAIN_TAB, COURSES_TAB = 4, 5
 FIELDS_PER_ROW = 6
 PREVIEW_DELAY_S = 0.15  # coalesces keystrokes
 
@@ -65,13 +71,20 @@ class ImportRosterDialog(Dialog):
     """Previews a roster as its options change, and imports it on confirmation."""
 
     def __init__(
-        self, parent: QWidget, context: PageContext, file_name: str, tables: Sequence[RosterTable]
+        self,
+        parent: QWidget,
+        context: PageContext,
+        file_name: str,
+        tables: Sequence[RosterTable],
+        *,
+        new_year: bool = False,
     ) -> None:
         title = _("Import {file_name}").format(file_name=file_name)
         super().__init__(parent, "import", title, _("&Import"), context.messages, risk="visible", width=1000)
         self._page = parent
         self._context = context
         self._tables = tables
+        self._new_year = new_year
         self.plan = RosterPlan()
         self._is_current = False
         self._same_person: dict[tuple[int, int], bool] = {}
@@ -81,11 +94,19 @@ class ImportRosterDialog(Dialog):
         self._reinvite = button("", "import.invitations", kind="link", on_click=self._open_reinvite)
         self._banner = Banner(_("Reading the roster ..."), "accent", self._stop)
         self._tabs = self._build_tabs()
+        review = button(
+            _("Review courses"),
+            "import.review",
+            kind="link",
+            on_click=lambda: self._tabs.setCurrentIndex(COURSES_TAB),
+        )
+        self._course_notice = Banner("", "warning", review)
         hint = _("Check which column holds each field. Only a name is required.")
         self.add(
             label(hint, "muted", wrap=True),
             self._options,
             self._banner,
+            self._course_notice,
             self._tabs,
             hbox(self._reinvite, None),
         )
@@ -175,10 +196,11 @@ class ImportRosterDialog(Dialog):
             vbox(label(hint, "muted", wrap=True), self._departed),
             vbox(self._skipped, hbox(export, None)),
             self._build_matches(),
+            self._build_courses(),
         ):
             page.setContentsMargins(0, 10, 0, 0)
             tabs.addTab(wrap_layout(page), "")
-        tabs.setFixedHeight(310)
+        tabs.setFixedHeight(280)
         return tabs
 
     def _build_matches(self) -> QVBoxLayout:
@@ -204,6 +226,26 @@ class ImportRosterDialog(Dialog):
         )
         hint = _("The same person keeps the account and its grades. A different person gets a new account.")
         return vbox(label(hint, "muted", wrap=True), self._matches, hbox(same, other, None))
+
+    def _build_courses(self) -> QVBoxLayout:
+        self._archive = CheckList("import.archive", _("Courses to archive"))
+        hint = _("Select the courses that have ended. They are archived first, so they keep their students.")
+        return vbox(label(hint, "muted", wrap=True), self._archive)
+
+    def _show_courses(self, departures: Sequence[EnrolmentRow]) -> None:
+        titles = {row.course: row.title for row in departures}
+        labels = {
+            course: ngettext("{title}: {n} student leaves", "{title}: {n} students leave", count).format(
+                title=titles[course], n=count
+            )
+            for course, count in Counter(row.course for row in departures).items()
+        }
+        self._archive.set_choices(labels, self._archive.checked())
+        self._tabs.setTabText(COURSES_TAB, _("Courses ({n})").format(n=len(titles)))
+        text = _("Students leave {courses}. If a new year is starting, archive these courses.")
+        self._course_notice.set_message(
+            text.format(courses=summarize_names(list(titles.values()))) if titles else "", "warning"
+        )
 
     def _decide(self, *, is_same: bool) -> None:
         self._same_person |= {match.key: is_same for match in self._matches.selected_rows()}
@@ -240,7 +282,11 @@ class ImportRosterDialog(Dialog):
         await asyncio.sleep(PREVIEW_DELAY_S)
         role = self._role.currentData()
         options = RosterOptions(
-            Role(role) if role else None, self._mapping(), self._class.text(), dict(self._same_person)
+            Role(role) if role else None,
+            self._mapping(),
+            self._class.text(),
+            dict(self._same_person),
+            self._new_year,
         )
         try:
             plan = await importer.preview_table(
@@ -250,8 +296,10 @@ class ImportRosterDialog(Dialog):
             self._show_plan(RosterPlan())
             self._banner.set_message(error.message, "warning")
             return
+        leavers = {leaver.account.person for leaver in plan.departed}
+        departures = await importer.preview_roster_departures(self._context.session, plan, leavers)
         self._is_current = True
-        self._show_plan(plan)
+        self._show_plan(plan, departures)
         text = _(
             "{new} new, {changed} changed, {unchanged} unchanged, {departed} departed, {skipped} skipped."
         ).format(
@@ -270,7 +318,8 @@ class ImportRosterDialog(Dialog):
         needs_attention = plan.needs_role or plan.skipped or plan.unconfirmed
         self._banner.set_message(text, "warning" if needs_attention else "accent")
 
-    def _show_plan(self, plan: RosterPlan) -> None:
+    def _show_plan(self, plan: RosterPlan, departures: Sequence[EnrolmentRow] = ()) -> None:
+        self._show_courses(departures)
         self.plan = plan
         self._new.set_rows(plan.new)
         self._changed.set_rows(plan.changed)
@@ -280,6 +329,7 @@ class ImportRosterDialog(Dialog):
         self._departed.select_people(confirmed)
         self._matches.set_rows(plan.uncertain)
         if plan.unconfirmed:
+            self._matches.clearSelection()
             self._matches.select(plan.unconfirmed[0].key)
         counts = [len(rows) for rows in (plan.new, plan.changed, plan.departed, plan.skipped, plan.uncertain)]
         for index, title in enumerate(
@@ -292,7 +342,10 @@ class ImportRosterDialog(Dialog):
             )
         ):
             self._tabs.setTabText(index, title.format(n=counts[index]))
-        if not counts[self._tabs.currentIndex()]:
+        counts.append(len(departures))
+        if plan.unconfirmed:
+            self._tabs.setCurrentIndex(UNCERTAIN_TAB)
+        elif not counts[self._tabs.currentIndex()]:
             self._tabs.setCurrentIndex(next((index for index, count in enumerate(counts) if count), 0))
         pending = len(filter_never_signed_in(plan.existing))
         text = ngettext(
@@ -309,7 +362,9 @@ class ImportRosterDialog(Dialog):
         text = ngettext("&Import and deactivate {n} person", "&Import and deactivate {n} people", count)
         relabel(self.submit_button, text.format(n=count) if count else _("&Import"))
         self.submit_button.setEnabled(
-            self._is_current and not plan.needs_role and bool(plan.new or plan.changed or confirmed)
+            self._is_current
+            and not plan.needs_role
+            and bool(plan.new or plan.changed or confirmed or plan.new_year)
         )
 
     def _open_reinvite(self) -> None:
@@ -325,26 +380,30 @@ class ImportRosterDialog(Dialog):
     async def _import(self) -> None:
         """Run the import as a shell task that outlives this dialog, because it holds the invitation codes."""
         await importer.require_quorum(self._context.session)
+        leavers, archive = set(self._departed.selected_people()), set(self._archive.checked())
+        departures = await importer.preview_roster_departures(self._context.session, self.plan, leavers)
+        await confirm_departures(
+            self, self._context, (row for row in departures if row.course not in archive)
+        )
         preferences, headings = self._context.preferences, self._tables[self._sheet.currentIndex()].headings
         preferences.roster_headings = remember_mapping(headings, self._mapping(), preferences.roster_headings)
         relabel(self.cancel_button, _("&Close"))
         for widget in (self._options, self._tabs, self._reinvite):
             widget.setEnabled(False)
         self._stop.show()
-        await asyncio.wait(
-            [self._context.run_in_background(self._run_import(set(self._departed.selected_people())))]
-        )
+        await asyncio.wait([self._context.run_in_background(self._run_import(leavers, archive))])
 
-    async def _run_import(self, leavers: set[int]) -> None:
+    async def _run_import(self, leavers: set[int], archive: set[int]) -> None:
         context = self._context
         result = await importer.import_roster(
             context.session,
             self.plan,
             confirmed_leavers=leavers,
+            archive=archive,
             on_progress=self._on_progress,
             should_stop=self._stopped.is_set,
         )
-        context.presence.run_when_present(lambda _shell: _report(context, result))
+        context.presence.run_when_present(lambda _shell: _report(context, self.plan, result))
         show_invitation_result(context, result.invited)
 
     def _on_progress(self, done: int, total: int) -> None:
@@ -353,8 +412,8 @@ class ImportRosterDialog(Dialog):
             self._banner.set_message(text.format(done=done, total=total), "accent")
 
 
-def _report(context: PageContext, result: importer.RosterResult) -> None:
-    if result.is_complete and not (result.problems or result.invited.rejected):
+def _report(context: PageContext, plan: RosterPlan, result: importer.RosterResult) -> None:
+    if result.is_complete and not (result.problems or result.invited.rejected or plan.unconfirmed):
         context.messages.success(_("Roster imported"))
     else:
         details = [*result.problems[:MAX_REJECTIONS_SHOWN], _("Import the file again to see what is left.")]

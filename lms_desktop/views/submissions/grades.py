@@ -7,7 +7,6 @@ from functools import partial
 
 from PySide6.QtWidgets import QProgressBar
 
-from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.gradebook.explanation import format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import own_grades as api
@@ -21,6 +20,7 @@ from lms_desktop.client.submissions.student_assignment import (
 )
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
+from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submission_status import ProgressRow
@@ -134,8 +134,9 @@ class GradesPage(Page):
         self.tasks.start(self._load_totals(), key="totals")
 
     async def _load_totals(self) -> None:
-        courses = sorted(await list_courses(self.session, archived=True), key=lambda row: row.archived)
-        books = [await load_gradebook(self.session, course=row.course) for row in courses]
+        courses = await self.session.query(list_courses, self.session.person.number, former=True)
+        courses.sort(key=lambda row: row.archived or not row.is_student)
+        books = [await load_gradebook(self.session, course=row.course, former=True) for row in courses]
         rows = [
             list_row(
                 f"grades.total.{number}",
@@ -147,7 +148,11 @@ class GradesPage(Page):
                 ),
             )
             for number, book in enumerate(books)
-            for total in (format_total(book.scheme, line.percent) for line in book.lines)
+            for total in (
+                format_total(book.scheme, line.percent)
+                for line in book.lines
+                if line.percent is not None or line.unreadable or not line.former
+            )
         ]
         clear_layout(self._totals.body)
         self._totals.setVisible(bool(rows))

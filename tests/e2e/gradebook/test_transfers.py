@@ -1,6 +1,7 @@
 """Grade transfers on a real node. The founder teaches the course that Mia moves to."""
 
 import asyncio
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
@@ -8,16 +9,19 @@ import pytest
 
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.client.audit import erasure
+from lms_desktop.client.cohorts import year_end
 from lms_desktop.client.courses import copy, course, staff
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook import editing, settings, transfers
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
 from lms_desktop.client.records import save_record
 from lms_desktop.client.recovery import changes, restorer
 from lms_desktop.client.session import Role, Session
+from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.gradebook import ManualColumn
@@ -26,6 +30,8 @@ from lms_desktop.school.records import get_records, list_records
 from tests.client import pdfs
 from tests.e2e.gradebook.test_gradebook import add_column, paste, percents, release, set_scheme
 from tests.e2e.lab import HOUR_MS, Classroom, new_assignment, sign_in, submit_file
+from tests.e2e.machines.test_restore import back_up
+from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
 
@@ -70,7 +76,7 @@ def test_interrupted_transfer_resumes_and_the_originals_stay(classroom: Classroo
         await course.archive_course(classroom.admin, course=classroom.course)
         await offer(classroom, new)
         transfer = await opened(new.instructor)
-        assert transfer.mapping == {classroom.assignment: new.assignment}
+        assert transfer.mapping == {}, "no titles match"
         with pytest.raises(InvalidInputError, match="different column"):
             await transfers.accept_offer(
                 new.instructor, transfer, dict.fromkeys(in_order(transfer), new.assignment)
@@ -173,6 +179,56 @@ def test_transfer_follows_new_keys_and_erasure_and_is_not_copied(classroom: Clas
         assert await tom.query(list_records, TransferMapping.TYPE, 0, new.course) == []
 
     asyncio.run(scenario())
+
+
+def test_former_student_s_grade_can_still_be_entered_and_released(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        omar, mia = classroom.instructor, classroom.students[0]
+        await course.unenrol(omar, course=classroom.course, student=mia.person.number)
+        book = await load_gradebook(omar, course=classroom.course, former=True)
+        edits = editing.parse_paste(book, "mia\t15", row=0, column=0)
+        assert await editing.save_edits(omar, course=classroom.course, edits=edits) == []
+        preview = await grades.preview_release(
+            omar, assignment=classroom.assignment, former=[mia.person.number]
+        )
+        await grades.release_grades(omar, preview=preview)
+        (line,) = (await load_gradebook(mia, course=classroom.course, former=True)).lines
+        assert line.percent == 7500
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.slow
+def test_open_offer_and_year_end_survive_a_restore(classroom: Classroom, tmp_path: Path) -> None:
+    (share := tmp_path / "share").mkdir()
+    (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
+
+    async def prepare() -> Classroom:
+        new = await move_mia(classroom)
+        await offer(classroom, new)
+        await year_end.end_year(classroom.admin, courses=[classroom.course])
+        await back_up(classroom.admin, share)
+        return new
+
+    async def restore(new: Classroom, backup: Path) -> None:
+        await machine.restart()
+        await restore_school(
+            machine.link,
+            backup=backup,
+            recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
+            username="ines",
+            passphrase=classroom.passphrase("ines"),
+            on_progress=lambda done, total: None,
+        )
+        await wait_for_voters([machine])
+        ines = await sign_in(classroom.school, "ines", machine)
+        transfer = await opened(ines)
+        await transfers.accept_offer(ines, transfer, in_order(transfer))
+        assert await percents(new, ines) == [7200]
+        assert await year_end.is_awaiting_roster(ines)
+
+    with closing(machine):
+        asyncio.run(restore(asyncio.run(prepare()), next(share.glob("*/*.list"))))
 
 
 @pytest.mark.slow

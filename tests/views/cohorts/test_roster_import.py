@@ -3,11 +3,17 @@
 from pathlib import Path
 
 import pytest
+from PySide6.QtCore import Qt
 
-from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.cohorts.cohorts import link_cohort
+from lms_desktop.client.courses.course import list_courses, unenrol
+from lms_desktop.client.home.inbox import InboxKind, load_inbox
 from lms_desktop.client.people.people import list_accounts
+from lms_desktop.client.session import Role
+from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.courses.courses import list_members
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.inbox import route_for_item
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 
@@ -60,6 +66,7 @@ def test_imported_class_is_enrolled_and_leavers_need_confirmation(open_app, tmp_
     ines.press("import.departed.all")
     assert ines.find("import.ok").text() == "&Import and deactivate 1 person"
     ines.press("import.ok")
+    ines.press("grade_changes.ok")
     ines.wait_until_closed("import")
     assert enrolled() == {"nils"}
     assert [row.username for row in ines.run(list_accounts(session)) if not row.active] == ["ada.berg"]
@@ -91,7 +98,7 @@ def test_instructor_enrols_students_from_a_roster(open_app, tmp_path: Path) -> N
     student = next(row for row in omar.run(session.query(list_members, course)) if not row.staff)
     omar.page.people.table.select(student.person)
     omar.press("course.unenrol")
-    omar.press("course.unenrol_ask.ok")
+    omar.press("grade_changes.ok")
     path.write_text(f"Name,Email\n{student.name},a@x.org\nNils Holm,b@x.org\n", "utf-8")
     omar.press("course.enrol")
     omar.press("enrol_dialog.roster", settle=False)
@@ -99,3 +106,62 @@ def test_instructor_enrols_students_from_a_roster(open_app, tmp_path: Path) -> N
     omar.wait_for_text("No active account: Nils Holm.")
     omar.press("enrol_dialog.ok")
     assert student.person in {row.person for row in omar.run(session.query(list_members, course))}
+
+
+NEXT_YEAR = "Name,Class,Role\nMia Larsen,11A,student\nNils Holm,10A,student\nAda Berg,10B,student\n"
+
+
+def test_next_year_s_roster_names_the_courses_and_offers_to_archive_them(open_app, tmp_path: Path) -> None:
+    ines = open_app("A").sign_in("ines")
+    session = ines.window.session
+    course = ines.run(list_courses(session))[0]
+    (cohort,) = ines.run(session.query(list_cohorts))
+    for student in cohort.members:  # The demo enrols them individually.
+        ines.run(unenrol(session, course=course.course, student=student))
+    ines.run(link_cohort(session, course=course.course, cohort=cohort.cohort))
+    before = ines.run(session.query(list_members, course.course))
+    open_roster(ines, tmp_path / "next.csv", NEXT_YEAR)
+    ines.wait_for_text(f"Students leave {course.content.title}")
+    ines.press("import.ok")
+    change = ines.find("grade_changes.table").rows.rows[0]
+    assert (change.name, change.title, change.total_before) == ("Mia Larsen", course.content.title, "")
+    ines.press("grade_changes.cancel")
+    ines.press("import.review")
+    courses = ines.find("import.archive")
+    for row in range(courses.count()):
+        courses.item(row).setCheckState(Qt.CheckState.Checked)
+    ines.press("import.ok")
+    ines.wait_until_closed("import")
+    assert ines.run(session.query(list_members, course.course)) == before
+    ines.find("invitations.class").setCurrentText("10B")
+    assert [row.name for row in ines.find("invitations.table").rows.rows] == ["Ada Berg"]
+
+
+def test_year_end_continues_in_another_window_and_asks_about_a_reused_username(
+    open_app, tmp_path: Path
+) -> None:
+    ines = open_app("A").sign_in("ines")
+    ines.press("nav.people")
+    ines.press("people.year_end")
+    assert find_label_problems(ines.dialog("year_end")) == []
+    ines.press("year_end.ok")
+    ines.close()
+
+    ines = open_app("B").sign_in("ines")
+    ines.press("nav.people")
+    ines.wait_for_text("Import the new roster")
+    open_roster(ines, tmp_path / "next.csv", "Name,Login,Class,Role\nMia Gomez,mia,7A,student\n")
+    ines.wait_for_text("0 new, 0 changed")
+    ines.press("import.different")
+    ines.wait_for_text("1 new, 0 changed")
+    ines.press("import.ok")
+    assert [row.username for row in ines.find("invitations.table").rows.rows] == ["mia.gomez"]
+    ines.wait_until(lambda: "Import the new roster" not in ines.visible_text())
+
+    omar = open_app("A").sign_in("omar")
+    item = next(
+        item for item in omar.run(load_inbox(omar.window.session)) if item.kind is InboxKind.COPY_COURSE
+    )
+    omar.window.shell.navigate(route_for_item(item, Role.INSTRUCTOR))
+    omar.press("course.copy")
+    omar.dialog("copy_dialog")

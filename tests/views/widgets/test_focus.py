@@ -73,8 +73,8 @@ def test_focus_advances_through_course_setup(omar: Actor) -> None:
         next(item.person for item in omar.page.details.members if item.username == "mia")
     )
     press_with_keyboard(omar, "course.unenrol")
-    press_with_keyboard(omar, "course.unenrol_ask.ok")
-    omar.wait_until_closed("course.unenrol_ask")
+    press_with_keyboard(omar, "grade_changes.ok")
+    omar.wait_until_closed("grade_changes")
     assert focused_name(omar) == "course.people", "focus must move from the disabled button to the list"
 
     omar.page.tabs.setCurrentWidget(omar.page.assignments)

@@ -22,7 +22,7 @@ from lms_desktop.client.people.roster.files import RosterTable, read_tables
 from lms_desktop.client.people.roster.plan import Leaver, RosterOptions, RosterPlan, plan_import
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
-from lms_desktop.school.cohorts.cohorts import CohortEnrolmentRow, CohortRow, list_cohorts
+from lms_desktop.school.cohorts.cohorts import CohortRow, EnrolmentRow, list_cohorts
 
 _Step = tuple[str, Callable[[], Awaitable[object]]]
 """The name of a person or class, and a write that concerns it."""
@@ -64,7 +64,7 @@ async def preview_students(
 
 async def preview_roster_departures(
     session: Session, plan: RosterPlan, confirmed_leavers: Collection[int]
-) -> list[CohortEnrolmentRow]:
+) -> list[EnrolmentRow]:
     """Return the enrolments that an import would end, unless their courses are archived first."""
     leavers = [leaver for leaver in plan.departed if leaver.account.person in confirmed_leavers]
     added = _group_by_class([(change.account.person, change.joins) for change in plan.changed])

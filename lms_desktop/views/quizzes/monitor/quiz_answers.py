@@ -41,8 +41,8 @@ RETRY_MS = 5_000
 class BackgroundScoring:
     """Keeps a quiz's draft grades up to date while a page is open. Leaving the page cancels it."""
 
-    def __init__(self, page: Page, assignment: int) -> None:
-        self.scorer, self.progress = QuizScorer(page.session, assignment), label("", "muted")
+    def __init__(self, page: Page, assignment: int, former: tuple[int, ...] = ()) -> None:
+        self.scorer, self.progress = QuizScorer(page.session, assignment, former), label("", "muted")
         self._page, self._is_due = page, False
         self._retry = QTimer(page, singleShot=True, interval=RETRY_MS)
         self._retry.timeout.connect(self.request)
@@ -153,9 +153,9 @@ class _MarkEditor(QWidget):
 class QuizAnswersPane(QWidget):
     """Takes the place of the file viewer when the assignment is a quiz."""
 
-    def __init__(self, page: Page, assignment: int) -> None:
+    def __init__(self, page: Page, assignment: int, former: tuple[int, ...] = ()) -> None:
         super().__init__()
-        self._page, self.scoring = page, BackgroundScoring(page, assignment)
+        self._page, self.scoring = page, BackgroundScoring(page, assignment, former)
         self._choices: list[tuple[AttemptHistory, AttemptVersion]] = []
         self._editors: list[_MarkEditor] = []
         self._saving = asyncio.Lock()
