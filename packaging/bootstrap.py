@@ -51,6 +51,9 @@ FULL_TIER_PACKAGES = {
     # Real windows on a virtual display
     "xvfb": "/usr/bin/Xvfb",
     "xdotool": "/usr/bin/xdotool",
+    # Students' editors
+    "thonny": "/usr/bin/thonny",
+    "libreoffice-writer": "/usr/bin/lowriter",
     # A second PDF renderer
     "poppler-utils": "/usr/bin/pdftoppm",
     # Network and disk faults

@@ -43,7 +43,7 @@ class FileEntry(Record):
             because they could disguise the name on screen.
         size: Size in bytes.
         damaged: The author's app found the file blank, truncated or of the wrong type.
-        executable: Only ever set on files from staff.
+        executable: Only ever set on files from staff and in workspaces.
     """
 
     name: Annotated[

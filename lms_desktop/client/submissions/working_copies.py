@@ -5,12 +5,21 @@
     vault/USER/NAME/owner       the user's X25519 public key
     vault/USER/NAME/original    fingerprints of the files as the app wrote or replicated them
     vault/USER/NAME/exported    fingerprints of edits that were submitted or saved elsewhere
+    vault/USER/NAME/copied      fingerprints of late saves that came from someone else's folder
     vault/USER/NAME/*.enc       edited files and their unchanged siblings, encrypted to the owner
     vault/USER/NAME/earlier-*   fingerprints of the restored earlier versions of one file
+    vault/USER/NAME/skeleton/   the folder's subfolders and links
+    vault/USER/NAME/signed-out  exists from sign-out to sign-in; lists what may still be in the folder
+    vault/USER/NAME/replicated  marks a workspace, whose unchanged files come back from the cluster
+    vault/USER/NAME/unreadable  the encrypted files that the user knows cannot be opened
 
-While the owner is signed out, `sweep` encrypts edited files and removes the plaintext. It needs no secret
-key. The empty directories remain, so that a program that is still running can save again. `restore` puts the
-files back at the next sign-in. Every function blocks: call it in a thread.
+While the owner is signed out, `sweep` encrypts edited files and removes the folder, so that no editor offers
+it to the next person. It needs no secret key. `restore` puts the files back at the next sign-in.
+
+A *late save* arrives after sign-out, so its author is unknown. It goes to the owner's working copy NAME.late
+until they call `accept_late_save`, and whoever is signed in at the time gets a copy.
+
+Every function blocks: call it in a thread.
 """
 
 import contextlib
@@ -18,18 +27,19 @@ import filecmp
 import hashlib
 import logging
 import os
+import shutil
 import stat
 import threading
 import time
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import psutil
 
-from lms_desktop.client.errors import FileWriteError
+from lms_desktop.client.errors import FileWriteError, SignedOutError
 from lms_desktop.client.files import open_files
+from lms_desktop.client.files.archives import is_link
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.files.generated_files import GeneratedKind, classify_paths, is_lock_file
 from lms_desktop.client.files.printouts import write_file
@@ -37,13 +47,15 @@ from lms_desktop.client.session import Session
 from lms_desktop.documents.archives import is_os_metadata
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
-from lms_desktop.trust.errors import DecryptionError
 from lms_desktop.trust.file_encryption import decrypt_file, encrypt_file
 from lms_desktop.trust.primitives import EncryptionKey, domain_tag, keyed_hash
 from lms_desktop.wire import InvalidDataError
 
 PREFIX = "edit-"
 EMPTY_LIFETIME_S = 30 * 24 * 3600
+_LATE_SUFFIX = ".late"
+_FOLDER_REMAINS = "."
+"""In `signed-out`: the folder has existed ever since. Other lines hash its files and the open names."""
 _FOLDER_TAG = domain_tag("working-copy")
 
 _lock = threading.RLock()
@@ -72,6 +84,31 @@ class EditedFile:
     def needs_reminder(self) -> bool:
         """Whether this is the user's own work and exists nowhere else."""
         return not (self.exported or self.generated)
+
+    @property
+    def folder(self) -> Path:
+        """The working copy that contains it."""
+        return self.path.parents[self.name.count("/")]
+
+    @property
+    def saved_into(self) -> Path | None:
+        """For a late save, the working copy that it was taken out of. Otherwise None."""
+        return self.folder.with_suffix("") if self.folder.suffix == _LATE_SUFFIX else None
+
+
+@dataclass(slots=True)
+class LateSaves:
+    """The late saves that one sweep found, by what became of them.
+
+    Attributes:
+        copied: They are now among the signed-in user's edited files, as well as the owner's.
+        encrypted: Nobody is signed in, and only the folder's owner can open them.
+        waiting: They stay in place until someone signs in.
+    """
+
+    copied: list[Path] = field(default_factory=list)
+    encrypted: list[Path] = field(default_factory=list)
+    waiting: list[Path] = field(default_factory=list)
 
 
 def locate(session: Session, source: bytes, title: str = "") -> Path:
@@ -104,6 +141,8 @@ def protect(session: Session, folder: Path) -> None:
         folder.mkdir(mode=0o700, exist_ok=True)
         write_file(_vault(folder) / "owner", session.keys.encryption.public)
         _claim(folder)
+        _reopen(folder)
+        _move_skeleton(_vault(folder) / "skeleton", folder)
 
 
 def add_file(folder: Path, name: str, data: bytes) -> bool:
@@ -141,9 +180,10 @@ def mark_stored(folder: Path, hashes: Mapping[str, bytes]) -> None:
     Raises:
         FileWriteError: The disk cannot be written.
     """
-    with _lock:
+    with _lock, disk_errors(folder):
         lines = "".join(f"{_fingerprint(name, sha256)}\n" for name, sha256 in hashes.items())
         write_file(_vault(folder) / "original", lines.encode())
+        (_vault(folder) / "replicated").touch()
 
 
 def list_edited_files(session: Session) -> list[EditedFile]:
@@ -152,16 +192,37 @@ def list_edited_files(session: Session) -> list[EditedFile]:
     for folder in session.private_dir.glob(f"{PREFIX}*"):
         original, exported = _recorded(folder, "original"), _recorded(folder, "exported")
         documents = dict(_documents(folder))
-        kinds = classify_paths(documents)
+        own = _own_work(documents)
         for name, path in documents.items():
-            generated = is_os_metadata(name) or kinds.get(name) not in (None, GeneratedKind.CONFIG)
             with contextlib.suppress(OSError):  # it is being saved right now
                 fingerprint = _fingerprint(name, file_sha256(path))
                 if fingerprint not in original:
                     result.append(
-                        EditedFile(path, name, path.stat().st_mtime, fingerprint in exported, generated)
+                        EditedFile(path, name, path.stat().st_mtime, fingerprint in exported, name not in own)
                     )
     return sorted(result, key=lambda file: (file.generated, -file.saved_at))
+
+
+def has_own_files(folder: Path) -> bool:
+    """Return whether a working copy contains anything but generated files."""
+    return bool(_own_work(dict(_documents(folder))))
+
+
+def accept_late_save(session: Session, file: EditedFile) -> None:
+    """Move a late save to where it was saved. Edits that exist only there are kept as an earlier version.
+
+    Raises:
+        FileWriteError: A file is in use, or the disk cannot be written.
+    """
+    if (folder := file.saved_into) is None:
+        return
+    path = folder / file.name
+    with _lock, disk_errors(path):
+        protect(session, folder)
+        if path.exists() and _current_fingerprint(folder, file.name) not in _recorded(folder, "original"):
+            filesystem.replace(path, _earlier_version_path(folder, file.name, file_sha256(path)))
+        path.parent.mkdir(parents=True, exist_ok=True)
+        filesystem.replace(file.path, path)
 
 
 def has_changed(path: Path, sha256: bytes) -> bool:
@@ -212,7 +273,7 @@ def modification_times(session: Session) -> dict[Path, float]:
     return times
 
 
-def sweep(user_data: Path, signed_in: Callable[[], Session | None], *, settle_s: float = 0.0) -> None:
+def sweep(user_data: Path, signed_in: Callable[[], Session | None], *, settle_s: float = 0.0) -> LateSaves:
     """Encrypt the edits of all signed-out users and remove their plaintext.
 
     A file that cannot be encrypted, or that a program is editing, stays until a later sweep.
@@ -222,6 +283,7 @@ def sweep(user_data: Path, signed_in: Callable[[], Session | None], *, settle_s:
         signed_in: Returns the current session, whose files are skipped. It may change during the sweep.
         settle_s: Edits more recent than this are encrypted, but their plaintext stays.
     """
+    late = LateSaves()
     for vault in list(user_data.glob("vault/*/*/owner")):
         folder = user_data / "private" / vault.parent.relative_to(user_data / "vault")
         with _lock:
@@ -229,89 +291,229 @@ def sweep(user_data: Path, signed_in: Callable[[], Session | None], *, settle_s:
             if (session is not None and session.private_dir == folder.parent) or _claimed_elsewhere(folder):
                 continue
             try:
-                _sweep_folder(folder, settle_s if folder.name.startswith(PREFIX) else 0.0)
-            except (OSError, InvalidDataError) as error:
+                _sweep_folder(folder, session, settle_s if folder.name.startswith(PREFIX) else 0.0, late)
+            except (OSError, InvalidDataError, FileWriteError) as error:
                 log.warning("cannot encrypt %s yet: %s", folder.name, type(error).__name__)
+    return late
 
 
 def restore(session: Session) -> None:
-    """Decrypt the user's files to where they were.
+    """Decrypt the user's files to where they were. Late saves are kept apart.
 
     Raises:
         FileWriteError: A file could not be restored. It stays encrypted; the others are restored.
-            Files from before a key reset are reported only once.
+            One that is damaged or from before a key reset is reported only once.
     """
-    key, failure, lost_key = session.keys.encryption, None, False
+    key, failure, vaults = session.keys.encryption, None, _vaults(session.private_dir)
+    was_reset = has_unreadable = False
     with _lock, disk_errors(session.private_dir):
-        for owner in list(_vaults(session.private_dir).glob("*/owner")):
+        for owner in list(vaults.glob("*/owner")):
             folder = session.private_dir / owner.parent.name
-            _claim(folder)
-            was_reset = filesystem.read(owner) != key.public
-            if was_reset:
-                write_file(owner, key.public)
-            original = _recorded(folder, "original")
-            for encrypted in sorted(owner.parent.glob("*.enc"), reverse=True):  # the latest save first
+            try:
+                _claim(folder)
+                if filesystem.read(owner) != key.public:
+                    was_reset = True
+                    write_file(owner, key.public)
+                _reopen(folder)
+            except OSError as error:
+                failure = error
+        for vault in (owner.parent for owner in list(vaults.glob("*/owner"))):
+            folder, files = session.private_dir / vault.name, sorted(vault.glob("*.enc"), reverse=True)
+            if not files or (vault / "signed-out").exists():
+                continue
+            session.private_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
+            _move_skeleton(vault / "skeleton", folder)
+            original, reported = _recorded(folder, "original"), _recorded(folder, "unreadable")
+            for encrypted in files:  # the latest save first
                 try:
                     _restore_file(encrypted, folder, key, original)
                 except InvalidDataError:
-                    lost_key |= was_reset
-                    log.warning("a file in %s is damaged or encrypted to an earlier key", folder.name)
+                    if encrypted.name not in reported:
+                        has_unreadable = True
+                        _record(folder, "unreadable", encrypted.name)
                 except OSError as error:
                     failure = error
+        if has_unreadable:
+            raise FileWriteError(
+                _("Files that you edited here before your passphrase was reset can no longer be opened.")
+                if was_reset
+                else _("A file that you edited on this computer is damaged and cannot be opened."),
+                hint=_("Submitted work is not affected. Tell your instructor if you need more time."),
+            )
         if failure is not None:
             raise failure
-    if lost_key:
-        raise FileWriteError(
-            _("Files that you edited here before your passphrase was reset can no longer be opened."),
-            hint=_("Submitted work is not affected. Tell your instructor if you need more time."),
-        )
 
 
-def _sweep_folder(folder: Path, settle_s: float) -> None:
-    vault, documents = _vault(folder), dict(_documents(folder))
+def _reopen(folder: Path) -> None:
+    """Let saves count as the owner's again, after moving out the late ones that no sweep has removed."""
+    marker = _vault(folder) / "signed-out"
+    if marker.exists():
+        known = _recorded(folder, "signed-out") | _recorded(folder, "original")
+        for name, path in list(_documents(folder)):
+            if not is_lock_file(name) and _current_fingerprint(folder, name) not in known:
+                _reopen(late := _late_folder(folder))
+                (late / name).parent.mkdir(parents=True, exist_ok=True)
+                filesystem.replace(path, unique_path(late / name))
+        filesystem.remove(marker)
+
+
+def _late_folder(folder: Path) -> Path:
+    late = folder.with_name(PREFIX + folder.name.removeprefix(PREFIX) + _LATE_SUFFIX)
+    if not (_vault(late) / "owner").exists():
+        write_file(_vault(late) / "owner", filesystem.read(_vault(folder) / "owner"))
+    return late
+
+
+def _sweep_folder(folder: Path, session: Session | None, settle_s: float, late: LateSaves) -> None:
+    vault = _vault(folder)
     for leftover in (vault.parent / "process", vault / "partial"):
         filesystem.remove(leftover, missing_ok=True)
-    if not documents:
-        expired = not folder.exists() or time.time() - vault.stat().st_mtime > EMPTY_LIFETIME_S
-        if expired and not any(vault.glob("*.enc")):
-            filesystem.remove_folder(folder, ignore_errors=True)
-            filesystem.remove_folder(vault)
-        return
-    original, in_use = _recorded(folder, "original"), bool(open_files.being_edited(documents.values()))
-    has_edits = any(_is_edited(folder, name, original) for name in documents)
-    versions = defaultdict(set)
-    for encrypted in vault.glob("*.enc"):
-        versions[encrypted.name.partition("-")[0]].add(encrypted)
-    for name, path in documents.items():
-        try:
-            before, is_edited = path.stat(), _is_edited(folder, name, original)
-            stays = in_use or (is_edited and abs(time.time() - before.st_mtime) < settle_s)
-            if stays and is_lock_file(name):  # Restoring a swap file would make the editor report a crash.
-                continue
-            stem = _fingerprint(name, b"")[:16]
-            if is_edited:
-                target = vault / f"{stem}-{max(before.st_mtime_ns, 0):020}.enc"
-                if not (stays and target.exists()):
-                    _encrypt(folder, name, before, target)
-                # Keep the first version as well as the latest: a save after sign-out may be the next user's.
-                for superseded in sorted(versions[stem] - {target})[1:]:
-                    filesystem.remove(superseded)
-            elif has_edits and not stays:  # an edited page still needs its style sheet
-                _encrypt(folder, name, before, vault / f"-{stem}.enc")  # sorts as older than any edit
-            after = path.stat()
-            if not stays and (before.st_mtime_ns, before.st_size) == (after.st_mtime_ns, after.st_size):
-                _remove(path)
-        except OSError as error:
-            log.warning("cannot encrypt a file in %s yet: %s", folder.name, error.strerror)
-    if not any(_documents(folder)) and not any(vault.glob("*.enc")):
-        filesystem.remove(vault / "original", missing_ok=True)
+    if documents := dict(_documents(folder)):
+        _FolderSweep(folder, documents, session, late).run(settle_s)
+    if folder.exists() and not any(_documents(folder)):
+        for lock_file in filter(open_files.is_lock_file, list(folder.rglob("*~*"))):
+            with contextlib.suppress(OSError):
+                filesystem.remove(lock_file)
+        _move_skeleton(folder, vault / "skeleton")
+        with contextlib.suppress(OSError):
+            folder.parent.rmdir()
+        if not any(vault.glob("*.enc")):
+            filesystem.remove(vault / "original", missing_ok=True)
+    marker = vault / "signed-out"
+    if not marker.exists() or (marker.stat().st_size and not folder.exists()):
+        write_file(marker, _FOLDER_REMAINS.encode() if folder.exists() else b"")
+    is_expired = time.time() - vault.stat().st_mtime > EMPTY_LIFETIME_S
+    if is_expired and not folder.exists() and not any(vault.glob("*.enc")):
+        filesystem.remove_folder(vault)
 
 
-def _is_edited(folder: Path, name: str, original: Set[str]) -> bool:
+class _FolderSweep:
+    """One pass over the files of a signed-out user's working copy. `session` is someone else's."""
+
+    def __init__(
+        self, folder: Path, documents: Mapping[str, Path], session: Session | None, late: LateSaves
+    ) -> None:
+        self._folder, self._documents, self._session, self._late = folder, documents, session, late
+        self._vault, self._own = _vault(folder), _own_work(documents)
+        self._in_use = open_files.being_edited(documents.values())
+        self._original, self._at_sign_out = _recorded(folder, "original"), _recorded(folder, "signed-out")
+        has_edits = any(self._vault.glob("*.enc"))
+        if not (self._vault / "signed-out").exists():
+            fingerprints = {_current_fingerprint(folder, name) for name in documents}
+            has_edits |= not fingerprints <= self._original
+            left_open = {_name_hash(name) for name, path in documents.items() if path in self._in_use}
+            self._at_sign_out = {_FOLDER_REMAINS, *fingerprints, *left_open}
+            with contextlib.suppress(FileWriteError):  # On a full disk, still remove the unchanged files.
+                write_file(self._vault / "signed-out", "\n".join(self._at_sign_out).encode())
+        # An edited page still needs its style sheet. A workspace's copy could be outdated by then.
+        self._keeps_siblings = has_edits and not (self._vault / "replicated").exists()
+
+    def run(self, settle_s: float) -> None:
+        for name, path in self._documents.items():
+            try:
+                self._sweep_file(name, path, settle_s)
+            except SignedOutError:  # The person who gets a copy has locked the app.
+                self._late.waiting.append(path)
+            except OSError as error:
+                log.warning("cannot encrypt a file in %s yet: %s", self._folder.name, error.strerror)
+
+    def _sweep_file(self, name: str, path: Path, settle_s: float) -> None:
+        before, fingerprint = path.stat(), _fingerprint(name, file_sha256(path))
+        is_edited = fingerprint not in self._original
+        stays = path in self._in_use or (is_edited and abs(time.time() - before.st_mtime) < settle_s)
+        if stays and is_lock_file(name):  # Restoring a swap file would make the editor report a crash.
+            return
+        version = f"{_name_hash(name)}-{max(before.st_mtime_ns, 0):020}-{fingerprint[:8]}"
+        if not is_edited:
+            if self._keeps_siblings and not stays:  # The name sorts as older than any edit.
+                _encrypt(self._folder, name, before, self._vault / f"-{_name_hash(name)}.enc")
+        elif fingerprint in self._at_sign_out:
+            if not (stays and (self._vault / f"{version}.enc").exists()):
+                _encrypt(self._folder, name, before, self._vault / f"{version}.enc")
+        elif self._session is None and self._may_be_a_strangers(name):
+            self._late.waiting.append(path)
+            return
+        else:
+            self._keep_late_save(name, before, version)
+        after = path.stat()
+        if not stays and (before.st_mtime_ns, before.st_size) == (after.st_mtime_ns, after.st_size):
+            _remove(path)
+
+    def _may_be_a_strangers(self, name: str) -> bool:
+        """An editor offers only folders that exist. Any other save comes from a window that was left open."""
+        was_left_open = _name_hash(name) in self._at_sign_out
+        return name in self._own and _FOLDER_REMAINS in self._at_sign_out and not was_left_open
+
+    def _keep_late_save(self, name: str, status: os.stat_result, version: str) -> None:
+        late, session, path = _late_folder(self._folder), self._session, self._folder / name
+        vault, user = _vault(late), session.private_dir.name if session else "0"
+        if any(vault.glob(f"{version}-*.enc")):  # An earlier sweep saw it, so it is not this user's.
+            return
+        if session is not None and name in self._own:
+            _copy_late_save(session, self._folder, name)
+        target = vault / f"{version}-{user}.enc"
+        _encrypt(self._folder, name, status, target)
+        if name in self._own:
+            (self._late.copied if session else self._late.encrypted).append(path)
+        # Of the versions saved while one user was signed in, keep the first and the latest.
+        for superseded in sorted(set(vault.glob(f"{_name_hash(name)}-*-{user}.enc")) - {target})[1:]:
+            if superseded.name not in _recorded(late, "unreadable"):
+                filesystem.remove(superseded)
+
+
+def _copy_late_save(session: Session, source: Path, name: str) -> None:
+    """Add a file to the user's edited files. It replaces their previous copy unless they have edited that."""
+    folder = create(session, os.fsencode(source))
+    path, partial = folder / name, _vault(folder) / "partial"
+    if _current_fingerprint(folder, name) not in _recorded(folder, "copied"):
+        path = unique_path(path)
+    with (source / name).open("rb") as file, partial.open("wb") as sink:
+        shutil.copyfileobj(file, sink)
+        filesystem.fsync(sink)
+    _record(folder, "copied", _fingerprint(name, file_sha256(partial)))
+    path.parent.mkdir(parents=True, exist_ok=True)
+    filesystem.replace(partial, path)
+    filesystem.fsync_directory(path.parent)
+
+
+def _move_skeleton(source: Path, target: Path) -> None:
+    """Move a tree's folders and links, as far as possible.
+
+    Folders are recreated, because a program's working directory would follow a rename.
+    """
+    with contextlib.suppress(OSError):
+        if is_link(source):
+            if not target.exists():
+                filesystem.replace(source, target)
+        elif source.is_dir():
+            target.mkdir(mode=0o700, exist_ok=True)
+            for child in list(source.iterdir()):
+                _move_skeleton(child, target / child.name)
+            source.rmdir()
+
+
+def _own_work(documents: Mapping[str, Path]) -> set[str]:
+    kinds = classify_paths(documents)
+    return {
+        name
+        for name in documents
+        if kinds.get(name) in (None, GeneratedKind.CONFIG) and not is_os_metadata(name)
+    }
+
+
+def _current_fingerprint(folder: Path, name: str) -> str:
+    """Return "" for an unreadable file, which therefore counts as edited."""
     try:
-        return _fingerprint(name, file_sha256(folder / name)) not in original
+        return _fingerprint(name, file_sha256(folder / name))
     except OSError:
-        return True
+        return ""
+
+
+def _earlier_version_path(folder: Path, name: str, sha256: bytes) -> Path:
+    path = folder / name
+    path = unique_path(path.with_stem(_("{name} (earlier version)").format(name=path.stem[:50])))
+    _record(folder, _earlier_versions(name), _fingerprint(path.relative_to(folder).as_posix(), sha256))
+    return path
 
 
 def _remove(path: Path) -> None:
@@ -321,7 +523,7 @@ def _remove(path: Path) -> None:
 
 
 def _encrypt(folder: Path, name: str, status: os.stat_result, target: Path) -> None:
-    vault = _vault(folder)
+    vault = target.parent
     partial = vault / "partial"
     with (folder / name).open("rb") as source, partial.open("wb") as sink:
         encrypt_file(filesystem.read(vault / "owner"), os.fsencode(name), source, sink)
@@ -339,15 +541,14 @@ def _restore_file(encrypted: Path, folder: Path, key: EncryptionKey, original: S
             filesystem.fsync(sink)
         path = folder / name
         if "\0" in name or folder.resolve() not in path.resolve().parents:  # anyone can encrypt to the owner
-            raise DecryptionError("The file name escapes its folder.")
+            log.warning("a planted file name escapes %s", folder.name)
+            return
         redundant = path.exists() and (
             filecmp.cmp(path, partial, shallow=False) or _fingerprint(name, file_sha256(partial)) in original
         )
         if not redundant:
             if path.exists():
-                path = unique_path(path.with_stem(_("{name} (earlier version)").format(name=path.stem[:50])))
-                renamed = Path(name).with_name(path.name).as_posix()
-                _record(folder, _earlier_versions(name), _fingerprint(renamed, file_sha256(partial)))
+                path = _earlier_version_path(folder, name, file_sha256(partial))
             path.parent.mkdir(parents=True, exist_ok=True)
             _copy_metadata(encrypted.stat(), partial)
             filesystem.replace(partial, path)
@@ -407,7 +608,11 @@ def _fingerprint(name: str, sha256: bytes) -> str:
 
 
 def _earlier_versions(name: str) -> str:
-    return f"earlier-{_fingerprint(name, b'')[:16]}"
+    return f"earlier-{_name_hash(name)}"
+
+
+def _name_hash(name: str) -> str:
+    return _fingerprint(name, b"")[:16]
 
 
 def _record(folder: Path, kind: str, fingerprint: str) -> None:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+from msgspec.structs import replace
 from watchdog import events
 from watchdog.observers import Observer
 
@@ -35,6 +36,7 @@ class FolderListing:
 
     Attributes:
         files: What can be synced.
+        empty_folders: Those whose names work on every computer.
         problems: Why each other file of the student's cannot.
         oversized: The `problems` that are due to the assignment's size limit.
         excluded: The kind of each generated file or folder.
@@ -42,6 +44,7 @@ class FolderListing:
     """
 
     files: dict[str, FileEntry] = field(default_factory=dict)
+    empty_folders: set[str] = field(default_factory=set)
     problems: dict[str, str] = field(default_factory=dict)
     oversized: set[str] = field(default_factory=set)
     excluded: dict[str, str] = field(default_factory=dict)
@@ -49,10 +52,10 @@ class FolderListing:
 
 
 class WorkspaceFolder:
-    """Scans and updates one folder."""
+    """Scans and updates one folder. Unless it `has_modes`, files keep the executable bits that are known."""
 
-    def __init__(self, path: Path) -> None:
-        self.path = path
+    def __init__(self, path: Path, *, has_modes: bool = os.name != "nt") -> None:
+        self.path, self._has_modes = path, has_modes
         self._hashes: dict[str, tuple[tuple[int, ...], bytes]] = {}
 
     def scan(self, assignment: Assignment, known: Mapping[str, WorkspaceFile]) -> FolderListing:
@@ -69,6 +72,8 @@ class WorkspaceFolder:
             for entry in scanned.excluded
             if entry.name[start:] not in known and not is_lock_file(entry.name)
         }
+        empty = (name[start:-1] for name, _path in scanned.empty_folders)
+        listing.empty_folders = {name for name in empty if portable_paths([name]) == [name]}
         statuses, found = {}, {name[start:] for name, _path in scanned.files}
         for name in {*known, *found}:
             with _reading(listing, name):
@@ -85,6 +90,9 @@ class WorkspaceFolder:
         space = assignment.max_bytes
         for name in sorted(names[:MAX_SYNCED_FILES], key=lambda name: statuses[name].st_size):
             status, old = statuses[name], known.get(name)
+            executable = bool(
+                status.st_mode & stat.S_IXUSR if self._has_modes else old and old.entry.executable
+            )
             with _reading(listing, name):
                 if portable[name] != name:
                     listing.problems[name] = _("This name does not work on every computer. Rename it.")
@@ -94,12 +102,11 @@ class WorkspaceFolder:
                     and old.entry.size == status.st_size
                     and old.entry.sha256 == self._hash(name, status)
                 ):
-                    listing.files[name] = old.entry
+                    listing.files[name] = replace(old.entry, executable=executable)
                 elif status.st_size > space:
                     listing.problems[name] = _("Over the assignment's size limit.")
                     listing.oversized.add(name)
                 else:
-                    executable = bool(old and old.entry.executable)
                     listing.files[name] = FileEntry(
                         name, status.st_size, self._hash(name, status), executable=executable
                     )
@@ -157,9 +164,19 @@ class WorkspaceFolder:
 
     def make_folders(self, names: Collection[str]) -> None:
         """Create empty folders, except where a file has taken the name."""
-        for name in portable_paths(list(names)):
+        for name in names:
             with contextlib.suppress(OSError):
-                (self.path / name).mkdir(parents=True, exist_ok=True)
+                (self.path / portable_paths([name])[0]).mkdir(parents=True, exist_ok=True)
+
+    def remove_empty_folders(self, names: Collection[str]) -> None:
+        """Delete those of these folders that are empty, innermost first."""
+        for name in sorted(names, reverse=True):
+            with contextlib.suppress(OSError):
+                (self.path / portable_paths([name])[0]).rmdir()
+
+    def existing_folders(self, names: Collection[str]) -> set[str]:
+        """Return those of these folders that exist."""
+        return {name for name in names if os.path.isdir(self.path / name)}  # noqa: PTH112
 
     def watch(self, on_change: Callable[[], object]) -> Callable[[], None]:
         """Call `on_change` from another thread after writes, and return a function that stops this.
@@ -172,6 +189,9 @@ class WorkspaceFolder:
             events.FileModifiedEvent,
             events.FileMovedEvent,
             events.FileDeletedEvent,
+            events.DirCreatedEvent,
+            events.DirMovedEvent,
+            events.DirDeletedEvent,
         ]
         with contextlib.suppress(OSError):
             observer.schedule(_ChangeHandler(on_change), str(self.path), recursive=True, event_filter=kinds)

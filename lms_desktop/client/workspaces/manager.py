@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from lms_desktop.client.courses.course import get_assignment
@@ -53,12 +53,26 @@ class WorkspaceManager:
             self._loops[assignment] = asyncio.create_task(self._run(assignment, wakeup)), wakeup
 
     async def recover(self) -> None:
-        """Open the workspaces that have changes which a crash, or a save after sign-out, left unsynced."""
+        """Open the workspaces that have unsynced changes, or files here that may be outdated."""
         with contextlib.suppress(ClientError):
             for assignment in await self._find_unsynced():
                 with contextlib.suppress(ClientError):  # Its files stay listed as edited.
                     await (await self._get(assignment)).open()
                     self.wake(assignment)
+
+    async def accept_late_saves(self, files: Sequence[working_copies.EditedFile]) -> None:
+        """Put late saves where they were saved. A workspace is checkpointed first, so this can be undone."""
+        session, folders = self._session, {file.saved_into for file in files}
+        for name in await session.drafts.names(DRAFT_PREFIX):
+            assignment = int(name.removeprefix(DRAFT_PREFIX))
+            if await asyncio.to_thread(locate_workspace, session, assignment) in folders:
+                workspace = await self._get(assignment)
+                await workspace.open()
+                await workspace.sync(checkpoint=True)
+                self.wake(assignment)
+        for file in files:
+            await asyncio.to_thread(working_copies.accept_late_save, session, file)
+        await self.flush()
 
     async def flush(self, *, checkpoint: bool = False) -> None:
         """Sync now. Whatever fails or takes too long stays on this computer and is listed as edited."""
@@ -107,13 +121,11 @@ class WorkspaceManager:
 
     async def _find_unsynced(self) -> list[int]:
         session, assignments = self._session, []
-        files = await asyncio.to_thread(working_copies.list_edited_files, session)
-        edited = [file.path for file in files if file.needs_reminder]
         for name, saved in (await session.drafts.load_all(DRAFT_PREFIX, LocalWorkspace)).items():
             assignment = int(name.removeprefix(DRAFT_PREFIX))
             if assignment not in self._workspaces or not self._workspaces[assignment].is_open:
                 folder = await asyncio.to_thread(locate_workspace, session, assignment)
-                if not saved.is_stored or any(folder in path.parents for path in edited):
+                if not saved.is_stored or await asyncio.to_thread(working_copies.has_own_files, folder):
                     assignments.append(assignment)
         return assignments
 
@@ -122,9 +134,22 @@ class WorkspaceManager:
         loop, stop_watching = asyncio.get_running_loop(), None
         status: object = None
 
+        def report() -> None:
+            nonlocal status
+            progress = workspace.state.dot, workspace.is_syncing, workspace.unsynced
+            if status != (status := (progress, workspace.error, reporter.hand)) and not self._is_stopped:
+                self._on_change()
+
+        def on_change() -> None:
+            was_syncing = workspace.is_syncing
+            workspace.notice_change()
+            wakeup.set()
+            if not was_syncing:
+                report()
+
         def notify() -> None:
-            if not wakeup.is_set() and not loop.is_closed():
-                loop.call_soon_threadsafe(wakeup.set)
+            if not loop.is_closed():
+                loop.call_soon_threadsafe(on_change)
 
         try:
             while True:
@@ -133,10 +158,7 @@ class WorkspaceManager:
                     stop_watching = await asyncio.to_thread(workspace.folder.watch, notify)
                 uploaded = workspace.uploaded_bytes
                 await self._step(assignment)
-                if status != (
-                    status := (workspace.state.dot, workspace.unsynced, workspace.error, reporter.hand)
-                ):
-                    self._on_change()
+                report()
                 if workspace.is_durable:
                     await asyncio.sleep(
                         min((workspace.uploaded_bytes - uploaded) / _UPLOAD_BYTES_PER_S, _MAX_PAUSE_S)

@@ -6,7 +6,7 @@ replaced or deleted that file. Every sign-in is a new replica, so a disk that wa
 """
 
 import hashlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from functools import reduce
 from pathlib import PurePosixPath
 from typing import Annotated, Final
@@ -25,6 +25,7 @@ from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, FileEntry
 from lms_desktop.wire import Count, Hash, Record
 
 CONFLICT_MARKER: Final = ".conflict-"
+MAX_FOLDERS: Final = 500
 
 
 class WorkspaceFile(Record):
@@ -55,7 +56,10 @@ class WorkspaceFile(Record):
 
 
 class WorkspaceState(ItemPlaintext):
-    """All files of a workspace after the save `dot`. `time` is that of the student's last change."""
+    """All files of a workspace after the save `dot`. `time` is that of the student's last change.
+
+    `folders` are those that were empty when they were first seen, each with the dot of that save.
+    """
 
     TYPE = "workspace"
 
@@ -63,6 +67,7 @@ class WorkspaceState(ItemPlaintext):
     clock: Annotated[tuple[Dot, ...], Meta(max_length=20_000)] = ()
     dot: Dot = (0, 0)
     time: Timestamp = 0
+    folders: Annotated[tuple[tuple[str, Dot], ...], Meta(max_length=MAX_FOLDERS)] = ()
 
     @property
     def by_name(self) -> dict[str, WorkspaceFile]:
@@ -75,6 +80,17 @@ class WorkspaceState(ItemPlaintext):
         own = (file for file in self.files if not file.is_starter)
         return {file.manifest: encrypted_size(file.entry.size) for file in own if file.manifest}
 
+    @property
+    def all_folders(self) -> set[str]:
+        """The relative POSIX paths of `folders` and of every folder that contains something."""
+        folders = set(dict(self.folders))
+        names = (*folders, *self.by_name)
+        return folders | {str(parent) for name in names for parent in PurePosixPath(name).parents[:-1]}
+
+    def with_folders(self, folders: Mapping[str, Dot]) -> "WorkspaceState":
+        """Return a copy that has the first `MAX_FOLDERS` of these folders."""
+        return replace(self, folders=tuple(sorted(folders.items())[:MAX_FOLDERS]))
+
     def has_seen(self, dot: Dot) -> bool:
         """Return whether this state includes or supersedes a save."""
         return dict(self.clock).get(dot[0], 0) >= dot[1]
@@ -86,7 +102,8 @@ class WorkspaceState(ItemPlaintext):
         ordered = sorted(files, key=lambda file: file.entry.name)
         names = portable_paths([file.entry.name for file in ordered])
         renamed = tuple(_rename(file, name, dot) for file, name in zip(ordered, names, strict=True))
-        return WorkspaceState(renamed, tuple(dict(sorted([*self.clock, *seen, dot])).items()), dot, time)
+        clock = tuple(dict(sorted([*self.clock, *seen, dot])).items())
+        return WorkspaceState(renamed, clock, dot, time, self.folders)
 
 
 def conflict_name(name: str, sha256: bytes) -> str:
@@ -120,7 +137,14 @@ def merge(ours: WorkspaceState, theirs: WorkspaceState, dot: Dot) -> WorkspaceSt
             ]
     entries = {file.entry for file in files}
     files += [copy for copy in copies if copy.entry not in entries]
-    return ours.advance(files, dot, max(ours.time, theirs.time), theirs.clock)
+    in_both = dict(ours.folders).keys() & dict(theirs.folders).keys()
+    folders = {
+        name: added
+        for side, other in ((ours, theirs), (theirs, ours))
+        for name, added in side.folders
+        if name in in_both or not other.has_seen(added)
+    }
+    return ours.advance(files, dot, max(ours.time, theirs.time), theirs.clock).with_folders(folders)
 
 
 def merge_all(states: Iterable[WorkspaceState]) -> WorkspaceState:

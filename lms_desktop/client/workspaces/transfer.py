@@ -107,7 +107,7 @@ def _export(workspace: Workspace, parent: Path) -> Path:
     except OSError as error:
         filesystem.remove_folder(target, ignore_errors=True)
         raise file_write_error(Path(error.filename or target), error) from error
-    WorkspaceFolder(target).make_folders(workspace.starter.folders)
+    WorkspaceFolder(target).make_folders(listing.empty_folders)
     _write_base(workspace, target, listing)
     return target
 
@@ -167,6 +167,7 @@ def _import(workspace: Workspace, chosen: Path) -> tuple[list[str], dict[str, st
         if entry.sha256 not in (hashes.get(name), current[name].entry.sha256 if name in current else None):
             workspace.folder.write(entry, _read(source, name), hashes.get(name))
             imported.append(name)
+    workspace.folder.make_folders(listing.empty_folders)
     if base is not None:
         with contextlib.suppress(ClientError):  # The stick may be read-only.
             _write_base(workspace, source, listing)
@@ -174,7 +175,8 @@ def _import(workspace: Workspace, chosen: Path) -> tuple[list[str], dict[str, st
 
 
 def _scan(workspace: Workspace, root: Path) -> FolderListing:
-    return WorkspaceFolder(root).scan(workspace.row.content, workspace.state.by_name)
+    folder = WorkspaceFolder(root, has_modes=False)  # On a FAT stick, all files are executable or none.
+    return folder.scan(workspace.row.content, workspace.state.by_name)
 
 
 def _read(root: Path, name: str) -> bytes:

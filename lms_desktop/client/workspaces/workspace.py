@@ -29,6 +29,7 @@ from lms_desktop.client.workspaces import storage
 from lms_desktop.client.workspaces.folder import FolderListing, WorkspaceFolder, unreadable_text
 from lms_desktop.client.workspaces.state import (
     CONFLICT_MARKER,
+    MAX_FOLDERS,
     WorkspaceFile,
     WorkspaceState,
     merge,
@@ -89,6 +90,8 @@ class Workspace:
         self._value: LatestValue | None = None
         self._stored: dict[str, bytes] = {}  # the SHA-256 of each file in the last durable state
         self._on_disk: set[str] = set()  # only files seen since sign-in can count as deleted
+        self._folders_on_disk: set[str] = set()
+        self._changes_noticed = self._changes_recorded = 0
         self._on_node: set[bytes | None] = set()
         self._merged_slots: list[LatestValue] = []
         self._needs_checkpoint, self._checkpoint_due = False, 0.0
@@ -99,6 +102,15 @@ class Workspace:
         files = self.listing.files.items()
         waiting = (name for name, entry in files if self._stored.get(name) != entry.sha256)
         return dict.fromkeys(waiting, _("Saved on this computer only")) | self.listing.problems
+
+    @property
+    def is_syncing(self) -> bool:
+        """Whether a change is waiting to be read or replicated."""
+        return self._changes_noticed != self._changes_recorded or not self.is_durable
+
+    def notice_change(self) -> None:
+        """Count as `is_syncing` until the folder has been read again."""
+        self._changes_noticed += 1
 
     @property
     def conflicts(self) -> list[str]:
@@ -149,7 +161,8 @@ class Workspace:
                 self._on_node.update(state.blobs)
                 self._checkpoint_due = 0.0  # An editor that is still open may overwrite what was merged.
             if history and any(
-                state.dot == history[0].dot and state.files == merged.files for state in states
+                state.dot == history[0].dot and (state.files, state.folders) == (merged.files, merged.folders)
+                for state in states
             ):
                 self._needs_checkpoint = False  # Merely looking must not push older versions out.
             self._merged_slots = [
@@ -196,7 +209,8 @@ class Workspace:
         async with self._lock:
             dot, now = self._next_dot(), await self.session.now_ms()
             files = (replace(file, dot=dot, time=now) for file in earlier.files)
-            await self._check_out(self.state.advance(files, dot, now), None)
+            folders = dict.fromkeys(dict(earlier.folders), dot)
+            await self._check_out(self.state.advance(files, dot, now).with_folders(folders), None)
         await self.sync()
 
     async def add_if_missing(self, name: str, data: bytes) -> Path:
@@ -225,7 +239,9 @@ class Workspace:
     def _load(self, saved: LocalWorkspace | None) -> None:
         with contextlib.suppress(FileWriteError):  # sign-in reports it, but may still be decrypting
             working_copies.restore(self.session)
-        if saved and (not saved.is_stored or any(path.is_file() for path in self.folder.path.rglob("*"))):
+        if saved:  # They may have been deleted on another computer. The others are checked out again.
+            self.folder.remove_empty_folders(saved.state.all_folders)
+        if saved and (not saved.is_stored or working_copies.has_own_files(self.folder.path)):
             self.state = saved.state.advance(saved.state.files, self._next_dot(), saved.state.time)
             self.is_durable, self._needs_checkpoint = False, not saved.is_stored
 
@@ -236,15 +252,17 @@ class Workspace:
     async def _set_state(self, state: WorkspaceState) -> None:
         if state is not self.state:
             self._needs_checkpoint |= state.files != self.state.files or not self.state.clock
+            self._needs_checkpoint |= state.folders != self.state.folders
             self.state, self._value, self.is_durable = state, None, False
             await self._save_locally(is_stored=False)
 
     async def _record_changes(self) -> None:
         """Upload changed files to the local node. One that cannot be read keeps its previous version."""
-        files = self.state.by_name
+        files, noticed = self.state.by_name, self._changes_noticed
         self.listing = listing = await asyncio.to_thread(self.folder.scan, self.row.content, files)
-        if not listing.files:  # The folder was wiped, which must not wipe it on other computers.
+        if files and not listing.files:  # The folder was wiped, which must not wipe it on other computers.
             self._on_disk.clear()
+            self._folders_on_disk.clear()
         if missing := self._on_disk - listing.files.keys() - listing.problems.keys():
             missing = await asyncio.to_thread(self.folder.confirm_deleted, missing)
         missing |= listing.respelled
@@ -262,12 +280,25 @@ class Workspace:
                     listing.problems[name] = unreadable_text()
                     continue
                 by_content[entry.sha256] = file
-            if not is_unchanged:
+            if not is_unchanged or files[name].entry.executable != entry.executable:
                 files[name] = replace(file, entry=entry, dot=dot, time=now)
         files = {name: file for name, file in files.items() if name not in missing}
         self._on_disk = (self._on_disk | listing.files.keys()) - missing
-        if files != self.state.by_name:
-            await self._set_state(await asyncio.to_thread(self.state.advance, files.values(), dot, now))
+        folders, has_edits = await self._scan_folders(dot), files != self.state.by_name
+        if has_edits or folders != dict(self.state.folders):
+            saved_at = now if has_edits else self.state.time
+            state = await asyncio.to_thread(self.state.advance, files.values(), dot, saved_at)
+            await self._set_state(state.with_folders(folders))
+        self._changes_recorded = noticed
+
+    async def _scan_folders(self, dot: Dot) -> dict[str, Dot]:
+        """Return the state's folders, with new empty ones and without those deleted since sign-in."""
+        known = dict(self.state.folders)
+        new = sorted(self.listing.empty_folders - known.keys())[: MAX_FOLDERS - len(known)]
+        folders = known | dict.fromkeys(new, dot)
+        existing = await asyncio.to_thread(self.folder.existing_folders, folders)
+        deleted, self._folders_on_disk = self._folders_on_disk - existing, existing
+        return {name: added for name, added in folders.items() if name not in deleted}
 
     async def _upload(self, entry: FileEntry, key: bytes) -> bytes | None:
         if not entry.size:
@@ -282,10 +313,16 @@ class Workspace:
         """Make the folder match `target`. If this is interrupted, what was written counts as local edits."""
         before, present = self.state.by_name, self.listing.files.keys() | self.listing.problems.keys()
         hashes = {name: file.entry.sha256 for name, file in before.items() if name in present}
-        changed = [file for file in target.files if hashes.get(file.entry.name) != file.entry.sha256]
+        changed = [
+            file
+            for file in target.files
+            if hashes.get(file.entry.name) != file.entry.sha256
+            or before[file.entry.name].entry.executable != file.entry.executable
+        ]
         for name in before.keys() - target.by_name.keys():
             self._on_disk.discard(name)
             await asyncio.to_thread(self.folder.remove, before[name].entry)
+        await asyncio.to_thread(self.folder.remove_empty_folders, self.state.all_folders - target.all_folders)
         done, total = 0, sum(file.entry.size for file in changed)
         # New names first: a conflict copy must exist before its original is replaced.
         for file in sorted(changed, key=lambda file: file.entry.name in hashes):
@@ -300,6 +337,7 @@ class Workspace:
             done += len(data)
             if on_progress is not None:
                 on_progress(done, total)
+        await asyncio.to_thread(self.folder.make_folders, dict(target.folders))
         await self._set_state(target)
 
     def _writer(self, slot: bytes, counter: int, ttl_s: int) -> ValueWriter:

@@ -104,7 +104,7 @@ class ReminderDialog(Dialog):
 
 
 class EditedFilesDialog(Dialog):
-    """Open, save or delete edited working copies. Closing it keeps them."""
+    """Open, save or delete edited working copies, or accept late saves. Closing it keeps them."""
 
     def __init__(
         self,
@@ -133,18 +133,34 @@ class EditedFilesDialog(Dialog):
         self._delete = button(
             _("&Delete ..."), "edited.delete", icon_name="close", on_click=self._confirm_delete
         )
+        self._accept = button(
+            _("&Use this version"),
+            "edited.accept",
+            on_click=lambda: self.tasks.start(
+                self._accept_selected(), busy=self._accept, on_error=self.show_error
+            ),
+        )
+        self._late_notice = Banner()
         text = _("Files that you edit in another program stay on this computer until you delete them.")
         self.add(label(f"{text} {_next_step(context.session)}", wrap=True))
-        self.add(self.list, hbox(self._open, self._save, self._delete, None))
+        self.add(self._late_notice, self.list, hbox(self._open, self._save, self._delete, None, self._accept))
         self._show(files)
 
     def _show(self, files: Sequence[EditedFile]) -> None:
+        self.list.clearSelection()
         self.list.clear()
         self._files = files
         for file in files:
-            self.list.addItem(
-                f"{file.name}  ·  {format_datetime(int(file.saved_at * 1000), self._context.zone, now_ms())}"
-            )
+            when = format_datetime(int(file.saved_at * 1000), self._context.zone, now_ms())
+            late = [_("saved after you signed out")] if file.saved_into else []
+            self.list.addItem("  ·  ".join((file.name, when, *late)))
+        has_late = any(file.saved_into for file in files)
+        text = _(
+            "A file saved after you signed out may be someone else's, so your work has not been changed. "
+            "Open it to check. If you use it, your earlier version is kept too."
+        )
+        self._late_notice.set_message(text if has_late else "", "warning")
+        self._accept.setVisible(has_late)
         self.list.setCurrentRow(0)
         self._update_buttons()
 
@@ -156,6 +172,15 @@ class EditedFilesDialog(Dialog):
         self._open.setEnabled(count == 1)
         self._save.setEnabled(count > 0)
         self._delete.setEnabled(count > 0)
+        self._accept.setEnabled(any(file.saved_into for file in self._selected()))
+
+    async def _accept_selected(self) -> None:
+        files = [file for file in self._selected() if file.saved_into]
+        await self._context.workspaces.accept_late_saves(files)
+        self._show(await asyncio.to_thread(working_copies.list_edited_files, self._context.session))
+        names = summarize_names([file.name for file in files])
+        self.error_banner.set_message(_("Added to your work: {names}").format(names=names), "success")
+        self._on_change()
 
     def _choose_folder(self) -> None:
         choose_folder(

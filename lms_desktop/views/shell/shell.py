@@ -321,6 +321,8 @@ class Shell(QWidget):
         self._title.set_full_text("" if page_class is ProjectorCover else route.title)
         self._back.setVisible(bool(self._history))
         self.sidebar.set_current(route)
+        if self._unsubmitted:
+            self.refresh_status()
         self._fit_sidebar()
         self.page.refresh()
 
@@ -414,6 +416,7 @@ class Shell(QWidget):
         self.tasks.start(self._load_edited(), key="edited")
         if self.page is not None:
             self.page.on_files_edited()
+            self.refresh_status()
 
     def show_edited_files(self, *, always: bool = False) -> None:
         """List the edited working copies, by default only if one exists nowhere else."""
@@ -597,22 +600,29 @@ class Shell(QWidget):
                 n=rejected
             )
             tone = "danger"
-        elif self._unsubmitted:
+        elif self._unsubmitted and (self.page and self.page.assignment_id) in (None, *self._unsubmitted):
             text, tone = _("Not submitted yet"), "warning"
         elif accepted:
             text = ngettext("{n} item syncing", "{n} items syncing", accepted)
             text, tone = text.format(n=accepted), "warning"
-        elif self._edited_count:
-            self._status_is_edited = True
-            text = ngettext("{n} edited file", "{n} edited files", self._edited_count)
-            text, tone = text.format(n=self._edited_count), "warning"
-        elif self._replica_count:
-            text, tone = stored_text(self._replica_count), "success" if self._replica_count > 1 else "warning"
         else:
-            text, tone = _("All work synced"), "success"
+            text, tone = self._local_work_status()
         self.status.setIcon(icon("check-circle" if tone == "success" else "clock", tone))
         relabel(self.status, text, _("Status: {text}").format(text=text))
         restyle(self.status, tone=tone)
+
+    def _local_work_status(self) -> tuple[str, str]:
+        if self._edited_count:
+            self._status_is_edited = True
+            text = ngettext("{n} edited file", "{n} edited files", self._edited_count)
+            return text.format(n=self._edited_count), "warning"
+        if any(workspace.is_syncing for workspace in self.context.workspaces.opened):
+            return _("Syncing ..."), "warning"
+        if self._unsubmitted:
+            return _("Draft in another assignment"), "accent"
+        if self._replica_count:
+            return stored_text(self._replica_count), "success" if self._replica_count > 1 else "warning"
+        return _("All work synced"), "success"
 
     def show_inbox(self) -> None:
         """Open the inbox dialog."""

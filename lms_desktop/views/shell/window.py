@@ -27,7 +27,7 @@ from lms_desktop.views.shell.idle_timer import Countdown, IdleTimer, system_cloc
 from lms_desktop.views.shell.working_copy_watcher import WorkingCopyWatcher
 from lms_desktop.views.signin.signin import LockView, PassphraseView, SignInView
 from lms_desktop.views.widgets.common import EmptyState, button, named, vbox
-from lms_desktop.views.widgets.dialogs import suspend_dialog, was_suspended
+from lms_desktop.views.widgets.dialogs import set_default_folder, suspend_dialog, was_suspended
 from lms_desktop.views.widgets.notifications import Notifier, ToastArea
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.tasks import TaskScope
@@ -562,6 +562,7 @@ class AppWindow(QWidget):
         self._idle_timer.stop()
         self._sign_out_timer.stop()
         self.copy_watcher.session = None
+        set_default_folder(None)  # it may be this user's workspace
         self._offered_pin = False
         self.messages.history.clear()  # the next person must not read them
         shell, self.shell = self.shell, None

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING
 
 from PySide6.QtCore import QObject, QTimer, Signal
 
+from lms_desktop.client.errors import ClientError
+from lms_desktop.i18n import _
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tasks import TaskScope
 
@@ -15,6 +17,7 @@ if TYPE_CHECKING:
     from lms_desktop.client.session import Session
 
 POLL_INTERVAL_MS = 5_000
+LATE_SAVE_SOURCE = "late save"
 SETTLE_S = 2.0
 """A program may take several steps to save; its files are not removed in between."""
 
@@ -29,6 +32,8 @@ class WorkingCopyWatcher(QObject):
         self.session: Session | None = None
         self._user_data = user_data
         self._mtimes: dict[Path, float] = {}
+        self._messages = messages
+        self._waiting: list[Path] = []
         self._tasks = TaskScope(messages)
         self._is_first_poll = True
         self._timer = QTimer(self, interval=POLL_INTERVAL_MS)
@@ -55,12 +60,37 @@ class WorkingCopyWatcher(QObject):
 
     async def release(self, settle_s: float = 0.0) -> None:
         """Encrypt the files of the user who is signing out; see `working_copies.sweep`."""
+        await self._sweep(settle_s)  # They may have just saved into someone else's folder.
+        self.session, self._mtimes = None, {}
+        await self._sweep(settle_s)
+
+    async def _sweep(self, settle_s: float) -> None:
+        from lms_desktop.client.files.file_names import summarize_names
         from lms_desktop.client.submissions import working_copies
 
-        self.session, self._mtimes = None, {}
-        await asyncio.to_thread(
+        late = await asyncio.to_thread(
             working_copies.sweep, self._user_data, lambda: self.session, settle_s=settle_s
         )
+        text = _("A file was saved in the folder of someone who has signed out.")
+        if late.waiting != self._waiting:
+            self._waiting = late.waiting
+            self._messages.resolved.emit(LATE_SAVE_SOURCE)
+            if late.waiting:
+                hint = _("If it is yours, sign in now. Otherwise the next person to sign in will get it.")
+                self._messages.error(ClientError(text, hint=hint), LATE_SAVE_SOURCE)
+        if late.encrypted:
+            hint = _(
+                "It has moved to their “Edited files”. If that is you, sign in. If not, save it somewhere "
+                "else from your editor, or ask them for a copy."
+            )
+            self._messages.error(ClientError(text, hint=hint))
+        if late.copied:
+            names = summarize_names([path.name for path in late.copied])
+            text = _("Saved in someone else's folder: {names}.").format(names=names)
+            hint = _(
+                "Your copy is in “Edited files”, in the menu under your name. Save it to your own folder."
+            )
+            self._messages.error(ClientError(text, hint=hint))
 
     async def _poll(self) -> None:
         from lms_desktop.client.submissions import working_copies
@@ -69,9 +99,7 @@ class WorkingCopyWatcher(QObject):
         if self._is_first_poll:
             self._is_first_poll = False
             await asyncio.to_thread(remove_abandoned_folders)
-        await asyncio.to_thread(
-            working_copies.sweep, self._user_data, lambda: self.session, settle_s=SETTLE_S
-        )
+        await self._sweep(SETTLE_S)
         if (session := self.session) is not None:
             times = await asyncio.to_thread(working_copies.modification_times, session)
             if session is self.session and times != self._mtimes:

@@ -254,7 +254,7 @@ def _status_text(workspace: Workspace) -> str:
         _("last saved {when}").format(when=format_datetime(saved_at, workspace.session.zone, now_ms())),
     ]
     if not (workspace.unsynced or workspace.error):
-        parts.append(_("synced"))
+        parts.append(_("syncing ...") if workspace.is_syncing else _("synced"))
     if excluded := workspace.listing.excluded:
         parts.append(_("excluded: {names}").format(names=summarize_names(list(excluded))))
     return "  ·  ".join(parts)

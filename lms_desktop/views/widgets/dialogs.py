@@ -387,9 +387,9 @@ def _prepare_file_dialog(dialog: QFileDialog) -> None:
     dialog.fileSelected.connect(lambda path: app.setProperty("last_folder", str(Path(path).parent)))
 
 
-def set_default_folder(folder: Path) -> None:
-    """Set the folder in which the next file dialog opens."""
-    QCoreApplication.instance().setProperty("last_folder", str(folder))
+def set_default_folder(folder: Path | None) -> None:
+    """Set the folder in which the next file dialog opens. None forgets it."""
+    QCoreApplication.instance().setProperty("last_folder", str(folder or ""))
 
 
 def choose_save_path(

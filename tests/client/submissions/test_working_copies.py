@@ -2,6 +2,7 @@
 
 import io
 import os
+import socket
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -29,6 +30,18 @@ def sweep(data: Path) -> None:
 def restored(session: Any) -> dict[str, bytes]:
     working_copies.restore(session)
     return {file.name: file.path.read_bytes() for file in working_copies.list_edited_files(session)}
+
+
+def save(path: Path, content: bytes) -> None:
+    """Save like an editor that recreates missing folders."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(content)
+
+
+def accept_late_saves(session: Any) -> None:
+    working_copies.restore(session)
+    for file in working_copies.list_edited_files(session):
+        working_copies.accept_late_save(session, file)
 
 
 def readable(data: Path, secret: bytes) -> bool:
@@ -73,7 +86,7 @@ def test_unchanged_copy_is_removed_and_a_later_save_is_kept(tmp_path: Path, mia:
     sweep(tmp_path)
     assert restored(mia) == {}
     assert not sheet.exists()
-    sheet.write_bytes(b"Mars")
+    save(sheet, b"Mars")
     sweep(tmp_path)
     assert not sheet.exists()
     assert restored(mia) == {"week/planets.txt": b"Mars"}
@@ -81,18 +94,22 @@ def test_unchanged_copy_is_removed_and_a_later_save_is_kept(tmp_path: Path, mia:
 
 def test_later_saves_never_replace_the_version_from_sign_out(tmp_path: Path, mia: Any, sheet: Path) -> None:
     for second, content in enumerate((b"Mars", b"Ma", b""), 1_700_000_000):
-        sheet.write_bytes(content)
+        save(sheet, content)
         os.utime(sheet, (second, second))
         sweep(tmp_path)
-    assert restored(mia) == {"week/planets.txt": b"", "week/planets (earlier version).txt": b"Mars"}
+    working_copies.restore(mia)
+    assert [path.read_bytes() for path in sheet.parent.iterdir()] == [b"Mars"]
+    accept_late_saves(mia)
+    assert sheet.read_bytes() == b""
+    assert sorted(path.read_bytes() for path in sheet.parent.iterdir()) == [b"", b"Ma", b"Mars"]
 
 
 def test_exporting_a_file_ends_reminders_of_earlier_versions(tmp_path: Path, mia: Any, sheet: Path) -> None:
     for second, content in enumerate((b"Mars", b"Mars, Venus"), 1_700_000_000):
-        sheet.write_bytes(content)
+        save(sheet, content)
         os.utime(sheet, (second, second))
         sweep(tmp_path)
-    working_copies.restore(mia)
+    accept_late_saves(mia)
     latest, earlier = working_copies.list_edited_files(mia)
     assert not earlier.exported
     working_copies.export(mia, [latest], tmp_path / "stick")
@@ -175,7 +192,7 @@ def test_edited_file_keeps_its_siblings_until_it_is_deleted(tmp_path: Path, mia:
         assert restored(mia) == {"week/planets.txt": b"Mars"}
         assert sheet.with_name("look.css").read_bytes() == b"color: red"
     sweep(tmp_path)
-    sheet.with_name("look.css").write_bytes(b"blue")
+    save(sheet.with_name("look.css"), b"blue")
     assert restored(mia) == {"week/planets.txt": b"Mars", "week/look.css": b"blue"}
     working_copies.add_file(sheet.parents[1], "unchanged.txt", b"as given")
     working_copies.delete(working_copies.list_edited_files(mia))
@@ -225,3 +242,85 @@ def test_read_only_file_is_removed_where_that_prevents_deletion(
     sweep(tmp_path)
     assert not sheet.exists()
     assert restored(mia) == {"week/planets.txt": b"Mars"}
+
+
+def test_folder_goes_at_sign_out_and_returns_with_its_links(tmp_path: Path, mia: Any, sheet: Path) -> None:
+    sheet.write_bytes(b"Mars")
+    (refs := sheet.parent / ".git" / "refs").mkdir(parents=True)
+    (link := sheet.with_name("link")).symlink_to("planets.txt")
+    sweep(tmp_path)
+    assert not mia.private_dir.exists()
+    working_copies.restore(mia)
+    assert (refs.is_dir(), link.read_bytes()) == (True, b"Mars")
+
+
+@pytest.mark.parametrize("situation", ["folder recreated", "folder in use", "not signed in yet"])
+def test_next_user_keeps_what_they_save_in_the_folder(
+    tmp_path: Path, mia: Any, sheet: Path, situation: str
+) -> None:
+    yusuf = user(tmp_path, 2, 2)
+    sheet.write_bytes(b"Mars")
+    if situation != "folder recreated":
+        write_tree(sheet.parent, "report.odt .~lock.report.odt#")
+    sweep(tmp_path)
+    save(sheet, b"Venus")
+    if situation == "not signed in yet":
+        sweep(tmp_path)
+        assert sheet.read_bytes() == b"Venus"
+    late = working_copies.sweep(tmp_path, lambda: yusuf)
+    assert restored(yusuf) == {"week/planets.txt": b"Venus"}
+    assert late.copied == [sheet]
+    sweep(tmp_path)
+    assert not readable(tmp_path, b"Venus")
+    working_copies.restore(mia)
+    assert sheet.read_bytes() == b"Mars"
+
+
+def test_late_save_that_no_sweep_saw_is_kept_apart(tmp_path: Path, mia: Any, sheet: Path) -> None:
+    sheet.write_bytes(b"Mars")
+    sweep(tmp_path)
+    save(sheet, b"Venus")
+    working_copies.restore(mia)
+    assert sheet.read_bytes() == b"Mars"
+    (late,) = (file for file in working_copies.list_edited_files(mia) if file.saved_into)
+    assert late.path.read_bytes() == b"Venus"
+
+
+def test_owners_late_save_is_not_given_to_the_next_user(tmp_path: Path, mia: Any, sheet: Path) -> None:
+    yusuf = user(tmp_path, 2, 2)
+    sheet.with_name(".~lock.planets.txt#").touch()
+    sweep(tmp_path)
+    sheet.write_bytes(b"Mars")
+    assert working_copies.sweep(tmp_path, lambda: None).encrypted == [sheet]
+    working_copies.sweep(tmp_path, lambda: yusuf)
+    assert (restored(yusuf), restored(mia)) == ({}, {"week/planets.txt": b"Mars"})
+
+
+def test_lock_file_holds_back_only_its_document(tmp_path: Path, sheet: Path) -> None:
+    sheet.write_bytes(b"Mars")
+    write_tree(sheet.parent, "report.odt .~lock.report.odt#")
+    sweep(tmp_path)
+    assert (sheet.exists(), sheet.with_name("report.odt").exists()) == (False, True)
+
+
+def test_lock_of_a_crashed_libreoffice_holds_nothing_back(
+    tmp_path: Path, mia: Any, sheet: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("psutil.process_iter", lambda *_fields: [])  # other tests run LibreOffice
+    sheet.with_name(".~lock.planets.txt#").write_text(
+        f",lab,{socket.gethostname()},01.09.2026 09:00,file:///p;"
+    )
+    sweep(tmp_path)
+    assert not mia.private_dir.exists()
+
+
+def test_damaged_file_is_reported_and_kept(tmp_path: Path, mia: Any, sheet: Path) -> None:
+    sheet.write_bytes(b"Mars")
+    sweep(tmp_path)
+    (encrypted,) = tmp_path.rglob("*.enc")
+    encrypted.write_bytes(damaged := encrypted.read_bytes()[:-1])
+    with pytest.raises(FileWriteError, match="damaged"):
+        working_copies.restore(mia)
+    save(sheet, b"Venus")
+    sweep(tmp_path)
+    assert (restored(mia), encrypted.read_bytes()) == ({"week/planets.txt": b"Venus"}, damaged)

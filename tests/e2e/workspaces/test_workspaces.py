@@ -24,6 +24,7 @@ from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.submit import submit_files
 from lms_desktop.client.workspaces import storage, transfer
 from lms_desktop.client.workspaces.collecting import CollectableWork, collect_work, preview_collection
+from lms_desktop.client.workspaces.folder import WorkspaceFolder
 from lms_desktop.client.workspaces.manager import WorkspaceManager
 from lms_desktop.client.workspaces.presence import PresenceReporter, load_activity, lower_hand
 from lms_desktop.client.workspaces.state import WorkspaceState
@@ -146,6 +147,11 @@ def test_sign_out_leaves_nothing_and_a_later_save_loses_nothing(computers: Compu
         assert contents(first) == {}
         history = await first.history()
         again = await computers.open("1")
+        assert contents(again) == {**STARTER, "main.py": "mine"}
+        manager = WorkspaceManager(again.session, lambda: None)
+        await manager.accept_late_saves(working_copies.list_edited_files(again.session))
+        manager.stop()
+        (again,) = manager.opened
         assert contents(again) == {**STARTER, "main.py": "after sign-out"}
         await again.restore(history[0])
         assert contents(again) == {**STARTER, "main.py": "mine"}
@@ -153,6 +159,53 @@ def test_sign_out_leaves_nothing_and_a_later_save_loses_nothing(computers: Compu
         await again.sync()
         await again.open()
         assert contents(again) == contents(await computers.open("2")) == {**STARTER, "main.py": "mine"}
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize("leftover", [".git/HEAD", "__pycache__/a.pyc", ".~lock.main.py#"])
+def test_sign_in_brings_back_no_outdated_file(computers: Computers, leftover: str) -> None:
+    async def run() -> None:
+        first = await computers.open("1")
+        await save(first, {"main.py": "Monday", leftover: "x"}, checkpoint=True)
+        computers.sweep("1")
+        await save(await computers.open("2"), {"main.py": "Tuesday"}, checkpoint=True)
+        working_copies.restore(first.session)
+        manager = WorkspaceManager(first.session, lambda: None)
+        await manager.recover()
+        manager.stop()
+        assert contents(first).get("main.py") != "Monday"
+        assert contents(await computers.open("1")) == {**STARTER, "main.py": "Tuesday", leftover: "x"}
+
+    asyncio.run(run())
+
+
+def test_empty_folders_and_executable_bits_follow_the_student(computers: Computers) -> None:
+    def layout(workspace: Workspace) -> set[str]:
+        return {path.name for path in workspace.folder.path.rglob("*") if path.stat().st_mode & 0o100}
+
+    async def run() -> None:
+        first = await computers.open("1")
+        await save(first, {"run.sh": "echo", "lib/a.py": "a"})
+        (first.folder.path / "out" / "plots").mkdir(parents=True)
+        for name in ("run.sh", "main.py"):
+            (first.folder.path / name).chmod(0o755)
+        await save(first, {}, checkpoint=True)
+        computers.sweep("1")
+        second, windows = await computers.open("2"), await computers.open("3")
+        assert layout(second) == (everything := {"run.sh", "main.py", "lib", "out", "plots"})
+        version = (await second.history())[0]
+        for name in ("out", "lib"):
+            shutil.rmtree(second.folder.path / name)
+        (second.folder.path / "main.py").chmod(0o644)
+        await save(second, {})
+        windows.folder = WorkspaceFolder(windows.folder.path, has_modes=False)
+        (windows.folder.path / "run.sh").chmod(0o644)
+        await save(windows, {"run.sh": "edited"})
+        await windows.open()
+        assert (layout(await computers.open("1")), layout(windows)) == ({"run.sh"}, set())
+        await second.restore(version)
+        assert layout(second) == everything
 
     asyncio.run(run())
 

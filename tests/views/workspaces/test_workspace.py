@@ -30,7 +30,7 @@ def test_work_follows_the_student_and_is_submitted_in_one_click(
     assert "can collect these files" in zofia.visible_text()
     write(folder / "main.py", "print(1)")
     sign_out(zofia)
-    assert list(folder.iterdir()) == []
+    assert not folder.exists()
     zofia = open_app("B").sign_in("zofia")
     navigate(zofia, "assignment", assignment)
     zofia.press("workspace.submit")
@@ -87,7 +87,7 @@ def test_zip_member_opens_from_the_workspace_even_after_it_was_deleted(
     assert open_member() == "1"
 
 
-def test_attachment_that_is_saved_after_sign_out_is_encrypted_and_then_synced(
+def test_attachment_that_is_saved_after_sign_out_is_encrypted_and_synced_once_accepted(
     open_app: OpenApp, tmp_path: Path, opened: list[Path]
 ) -> None:
     zofia = open_app("A").sign_in("zofia")
@@ -103,8 +103,44 @@ def test_attachment_that_is_saved_after_sign_out_is_encrypted_and_then_synced(
     lock.unlink()
     zofia = open_app("A")
     zofia.wait_until(lambda: not sheet.exists())
-    zofia.sign_in("zofia").wait_until(lambda: not zofia.window.tasks.is_running("unfinished"))
+    zofia.wait_for_text("saved in the folder of someone who has signed out")
+    assert find_label_problems(zofia.sign_in("zofia").dialog("edited")) == []
+    assert not sheet.exists()
+    zofia.press("edited.accept")
+    zofia.wait_for_text("Added to your work: planets.txt")
     assert (start_working(open_app("B").sign_in("zofia"), assignment) / sheet.name).read_text() == "Mars"
+
+
+def test_save_in_the_previous_students_folder_is_handed_back(open_app: OpenApp, opened: list[Path]) -> None:
+    app = open_app("A").sign_in("zofia")
+    folder = start_working(app, publish(app))
+    sign_out(app)
+    app.sign_in("mia").wait_until(lambda: not app.window.tasks.is_running("unfinished"))
+    app.settle()
+    folder.mkdir(parents=True, exist_ok=True)
+    write(folder / "main.py", "Mia's")
+    app.window.copy_watcher.poll()
+    app.wait_for_text("Saved in someone else's folder: main.py")
+    app.choose_menu_item("header.person", "header.edited")
+    assert app.dialog("edited").list.item(0).text().startswith("main.py")
+
+
+def test_status_is_not_synced_while_a_save_waits(open_app: OpenApp, opened: list[Path]) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    large = write(start_working(zofia, publish(zofia)) / "a.txt", "x" * 1_000_000)  # delays the next upload
+    zofia.wait_for_text("·  synced")
+    write(large, "small")
+    zofia.wait_for_text("·  syncing ...")
+
+
+def test_header_does_not_show_another_assignments_status(open_app: OpenApp, tmp_path: Path) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    first, second, status = publish(zofia), publish(zofia), zofia.window.shell.status
+    navigate(zofia, "assignment", first)
+    zofia.page.submit_panel.add_files([write(tmp_path / "a.txt")])
+    zofia.wait_until(lambda: "Not submitted yet" in status.text())
+    navigate(zofia, "assignment", second)
+    assert "Draft in another assignment" in status.text()
 
 
 def test_student_is_warned_about_every_save_that_is_not_synced(open_app: OpenApp, opened: list[Path]) -> None:
