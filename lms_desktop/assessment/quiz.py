@@ -103,11 +103,16 @@ class QuizContent(Record):
 
 
 class QuizKey(Record):
-    """A published quiz with its answer key. `Response.item` is an index into `items`."""
+    """A published quiz with its answer key. `Response.item` is an index into `items`.
+
+    Attributes:
+        sources: The ID in the bank of each item.
+    """
 
     settings: QuizSettings
     slots: Annotated[tuple[QuizSlot, ...], _SLOTS]
     items: Annotated[tuple[QuizItem, ...], _POOL]
+    sources: Annotated[tuple[Count, ...], _POOL] = ()
 
     @property
     def points(self) -> int:
@@ -147,6 +152,12 @@ class QuizKey(Record):
         return replace(self, items=(*self.items[:index], item, *self.items[index + 1 :]))
 
 
+def as_bank_item(published: QuizItem, source: QuizItem) -> QuizItem:
+    """Return a published question with the name, category, points and option order of its `source`."""
+    body = published.body.ordered_like(source.body)
+    return replace(published, body=body, name=source.name, category=source.category, points=source.points)
+
+
 def in_category(item: QuizItem, category: str) -> bool:
     """Return whether a question is in a category or below it. Everything is in ""."""
     return not category or f"{item.category}/".startswith(f"{category}/")
@@ -173,7 +184,7 @@ def build_quiz(plan: QuizPlan, bank: Mapping[int, QuizItem], secret: bytes) -> Q
             for index, item in enumerate(items)
         ]
     slots = [replace(slot, pool=tuple(sorted(indexes[item] for item in slot.pool))) for slot in slots]
-    key = QuizKey(plan.settings, tuple(slots), tuple(items))
+    key = QuizKey(plan.settings, tuple(slots), tuple(items), ids)
     if len(items) > MAX_BANK_ITEMS or max(len(encode(key)), len(encode(key.content()))) > MAX_QUIZ_BYTES:
         raise InvalidQuizError(
             _("The quiz is too large"), hint=_("Use smaller images or smaller categories.")

@@ -16,6 +16,7 @@ from lms_desktop.assessment.quiz import (
     QuizPlan,
     QuizSettings,
     RandomDraw,
+    as_bank_item,
     build_quiz,
 )
 from lms_desktop.assessment.types.base import InvalidItemError
@@ -134,3 +135,11 @@ def test_an_ambiguous_comma_in_a_key_is_refused() -> None:
     Numeric((NumericAnswer("1,5", "0,001"),)).validate("")
     with pytest.raises(InvalidItemError, match=r"Write 1500 or 1\.500"):
         Numeric((NumericAnswer("1,500"),)).validate("")
+
+
+def test_a_published_question_returns_to_the_bank_in_its_authors_order() -> None:
+    bank = dict(enumerate(ITEMS.values(), 100))
+    for secret in SEEDS:
+        key = build_quiz(QuizPlan(tuple(map(FixedQuestion, bank))), bank, secret)
+        for source, item in zip(key.sources, key.items, strict=True):
+            assert as_bank_item(item, bank[source]) == bank[source]

@@ -4,6 +4,7 @@ import functools
 from typing import NamedTuple
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.audit.audit import Checkpoint, Purge
@@ -92,8 +93,11 @@ from lms_desktop.school.people.people import (
 )
 from lms_desktop.school.quizzes.quizzes import (
     AttemptExtend,
+    AttemptGrant,
+    AttemptReopen,
     AttemptStart,
     QuizItemWithdraw,
+    QuizSettingsEdit,
     SittingEnd,
     SittingStart,
 )
@@ -174,6 +178,9 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     SittingEnd: STAFF_OF_THE_STUDENT,
     AttemptExtend: STAFF_OF_THE_STUDENT,
     QuizItemWithdraw: STAFF,
+    QuizSettingsEdit: STAFF,
+    AttemptGrant: STAFF,
+    AttemptReopen: STAFF_OF_THE_STUDENT,
     AttemptStart: STUDENT,
     GradeDraft: STAFF_OF_THE_STUDENT,
     GradeRelease: STAFF_OF_THE_STUDENT,
@@ -266,6 +273,9 @@ def _build_scenario() -> Scenario:
     quiz = world.add_quiz(instructor, course, QuizSettings())
     start_attempt = AttemptStart(quiz, 1, fake_encrypted_item(student=1))
     world.accept(classroom.bo, start_attempt)
+    taken = world.add_quiz(instructor, course, QuizSettings())
+    attempt = world.accept(classroom.bo, replace(start_attempt, assignment=taken))
+    world.accept(classroom.bo, replace(world.make_submission(taken), attempt=attempt))
     section = world.accept(instructor, SectionPublish(course, Section("Week 1")))
     draft = world.draft_grade(instructor, assignment, classroom.bo)
     released = world.draft_grade(instructor, assignment, classroom.ann)
@@ -341,6 +351,9 @@ def _build_scenario() -> Scenario:
         SittingEnd(quiz, (classroom.bo,)),
         AttemptExtend(quiz, (classroom.bo,), 5),
         QuizItemWithdraw(quiz, 0, True),
+        QuizSettingsEdit(quiz, QuizSettings(attempts=2)),
+        AttemptGrant(quiz, classroom.bo, 2),
+        AttemptReopen(taken, (classroom.bo,), 5),
         start_attempt,
         Void(),
         RulesUpgrade(NEXT_RULES_VERSION),

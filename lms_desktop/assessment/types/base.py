@@ -72,6 +72,10 @@ class ItemBody(Record):
         """Forget the author's order of whatever is shuffled: authors often put the correct option first."""
         return self
 
+    def ordered_like(self, original: "ItemBody") -> Self:
+        """Undo `scrambled`, as far as `original` has the same options."""
+        return self
+
     def evaluate(self, response: Response) -> Evaluation:
         """Score any response, however malformed. By default, staff grade whatever is not blank."""
         return Evaluation(None if response.is_answered else Fraction(0))
@@ -98,6 +102,13 @@ class ChoiceBody(ItemBody):
 
     def scrambled(self, seed: bytes) -> Self:
         return replace(self, options=shuffled(self.options, seed)) if self.shuffle else self
+
+    def ordered_like(self, original: ItemBody) -> Self:
+        if not isinstance(original, ChoiceBody):
+            return self
+        ranks = {option.text: rank for rank, option in enumerate(original.options)}
+        options = sorted(self.options, key=lambda option: ranks.get(option.text, len(ranks)))
+        return replace(self, options=tuple(options))
 
 
 @lru_cache(maxsize=1_024)

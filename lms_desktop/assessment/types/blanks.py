@@ -73,6 +73,15 @@ class FillInBlanks(ItemBody, tag="blanks"):
         )
         return replace(self, blanks=tuple(blanks))
 
+    def ordered_like(self, original: ItemBody) -> Self:
+        if not isinstance(original, FillInBlanks) or len(original.blanks) != len(self.blanks):
+            return self
+        blanks = (
+            replace(blank, body=blank.body.ordered_like(other.body))
+            for blank, other in zip(self.blanks, original.blanks, strict=True)
+        )
+        return replace(self, blanks=tuple(blanks))
+
     def evaluate(self, response: Response) -> Evaluation:
         results = [
             blank.body.evaluate(replace(response, values=(response.value(index),)))

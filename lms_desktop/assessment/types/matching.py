@@ -53,6 +53,13 @@ class Matching(ItemBody, tag="matching"):
     def scrambled(self, seed: bytes) -> Self:
         return replace(self, pairs=shuffled(self.pairs, seed))
 
+    def ordered_like(self, original: ItemBody) -> Self:
+        if not isinstance(original, Matching):
+            return self
+        ranks = {pair.prompt: rank for rank, pair in enumerate(original.pairs)}
+        pairs = sorted(self.pairs, key=lambda pair: ranks.get(pair.prompt, len(ranks)))
+        return replace(self, pairs=tuple(pairs))
+
     def evaluate(self, response: Response) -> Evaluation:
         parts = tuple(Fraction(response.value(index) == value) for index, value in enumerate(self.solution()))
         fraction = min(parts) if self.all_or_nothing else Fraction(sum(parts), len(parts))

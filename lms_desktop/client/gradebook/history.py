@@ -33,6 +33,7 @@ from lms_desktop.school.gradebook.gradebook import (
     manual_grade_type,
 )
 from lms_desktop.school.grading.grades import list_released_grade_history
+from lms_desktop.school.quizzes.quizzes import list_quiz_changes
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 
 MAX_ENTRIES: Final = 300
@@ -43,6 +44,12 @@ _SCHEME_REASONS: Final = {
     "late": N_("Late deduction changed"),
     "missing_as_zero": N_("Rule for missing work changed"),
     "scale": N_("Grading scale changed"),
+}
+_QUIZ_REASONS: Final = {
+    "key": N_("Answer key corrected"),
+    "withdrawn": N_("Question withdrawn"),
+    "reinstated": N_("Question reinstated"),
+    "counted": N_("Rule for which attempt counts changed"),
 }
 
 
@@ -198,7 +205,12 @@ async def _grade_events(
         elif row.submission != rows[number - 1].submission:
             reason = _("New submission graded by {name}")
         else:
-            reason = _regrade_reason(grades[number - 1], grade)
+            causes = [
+                _(_QUIZ_REASONS[change.kind])
+                for change in await session.query(list_quiz_changes, assignment)
+                if rows[number - 1].position < change.position < row.position
+            ]
+            reason = _regrade_reason(grades[number - 1], grade, causes)
         undo = changes.set_scores(assignment, {student: mark.score}, unreadable=mark.unreadable)
         events.append(_Event(row.released or 0, reason.format(name=row.author_name), [undo]))
         if isinstance(grade, GradeContent):
@@ -208,10 +220,12 @@ async def _grade_events(
     return events
 
 
-def _regrade_reason(old: GradeContent | CannotDecryptError, new: GradeContent | CannotDecryptError) -> str:
+def _regrade_reason(
+    old: GradeContent | CannotDecryptError, new: GradeContent | CannotDecryptError, quiz_causes: Sequence[str]
+) -> str:
     if isinstance(old, GradeContent) and isinstance(new, GradeContent) and old.rubric and new.rubric:
         if old.rubric.attempts != new.rubric.attempts:
-            return _("Quiz rescored by {name}")
+            return _join(*dict.fromkeys(quiz_causes), _("Quiz rescored by {name}"))
         if old.rubric.rubric.criteria != new.rubric.rubric.criteria:
             return _("Rubric changed")
     return _("Grade updated by {name}")

@@ -9,9 +9,9 @@ import asyncio
 import contextlib
 import hashlib
 from collections import deque
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
-from typing import Final, NamedTuple
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Final, NamedTuple, Self
 
 from msgspec import structs
 
@@ -25,7 +25,7 @@ from lms_desktop.assessment.attempt_scores import (
 from lms_desktop.assessment.grading_scheme import LatePolicy
 from lms_desktop.assessment.item_analysis import ItemStatistics, analyse_items
 from lms_desktop.assessment.prompts import Response
-from lms_desktop.assessment.quiz import QuizKey
+from lms_desktop.assessment.quiz import QuizKey, QuizSettings
 from lms_desktop.assessment.rubrics import (
     AttemptScore,
     AttemptScores,
@@ -45,7 +45,6 @@ from lms_desktop.client.grading.grades import (
     update_grade_drafts,
 )
 from lms_desktop.client.grading.rubric_scores import rescore_grade
-from lms_desktop.client.grading.rubrics import RescoreLine
 from lms_desktop.client.quizzes.collecting import (
     AttemptHistory,
     AttemptVersion,
@@ -85,8 +84,9 @@ class ScoredAttempt:
 
     @property
     def score(self) -> AttemptScore:
-        """The total, with the time that decides its late deduction."""
-        submission = self.version.submission
+        """The total, with the time that decides its late deduction. Reopening does not change that."""
+        first = self.history.replaced[0].submitted if self.history.replaced else None
+        submission = (first or self.version).submission
         return AttemptScore(submission.penalty_time if submission else None, self.total)
 
     @property
@@ -105,7 +105,7 @@ class QuizResults:
     """Everything that scores depend on. Call the methods that cover the whole class in a thread.
 
     Attributes:
-        histories: The submitted attempts by student, oldest first.
+        histories: The submitted attempts by student, oldest first, without those that a reopening replaced.
         marks: By (student, item, slot).
     """
 
@@ -116,6 +116,9 @@ class QuizResults:
     histories: Mapping[int, list[AttemptHistory]]
     marks: Mapping[_MarkAddress, ResponseMark]
     late: LatePolicy
+    _scored: dict[tuple[Response, int, ResponseMark], ScoredResponse] = field(
+        default_factory=dict, init=False, compare=False
+    )
 
     def mark(self, version: AttemptVersion, response: Response) -> ResponseMark:
         """Return a response's mark, which is empty if no grader has set one."""
@@ -127,9 +130,13 @@ class QuizResults:
         for prompt in history.prompts(self.paper):
             response = given.get(prompt.item, Response(prompt.item))
             item, mark = self.key.items[prompt.item], self.mark(version, response)
-            scored.append(
-                score_response(item, prompt, response, mark, is_withdrawn=prompt.item in self.quiz.withdrawn)
-            )
+            known = self._scored.get((response, prompt.points, mark))  # Many students give the same answer.
+            if known is None:
+                known = score_response(
+                    item, prompt, response, mark, is_withdrawn=prompt.item in self.quiz.withdrawn
+                )
+                self._scored[response, prompt.points, mark] = known
+            scored.append(ScoredResponse(prompt, response, known.result, known.is_manual))
         return ScoredAttempt(history, version, tuple(scored))
 
     def counted(self, student: int) -> ScoredAttempt | None:
@@ -172,15 +179,18 @@ class QuizResults:
             [self.score(history, history.submitted).responses for history in first if history.submitted]
         )
 
-    def preview_key(self, key: QuizKey) -> list[RescoreLine]:
-        """Return the students whose points another key would change. Ungraded responses count as 0."""
-        corrected = replace(self, key=key)
-        lines = [
-            RescoreLine(row, before.points, after.points)
-            for row in self.roster.rows
-            if (before := self.grade_for(row)) and (after := corrected.grade_for(row))
-        ]
-        return [line for line in lines if line.before != line.after]
+    def with_key(self, key: QuizKey) -> Self:
+        """Return the results that a corrected key would give."""
+        return replace(self, key=key)
+
+    def with_settings(self, settings: QuizSettings) -> Self:
+        """Return the results that other settings would give."""
+        return replace(self, quiz=structs.replace(self.quiz, settings=settings))
+
+    def with_withdrawn(self, item: int, withdrawn: bool) -> Self:
+        """Return the results that withdrawing or reinstating a question would give."""
+        items = {*self.quiz.withdrawn, item} if withdrawn else set(self.quiz.withdrawn) - {item}
+        return replace(self, quiz=structs.replace(self.quiz, withdrawn=tuple(items)))
 
 
 def _mark_address(version: AttemptVersion, response: Response) -> _MarkAddress:
@@ -216,16 +226,23 @@ class _NewScore(NamedTuple):
 
 
 class QuizScorer:
-    """Loads and scores one quiz for the students whom the user teaches. It caches the key and the answers."""
+    """Loads and scores one quiz for `students`, or all whom the user teaches. It caches key and answers."""
 
-    def __init__(self, session: Session, assignment: int, former: tuple[int, ...] = ()) -> None:
-        self._former = former
+    def __init__(
+        self,
+        session: Session,
+        assignment: int,
+        former: tuple[int, ...] = (),
+        students: Collection[int] | None = None,
+    ) -> None:
         self._session, self._assignment = session, assignment
+        self._former, self._students = former, students
         self._results: QuizResults | None = None
         self._key_versions: list[int] = []
         self._sent_forks: set[bytes] = set()
         self._queued_marks: dict[_MarkAddress, tuple[int, ResponseMark]] = {}
-        self._load_lock, self._score_lock = asyncio.Lock(), asyncio.Lock()
+        self._load_lock = asyncio.Lock()
+        self._score_lock = session.grade_locks[assignment, 0]  # shared by all scorers of this quiz
 
     async def load(self, *, reread: bool = False) -> QuizResults:
         """Return the current results. Raises like `load_staff_paper`.
@@ -240,7 +257,7 @@ class QuizScorer:
             versions = [record.row.item for record in keys]
             paper = (
                 last.paper
-                if last and versions == self._key_versions
+                if last and versions == self._key_versions and quiz.settings == last.quiz.settings
                 else await load_staff_paper(session, quiz)
             )
             assert paper.answer_key is not None
@@ -249,6 +266,7 @@ class QuizScorer:
                 assignment=quiz.assignment,
                 previous=last.roster if last else None,
                 former=self._former,
+                students=self._students,
             )
             histories = await self._load_histories(quiz, roster, None if reread else last)
             self._results = QuizResults(
@@ -276,7 +294,7 @@ class QuizScorer:
         for student in stale if len(stale) <= _MAX_SINGLE_READS else {0}:
             for history in await load_attempt_histories(self._session, quiz, student):
                 if history.row.student in stale and history.row.submission is not None:
-                    histories[history.row.student].append(history)
+                    _append_attempt(histories[history.row.student], history)
         return histories
 
     async def _load_marks(self, quiz: QuizRow) -> dict[_MarkAddress, ResponseMark]:
@@ -327,6 +345,8 @@ class QuizScorer:
             )
             reviews = await load_records(session, QuizReview, course=quiz.course, assignment=quiz.assignment)
             digests = {record.row.student: record.content.digest for record in reviews}
+            # A colleague may just have returned an attempt. Its review must not get the key back.
+            results = replace(results, quiz=await load_quiz(session, quiz.assignment))
             remaining = deque(rows)
             while changed := await asyncio.to_thread(_next_batch, results, remaining, digests):
                 on_progress(len(rows) - len(remaining) - len(changed), len(rows))
@@ -365,6 +385,13 @@ class QuizScorer:
         return await update_grade_drafts(session, results.roster, scores.keys(), update)
 
 
+def _append_attempt(histories: list[AttemptHistory], history: AttemptHistory) -> None:
+    if history.row.reopenings and histories:
+        earlier = histories.pop()
+        history = replace(history, replaced=(*earlier.replaced, earlier))
+    histories.append(history)
+
+
 def _next_batch(
     results: QuizResults, remaining: deque[GradingRow], digests: Mapping[int, bytes]
 ) -> dict[int, _NewScore]:
@@ -377,7 +404,13 @@ def _next_batch(
         if attempt is None or (attempt.total is None and row.saved_grade is None):
             continue  # Without a draft, it stays in the queue of work to grade.
         history, attempts = attempt.history, (attempt.score, *attempt.rivals)
-        review = encode_review(results.key, history.row.attempt, history.number, attempt.responses)
+        review = encode_review(
+            results.key,
+            history.row.attempt,
+            history.number,
+            attempt.responses,
+            show_answers=results.quiz.shows_answers(row.student),
+        )
         digest = hashlib.sha256(review).digest()
         if digest != digests.get(row.student) or not _has_scores(row, attempts):
             batch[row.student] = _NewScore(row.submission, attempts, review, digest)

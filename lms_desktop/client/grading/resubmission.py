@@ -5,15 +5,20 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.grade_history import find_grade_conflict
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.quizzes.proctoring import grant_attempt
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import has_passed
+from lms_desktop.school.quizzes.quizzes import QuizRow, get_quiz
 
 
 async def return_for_resubmission(
     session: Session, *, row: grades.GradingRow, grade: GradeContent, due_ms: int
 ) -> None:
     """Release one student's `grade`, then ask them to resubmit (instructors). It is safe to repeat.
+
+    In a quiz, they get one more attempt, and their results omit the answer key until they have used it.
 
     Args:
         due_ms: The student's new due date, in ms UTC. If it is later than the current one, they get an
@@ -32,15 +37,14 @@ async def return_for_resubmission(
             _("The assignment is closed."), hint=_("Reopen it so that the student can resubmit.")
         )
     if not (await session.status()).quorum:
-        raise InvalidInputError(
-            _("Work cannot be returned while the school network is unavailable."),
-            hint=_("Wait a moment and try again."),
-        )
+        raise _offline_error()
     await grades.save_grade_content(session, assignment=assignment, row=row, content=grade)
     if await find_grade_conflict(session, assignment=assignment, student=row.student):
         raise InvalidInputError(
             _("A colleague has just changed this grade."), hint=_("Review it and try again.")
         )
+    for quiz in await session.query(get_quiz, assignment):
+        await _prepare_retake(session, quiz, row.student)
     preview = await grades.preview_release(session, assignment=assignment)
     for line in (line for line in preview.lines if line.row.student == row.student):
         if line.will_release:
@@ -49,4 +53,28 @@ async def return_for_resubmission(
             raise InvalidInputError(_("The grade cannot be released: {reason}.").format(reason=line.reason))
     await set_resubmission(
         session, assignment=assignment, student=row.student, submission=row.submission, until_ms=until_ms
+    )
+
+
+async def withdraw_resubmission(session: Session, *, row: grades.GradingRow) -> None:
+    """Withdraw the request, and any attempt that came with it. Raises like `set_resubmission`."""
+    for quiz in await session.query(get_quiz, row.assignment):
+        await grant_attempt(session, quiz, row.student, granted=False)
+    await set_resubmission(session, assignment=row.assignment, student=row.student, submission=None)
+
+
+async def _prepare_retake(session: Session, quiz: QuizRow, student: int) -> None:
+    """Grant an attempt, and replace the stored results, which the release would otherwise reveal."""
+    scorer = QuizScorer(session, quiz.assignment, students={student})
+    for history in (await scorer.load()).histories.get(student, ()):
+        if history.error is not None:
+            raise history.error
+    if (await grant_attempt(session, quiz, student)).is_pending or not await scorer.score():
+        raise _offline_error()
+
+
+def _offline_error() -> InvalidInputError:
+    return InvalidInputError(
+        _("Work cannot be returned while the school network is unavailable."),
+        hint=_("Wait a moment and try again."),
     )

@@ -2,7 +2,8 @@
 
 import asyncio
 import contextlib
-from collections.abc import Callable
+import dataclasses
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from itertools import chain
@@ -22,7 +23,12 @@ from lms_desktop.client.quizzes import autosaves
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers, AttemptPresence, SignedAnswers
 from lms_desktop.client.quizzes.lost_starts import read_start_copies, save_start_copy
 from lms_desktop.client.quizzes.publishing import QuizPaper, load_quiz, load_student_paper
-from lms_desktop.client.quizzes.submitting import list_queued_attempts, submit_answers, uploaded_blobs
+from lms_desktop.client.quizzes.submitting import (
+    list_queued_attempts,
+    read_submitted_answers,
+    submit_answers,
+    uploaded_blobs,
+)
 from lms_desktop.client.quizzes.timing import AttemptClock, cluster_time, elapsed_s, load_own_extra_time
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session
@@ -37,10 +43,13 @@ from lms_desktop.school.quizzes.quizzes import (
     AttemptSecret,
     AttemptStart,
     QuizRow,
+    is_reopened,
     list_attempt_secrets,
     list_attempts,
     list_running_exams,
+    next_attempt_number,
 )
+from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.trust.item_encryption import generate_item_key
 from lms_desktop.trust.latest_value import LatestValue
 from lms_desktop.trust.primitives import random_bytes
@@ -450,13 +459,16 @@ async def start_attempt(
     quiz = await load_quiz(session, assignment)
     # Whatever can fail must do so before the timer starts.
     paper = await load_student_paper(session, quiz)
-    if quiz.settings.minutes:
+    if quiz.settings.minutes or is_reopened(rows):
         await load_own_extra_time(session, quiz.course)
-    carried_over = await _read_lost_answers(session, quiz, len(rows) + 1)
+    number = next_attempt_number(rows)
+    carried_over = await _read_earlier_answers(session, quiz, rows, number)
     blobs = await _reachable_blobs(session, carried_over)
     if not (await session.status()).quorum:
         raise _no_quorum_error(_("Your time has not started. Tell your instructor, then try again."))
-    command_id, key = session.new_command_id(), generate_item_key()
+    command_id = session.new_command_id()
+    # Graders' marks are addressed with the key, so those of unchanged answers survive a reopening.
+    key = carried_over.key if carried_over and is_reopened(rows) else generate_item_key()
     secret = encrypt_item(
         AttemptSecret(key),
         command_id.context(AttemptSecret.TYPE, quiz.course, assignment),
@@ -468,7 +480,7 @@ async def start_attempt(
         if (await get_assignment(session, assignment)).closed
         else None
     )
-    envelope = session.sign(session.keys, command_id, AttemptStart(assignment, len(rows) + 1, secret, permit))
+    envelope = session.sign(session.keys, command_id, AttemptStart(assignment, number, secret, permit))
     label = _("Start “{title}”").format(title=quiz.title)
     try:
         item = await session.wait_for_outcome(await session.enqueue(envelope, None, label), label)
@@ -485,15 +497,24 @@ async def start_attempt(
     )
 
 
-async def _read_lost_answers(session: Session, quiz: QuizRow, number: int) -> SignedAnswers | None:
-    """Return the answers to the same questions in an attempt whose start a disaster recovery lost."""
+async def _read_earlier_answers(
+    session: Session, quiz: QuizRow, rows: Sequence[AttemptRow], number: int
+) -> SignedAnswers | None:
+    """Return the answers to the same questions in an attempt that was reopened or that a recovery lost."""
+    submitted = {row.attempt: row.submission for row in rows if row.number == number and row.submission}
     access = {
         row.attempt: autosaves.AttemptAccess(row.student, key)
         for row, key in await read_start_copies(session, quiz, session.person.number)
-        if row.number == number
+        if row.number == number and row.attempt not in submitted
     }
     saves = await autosaves.read_autosaves(session, quiz, access) if access else {}
-    return next(iter(autosaves.distinct_saves(chain(*saves.values()))), None)
+    save = next(iter(autosaves.distinct_saves(chain(*saves.values()))), None)
+    if save is not None or not submitted:
+        return save
+    versions = await session.query(list_submission_versions, quiz.assignment, session.person.number)
+    latest = list(submitted.values())[-1]
+    save = await read_submitted_answers(session, next(row for row in versions if row.submission == latest))
+    return dataclasses.replace(save, answers=replace(save.answers, is_final=False))
 
 
 async def _reachable_blobs(session: Session, save: SignedAnswers | None) -> frozenset[bytes]:
@@ -550,7 +571,7 @@ async def resume_attempt(
         autosaves.read_presence(session, quiz, access, thorough=True),
     )
     newest = next(iter(autosaves.distinct_saves(saves[row.attempt])), None)
-    newest = newest or await _read_lost_answers(session, quiz, row.number)
+    newest = newest or await _read_earlier_answers(session, quiz, rows, row.number)
     heartbeat = heartbeats.get(row.attempt)
     clock = AttemptClock(
         heartbeat[1].time + heartbeat[0].age_ms if heartbeat else await cluster_time(session), monotonic

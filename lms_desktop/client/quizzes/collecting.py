@@ -53,6 +53,7 @@ class AttemptHistory:
             come from a second computer or arrived later, and staff should look at them.
         error: Why the submission that counts could not be read, or None.
         is_start_missing: A disaster recovery lost its start, so its time limit cannot be checked.
+        replaced: The submitted attempts that it continues after reopenings, oldest first. Set by scoring.
     """
 
     row: AttemptRow
@@ -60,6 +61,7 @@ class AttemptHistory:
     versions: tuple[AttemptVersion, ...]
     error: ClientError | None
     is_start_missing: bool
+    replaced: tuple["AttemptHistory", ...] = ()
 
     @property
     def submitted(self) -> AttemptVersion | None:
@@ -70,7 +72,7 @@ class AttemptHistory:
     def number(self) -> int:
         """The number that selected the questions. Without its start, the ledger's may be out of order."""
         claimed = self.versions[0].save.answers.number if self.is_start_missing and self.versions else 0
-        return claimed if 1 <= claimed <= self.row.quiz.attempts else self.row.number
+        return claimed if 1 <= claimed <= max(self.row.quiz.attempts, self.row.number) else self.row.number
 
     def prompts(self, paper: QuizPaper) -> tuple[ItemPrompt, ...]:
         """Return the questions that the student saw."""

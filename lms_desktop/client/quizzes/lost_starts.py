@@ -76,7 +76,7 @@ async def read_start_copies(
             value = received.value
             copy = decode(_StartCopy, value.ciphertext)
             is_own = value.attempt == derive_record_id(value.author, copy.client_session, 0)
-            if is_own and copy.epoch < epoch and copy.number <= quiz.settings.attempts:
+            if is_own and copy.epoch < epoch and copy.number <= quiz.allowed_attempts(value.author):
                 row = AttemptRow(
                     quiz.course,
                     quiz.assignment,

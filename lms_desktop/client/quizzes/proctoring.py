@@ -17,6 +17,8 @@ from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.quizzes.quiz_records import ExamKey
 from lms_desktop.school.quizzes.quizzes import (
     AttemptExtend,
+    AttemptGrant,
+    AttemptReopen,
     AttemptRow,
     AttemptSecret,
     QuizItemWithdraw,
@@ -156,6 +158,28 @@ async def end_sitting(session: Session, quiz: QuizRow, students: Iterable[int]) 
     """Make these students' apps submit now. In an exam they cannot start again without a new sitting."""
     label = _("End “{title}”").format(title=quiz.title)
     return await session.send(SittingEnd(quiz.assignment, tuple(students)), label=label)
+
+
+async def reopen_attempts(
+    session: Session, quiz: QuizRow, students: Iterable[int], minutes: int = 0
+) -> WriteResult:
+    """Let these students continue their submitted attempts for `minutes`, or without a limit if it is 0.
+
+    Raises:
+        CommandRejectedError: None of them has submitted their latest attempt.
+    """
+    label = _("Reopen “{title}”").format(title=quiz.title)
+    return await session.send(AttemptReopen(quiz.assignment, tuple(students), minutes), label=label)
+
+
+async def grant_attempt(
+    session: Session, quiz: QuizRow, student: int, *, granted: bool = True
+) -> WriteResult:
+    """Make sure that a student can make one more attempt, or withdraw that. Repeating it adds nothing."""
+    rows = await session.query(list_attempts, quiz.assignment, student)
+    number = max((row.number for row in rows if row.submission), default=0) + 1 if granted else 0
+    label = _("Resubmission of “{title}”").format(title=quiz.title)
+    return await session.send(AttemptGrant(quiz.assignment, student, number), label=label)
 
 
 async def add_time(session: Session, quiz: QuizRow, students: Iterable[int], minutes: int) -> WriteResult:

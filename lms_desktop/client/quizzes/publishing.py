@@ -7,7 +7,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from lms_desktop.assessment.prompts import ItemPrompt
-from lms_desktop.assessment.quiz import MAX_QUIZ_BYTES, QuizContent, QuizKey
+from lms_desktop.assessment.quiz import MAX_QUIZ_BYTES, QuizContent, QuizKey, QuizSettings
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles, get_manifest, hash_mismatch_error, upload_files
 from lms_desktop.client.records import load_record, prepare_save, read_blob, save_record, upload_blob
@@ -16,7 +16,7 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, GradingType, QuizDefinition
 from lms_desktop.school.quizzes.quiz_records import ExamKey, QuizAnswerKey
-from lms_desktop.school.quizzes.quizzes import QuizRow, get_quiz
+from lms_desktop.school.quizzes.quizzes import QuizRow, QuizSettingsEdit, get_quiz
 from lms_desktop.school.records import RecordAddress, RecordContent
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.item_encryption import generate_item_key, pad, unpad
@@ -115,8 +115,9 @@ async def load_student_paper(session: Session, quiz: QuizRow) -> QuizPaper:
     def read() -> QuizPaper:
         plaintext = unpad(decrypt(content_key, b"".join(chunks), _CONTENT_TAG))
         if quiz.settings.practice:
-            return _paper_with_answers(plaintext, content_key)
-        return QuizPaper(decode(QuizContent, plaintext, limit=MAX_QUIZ_BYTES), content_key, None)
+            return _paper_with_answers(plaintext, content_key, quiz.settings)
+        content = decode(QuizContent, plaintext, limit=MAX_QUIZ_BYTES)
+        return QuizPaper(replace(content, settings=quiz.settings), content_key, None)
 
     try:
         return await asyncio.to_thread(read)
@@ -137,7 +138,7 @@ async def load_staff_paper(session: Session, quiz: QuizRow) -> QuizPaper:
             _("The answer key is not available."), hint=_("Try again when syncing has finished.")
         )
     encoded = await read_blob(session, record.content.blob)
-    return await asyncio.to_thread(_paper_with_answers, encoded, record.content.content_key)
+    return await asyncio.to_thread(_paper_with_answers, encoded, record.content.content_key, quiz.settings)
 
 
 async def replace_answer_key(session: Session, quiz: QuizRow, paper: QuizPaper, key: QuizKey) -> WriteResult:
@@ -145,6 +146,12 @@ async def replace_answer_key(session: Session, quiz: QuizRow, paper: QuizPaper, 
     blob = await upload_blob(session, data=await asyncio.to_thread(encode, key))
     record = QuizAnswerKey(blob, paper.content_key)
     return await save_record(session, record, course=quiz.course, assignment=quiz.assignment)
+
+
+async def edit_quiz_settings(session: Session, quiz: QuizRow, settings: QuizSettings) -> WriteResult:
+    """Change a published quiz's settings. Raises `CommandRejectedError` for any of `FIXED_SETTINGS`."""
+    label = _("Settings of “{title}”").format(title=quiz.title)
+    return await session.send(QuizSettingsEdit(quiz.assignment, settings), label=label)
 
 
 async def _released_key(session: Session, quiz: QuizRow) -> bytes:
@@ -156,6 +163,6 @@ async def _released_key(session: Session, quiz: QuizRow) -> bytes:
     return record.content.key
 
 
-def _paper_with_answers(encoded: bytes, content_key: bytes) -> QuizPaper:
-    key = decode(QuizKey, encoded, limit=MAX_QUIZ_BYTES)
+def _paper_with_answers(encoded: bytes, content_key: bytes, settings: QuizSettings) -> QuizPaper:
+    key = replace(decode(QuizKey, encoded, limit=MAX_QUIZ_BYTES), settings=settings)
     return QuizPaper(key.content(), content_key, key)

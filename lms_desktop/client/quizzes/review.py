@@ -43,12 +43,14 @@ class ReviewedAttempt:
     submission: SubmissionRow | None
 
 
-def encode_review(key: QuizKey, attempt: int, number: int, responses: Sequence[ScoredResponse]) -> bytes:
+def encode_review(
+    key: QuizKey, attempt: int, number: int, responses: Sequence[ScoredResponse], *, show_answers: bool = True
+) -> bytes:
     """Return the plaintext of a `QuizReview`, padded so that its size hides which feedback applies."""
     results, size = [], _HEADER_BYTES
     for scored in responses:
         result, prompt = scored.result, scored.prompt
-        results.append((scored.response, result if key.settings.show_answers else result.without_answers()))
+        results.append((scored.response, result if show_answers else result.without_answers()))
         item = replace(key.items[prompt.item], text="", name="", category="")
         size += len(encode((item, scored.response, result.comment))) + _SCORE_BYTES
         size -= sum(len(image.data) for image in prompt.images)
@@ -87,7 +89,10 @@ async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
         content = await asyncio.to_thread(lambda: decode(_ReviewContent, data, limit=MAX_QUIZ_BYTES))
     except InvalidDataError as error:
         raise hash_mismatch_error() from error
-    results = {response.item: (response, result) for response, result in content.results}
+    results = {
+        response.item: (response, result if quiz.shows_answers(student) else result.without_answers())
+        for response, result in content.results
+    }
     prompts = [prompt for prompt in paper.draw(student, content.number) if prompt.item in results]
     submissions = await session.query(list_assignment_submissions, quiz.assignment)
     return ReviewedAttempt(

@@ -4,9 +4,11 @@ A quiz is an assignment with a `QuizDefinition`, and an attempt ends with an ord
 is encrypted, so no rule enforces a time limit: the staff's apps compare the recorded times with it.
 """
 
+from collections.abc import Sequence
 from typing import Annotated, Final
 
 from msgspec import Meta
+from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import MAX_ATTEMPTS, MAX_BANK_ITEMS, MAX_MINUTES, QuizSettings
 from lms_desktop.i18n import N_
@@ -16,7 +18,7 @@ from lms_desktop.school.courses.assignments import (
     require_active_assignment,
     require_assignment_staff,
 )
-from lms_desktop.school.courses.courses import is_enrolled
+from lms_desktop.school.courses.courses import is_enrolled, require_ever_enrolled
 from lms_desktop.school.courses.overrides import ExtensionPermit, verify_extension_permit
 from lms_desktop.school.encrypted_items import (
     ITEM_COLUMNS,
@@ -31,7 +33,7 @@ from lms_desktop.school.encrypted_items import (
 )
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint
+from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint, QuizAnswerKey
 from lms_desktop.school.records import RecordAddress, unlink_blobs
 from lms_desktop.school.rules import (
     CommandContext,
@@ -45,9 +47,11 @@ from lms_desktop.school.rules import (
     select_int,
 )
 from lms_desktop.school.schema import Command, Database, Hash, Number, Trait, length_range
-from lms_desktop.wire import decode
+from lms_desktop.wire import decode, encode
 
 LOST_START_WINDOW_MS: Final = 14 * deadlines.DAY
+FIXED_SETTINGS: Final = ("practice", "exam_mode", "shuffle_options")
+"""They determine what was distributed when the quiz was published."""
 
 _Students = Annotated[tuple[Number, ...], length_range(1, limits.MAX_STUDENTS_PER_COMMAND)]
 
@@ -76,6 +80,43 @@ class AttemptExtend(Command):
     students: _Students
     minutes: Annotated[int, Meta(ge=1, le=MAX_MINUTES)]
     is_refund: bool = False
+
+
+class AttemptGrant(Command):
+    """Let a student start attempt ``number`` whatever the quiz's limit (course staff).
+
+    It also admits them to an exam. The number 0 withdraws the attempt.
+    """
+
+    TRAITS = Trait.RESTORABLE
+
+    assignment: Number
+    student: Number
+    number: Annotated[int, Meta(ge=0, le=MAX_ATTEMPTS)]
+
+
+class AttemptReopen(Command):
+    """Let these students continue their submitted attempts once, even in a closed quiz (their staff).
+
+    Each starts a new attempt with the same number, so the same questions, and a limit of ``minutes``.
+    Once submitted, it counts in place of the earlier one. `SittingEnd` cancels a reopening.
+    """
+
+    assignment: Number
+    students: _Students
+    minutes: Annotated[int, Meta(ge=0, le=MAX_MINUTES)]
+
+
+class QuizSettingsEdit(Command):
+    """Change a published quiz's settings, except `FIXED_SETTINGS` (course staff).
+
+    Attempts in progress get a longer time limit, but never a shorter one.
+    """
+
+    TRAITS = Trait.RESTORABLE
+
+    assignment: Number
+    settings: QuizSettings
 
 
 class QuizItemWithdraw(Command):
@@ -118,6 +159,18 @@ CREATE TABLE IF NOT EXISTS school_withdrawn_items (
     item INTEGER NOT NULL,
     PRIMARY KEY (assignment, item)
 ) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_attempt_grants (
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    number INTEGER NOT NULL,
+    PRIMARY KEY (assignment, student)
+) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_quiz_changes (
+    assignment INTEGER NOT NULL,
+    position INTEGER NOT NULL,
+    kind TEXT NOT NULL,
+    PRIMARY KEY (assignment, position)
+) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS school_attempts (
     attempt INTEGER PRIMARY KEY,
     assignment INTEGER NOT NULL,
@@ -127,12 +180,18 @@ CREATE TABLE IF NOT EXISTS school_attempts (
     added_minutes INTEGER NOT NULL DEFAULT 0,
     refunded_minutes INTEGER NOT NULL DEFAULT 0,
     ended INTEGER,
-    submission INTEGER
+    submission INTEGER,
+    quiz BLOB NOT NULL,
+    reopenings INTEGER NOT NULL,
+    reopened_minutes INTEGER
 );
 CREATE INDEX IF NOT EXISTS school_attempts_assignment ON school_attempts (assignment, student);
 CREATE INDEX IF NOT EXISTS school_attempts_student ON school_attempts (student, submission);
 """)
 _RUNNING: Final = "assignment = ? AND student = ? AND submission IS NULL AND ended IS NULL"
+_CLEAR_REOPENING: Final = (
+    "UPDATE school_attempts SET reopened_minutes = NULL WHERE assignment = ? AND student = ?"
+)
 
 
 def is_quiz(db: Database, assignment: int) -> bool:
@@ -147,7 +206,7 @@ def _require_quiz(db: Database, assignment: int) -> QuizSettings:
 
 
 def _require_proctor(
-    db: Database, command: SittingStart | SittingEnd | AttemptExtend, ctx: CommandContext
+    db: Database, command: SittingStart | SittingEnd | AttemptExtend | AttemptReopen, ctx: CommandContext
 ) -> tuple[AssignmentInfo, list[tuple[int, int]]]:
     """Check that the author teaches every student. Return the quiz and its (quiz, student) pairs."""
     for student in command.students:
@@ -178,6 +237,7 @@ def _apply_sitting_start(db: Database, command: SittingStart, ctx: CommandContex
 def _apply_sitting_end(db: Database, command: SittingEnd, ctx: CommandContext) -> RuleResult:
     quiz, pairs = _require_proctor(db, command, ctx)
     db.executemany("DELETE FROM school_sittings WHERE assignment = ? AND student = ?", pairs)
+    db.executemany(_CLEAR_REOPENING, pairs)
     db.executemany(
         f"UPDATE school_attempts SET ended = ? WHERE {_RUNNING}", [(ctx.timestamp, *pair) for pair in pairs]
     )
@@ -220,8 +280,66 @@ def _apply_item_withdraw(db: Database, command: QuizItemWithdraw, ctx: CommandCo
         else "DELETE FROM school_withdrawn_items WHERE assignment = ? AND item = ?",
         (quiz.number, command.item),
     )
+    kind = "withdrawn" if command.withdrawn else "reinstated"
+    insert(db, "school_quiz_changes", assignment=quiz.number, position=ctx.index, kind=kind)
     effects = (quiz.number, command.item, command.withdrawn)
     return quiz.rule_result(effects, Changes.QUIZZES, count=int(command.withdrawn))
+
+
+@rule(
+    AttemptGrant,
+    455,
+    N_("{who} tried to change a student's attempts."),
+    N_("{who} withdrew the extra attempt of {person} at “{subject}” in “{course}”."),
+    N_("{who} gave {person} another attempt at “{subject}” in “{course}”."),
+)
+def _apply_attempt_grant(db: Database, command: AttemptGrant, ctx: CommandContext) -> RuleResult:
+    quiz = require_assignment_staff(db, command.assignment, ctx)
+    require_ever_enrolled(db, quiz.course, command.student)
+    settings, grant = _require_quiz(db, quiz.number), (quiz.number, command.student, command.number)
+    db.execute("INSERT OR REPLACE INTO school_attempt_grants VALUES (?, ?, ?)", grant)
+    if settings.exam_mode and command.number:
+        db.execute("INSERT OR IGNORE INTO school_sittings VALUES (?, ?)", grant[:2])
+    return quiz.rule_result(grant, Changes.QUIZZES, count=int(command.number > 0), person=command.student)
+
+
+@rule(
+    AttemptReopen,
+    456,
+    N_("{who} tried to reopen a quiz."),
+    N_("{who} reopened the quiz “{subject}” in “{course}” for {students}."),
+)
+def _apply_attempt_reopen(db: Database, command: AttemptReopen, ctx: CommandContext) -> RuleResult:
+    quiz, pairs = _require_proctor(db, command, ctx)
+    latest = [row for pair in pairs for row in list_attempts(db, *pair)[-1:] if row.submission]
+    require(latest, Outcome.UNKNOWN_SUBMISSION)
+    db.executemany(
+        "UPDATE school_attempts SET reopened_minutes = ? WHERE attempt = ?",
+        [(command.minutes, row.attempt) for row in latest],
+    )
+    return quiz.rule_result(
+        (quiz.number, command.students, command.minutes), Changes.QUIZZES, count=len(latest)
+    )
+
+
+@rule(
+    QuizSettingsEdit,
+    457,
+    N_("{who} tried to change the settings of a quiz."),
+    N_("{who} changed the settings of the quiz “{subject}” in “{course}”."),
+)
+def _apply_settings_edit(db: Database, command: QuizSettingsEdit, ctx: CommandContext) -> RuleResult:
+    quiz = require_assignment_staff(db, command.assignment, ctx)
+    old, new, encoded = _require_quiz(db, quiz.number), command.settings, encode(command.settings)
+    require(all(getattr(old, name) == getattr(new, name) for name in FIXED_SETTINGS), Outcome.INVALID)
+    db.execute("UPDATE school_assignments SET quiz = ? WHERE assignment = ?", (encoded, quiz.number))
+    for row in list_attempts(db, quiz.number):
+        is_longer = not new.minutes or 0 < row.quiz.minutes < new.minutes
+        if is_longer and not (row.submission or row.ended or row.reopenings):
+            db.execute("UPDATE school_attempts SET quiz = ? WHERE attempt = ?", (encoded, row.attempt))
+    if old.counted_attempt != new.counted_attempt:
+        insert(db, "school_quiz_changes", assignment=quiz.number, position=ctx.index, kind="counted")
+    return quiz.rule_result((quiz.number, encoded), Changes.QUIZZES | Changes.ASSIGNMENTS)
 
 
 @rule(
@@ -238,19 +356,20 @@ def _apply_attempt_start(db: Database, command: AttemptStart, ctx: CommandContex
     settings = _require_quiz(db, quiz.number)
     extension = verify_extension_permit(db, quiz.number, student, command.permit)
     deadline = deadlines.effective_deadline(quiz.due, extension)
-    require(
-        deadlines.accepts_submissions(deadline, closed=quiz.closed, now=ctx.timestamp),
-        Outcome.ASSIGNMENT_CLOSED,
-    )
-    if settings.exam_mode:
-        sql = "SELECT 1 FROM school_sittings WHERE assignment = ? AND student = ?"
-        require_row(db, Outcome.NOT_IN_SITTING, sql, (quiz.number, student))
     earlier = list_attempts(db, quiz.number, student)
+    if not is_reopened(earlier):
+        require(
+            deadlines.accepts_submissions(deadline, closed=quiz.closed, now=ctx.timestamp),
+            Outcome.ASSIGNMENT_CLOSED,
+        )
+        if settings.exam_mode:
+            sql = "SELECT 1 FROM school_sittings WHERE assignment = ? AND student = ?"
+            require_row(db, Outcome.NOT_IN_SITTING, sql, (quiz.number, student))
     require(
-        command.number == len(earlier) + 1 and all(row.submission for row in earlier),
+        command.number == next_attempt_number(earlier) and all(row.submission for row in earlier),
         Outcome.ATTEMPT_IN_PROGRESS,
     )
-    require(command.number <= settings.attempts, Outcome.NO_ATTEMPTS_LEFT)
+    _require_attempt_left(db, quiz.number, student)
     require(command.secret.student is not None, Outcome.WRONG_KEY)
     validate_encrypted_item(db, quiz.course, student, command.secret)
     attempt = require_unused_id(db, "school_attempts", "attempt", ctx)
@@ -269,8 +388,19 @@ def _apply_attempt_start(db: Database, command: AttemptStart, ctx: CommandContex
     return quiz.rule_result((attempt, command.number), Changes.QUIZZES, count=command.number, student=student)
 
 
+def _require_attempt_left(db: Database, assignment: int, student: int) -> None:
+    earlier = list_attempts(db, assignment, student)
+    sql = "SELECT total(number) FROM school_attempt_grants WHERE assignment = ? AND student = ?"
+    allowed = max(_require_quiz(db, assignment).attempts, select_int(db, sql, (assignment, student)))
+    require(is_reopened(earlier) or next_attempt_number(earlier) <= allowed, Outcome.NO_ATTEMPTS_LEFT)
+
+
 def _insert_attempt(db: Database, attempt: int, assignment: int, student: int, ctx: CommandContext) -> None:
-    number = len(list_attempts(db, assignment, student)) + 1
+    settings, earlier = _require_quiz(db, assignment), list_attempts(db, assignment, student)
+    number = next_attempt_number(earlier)
+    if is_reopened(earlier):
+        settings = replace(settings, minutes=earlier[-1].reopened_minutes)
+        db.execute(_CLEAR_REOPENING, (assignment, student))
     insert(
         db,
         "school_attempts",
@@ -279,6 +409,8 @@ def _insert_attempt(db: Database, attempt: int, assignment: int, student: int, c
         student=student,
         number=number,
         started=ctx.timestamp,
+        quiz=encode(settings),
+        reopenings=sum(row.number == number for row in earlier),
     )
 
 
@@ -290,8 +422,8 @@ def require_attempt(
     An unknown attempt is accepted only if a disaster recovery may have lost its start. That bypasses the
     sitting and the time limit, so students can submit one only to an open quiz, soon after the recovery.
     """
-    settings, attempts = _require_quiz(db, assignment), list_attempts(db, assignment, student)
-    for row in attempts:
+    _require_quiz(db, assignment)
+    for row in list_attempts(db, assignment, student):
         if row.attempt == attempt:
             return row.submission
     is_collected = ctx.author != student
@@ -301,7 +433,7 @@ def require_attempt(
     since = 0 if is_collected else ctx.timestamp - LOST_START_WINDOW_MS
     require(select_int(db, sql, (since, attempt)), Outcome.NO_OPEN_ATTEMPT)
     require(is_collected or not require_active_assignment(db, assignment).closed, Outcome.ASSIGNMENT_CLOSED)
-    require(len(attempts) < settings.attempts, Outcome.NO_ATTEMPTS_LEFT)
+    _require_attempt_left(db, assignment, student)
     return None
 
 
@@ -332,9 +464,12 @@ class AttemptRow(Row):
     """One attempt at a quiz. Times are cluster time in Unix ms.
 
     Attributes:
+        quiz: The settings, with the time limit that applies to this attempt.
         refunded_minutes: Given back for interruptions.
         ended: When staff ended it, or None.
         submission: The submission that counts for it, or None while it is open.
+        reopenings: How many earlier attempts have the same `number`. See `AttemptReopen`.
+        reopened_minutes: Set while the student may continue it although it is submitted.
     """
 
     course: int
@@ -348,6 +483,8 @@ class AttemptRow(Row):
     refunded_minutes: int
     ended: int | None
     submission: int | None
+    reopenings: int = 0
+    reopened_minutes: int | None = None
 
     def deadline(self, extra_percent: int) -> int | None:
         """Return when the attempt is over, given the student's extra time, or None if it has no limit."""
@@ -357,13 +494,23 @@ class AttemptRow(Row):
         return min(self.started + minutes * deadlines.MINUTE, self.ended or limits.MAX_TIMESTAMP)
 
 
+def is_reopened(attempts: Sequence[AttemptRow]) -> bool:
+    """Return whether a student's next start continues the last of their attempts."""
+    return bool(attempts) and attempts[-1].reopened_minutes is not None
+
+
+def next_attempt_number(attempts: Sequence[AttemptRow]) -> int:
+    """Return the number for a student's next `AttemptStart`."""
+    return attempts[-1].number + (not is_reopened(attempts)) if attempts else 1
+
+
 def allowed_minutes(settings: QuizSettings, extra_percent: int) -> int:
     """Return a student's time limit, rounded up, or 0 for none."""
     return -(-settings.minutes * (100 + extra_percent) // 100)
 
 
 _ATTEMPTS: Final = """
-SELECT t.*, a.course, a.quiz FROM school_attempts t JOIN school_assignments a ON a.assignment = t.assignment
+SELECT t.*, a.course FROM school_attempts t JOIN school_assignments a ON a.assignment = t.assignment
 """
 
 
@@ -374,7 +521,7 @@ def _of_student(student: int) -> str:
 @query
 def list_attempts(db: Database, assignment: int, student: int = 0) -> list[AttemptRow]:
     """Return the attempts at a quiz by one student, or by all if `student` is 0, in order per student."""
-    sql = f"{_ATTEMPTS} WHERE t.assignment = ? {_of_student(student)} ORDER BY t.student, t.number"
+    sql = f"{_ATTEMPTS} WHERE t.assignment = ? {_of_student(student)} ORDER BY student, number, reopenings"
     return fetch_rows(AttemptRow, db.execute(sql, (assignment,)))
 
 
@@ -410,6 +557,8 @@ class QuizRow(Row):
     Attributes:
         sitting: The students who may start it now, if it is an exam.
         withdrawn: The indexes of withdrawn questions.
+        grants: The (student, number) of each `AttemptGrant`.
+        retaking: The students who have yet to submit a granted or reopened attempt.
     """
 
     course: int
@@ -421,6 +570,25 @@ class QuizRow(Row):
     key: bytes | None
     sitting: tuple[int, ...]
     withdrawn: tuple[int, ...]
+    grants: tuple[tuple[int, int], ...] = ()
+    retaking: tuple[int, ...] = ()
+
+    def allowed_attempts(self, student: int) -> int:
+        """Return how many attempts a student may make in all."""
+        return max(self.settings.attempts, dict(self.grants).get(student, 0))
+
+    def shows_answers(self, student: int) -> bool:
+        """Return whether a student's results may include the answer key."""
+        return self.settings.show_answers and student not in self.retaking
+
+
+_RETAKING: Final = """
+SELECT student FROM school_attempts WHERE assignment = :quiz
+    AND (reopened_minutes IS NOT NULL OR (reopenings AND submission IS NULL))
+UNION SELECT student FROM school_attempt_grants g WHERE assignment = :quiz AND number > (
+    SELECT coalesce(max(number), 0) FROM school_attempts t
+    WHERE t.assignment = :quiz AND t.student = g.student AND t.submission IS NOT NULL)
+"""
 
 
 @query
@@ -435,6 +603,9 @@ def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
         return tuple(row[0] for row in db.execute(f"SELECT {selection} WHERE assignment = ?", (assignment,)))
 
     sitting, withdrawn = numbers("student FROM school_sittings"), numbers("item FROM school_withdrawn_items")
+    grants = db.execute(
+        "SELECT student, number FROM school_attempt_grants WHERE assignment = ?", (assignment,)
+    )
     return [
         QuizRow(
             course,
@@ -446,6 +617,26 @@ def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
             key,
             sitting,
             withdrawn,
+            tuple(map(tuple, grants)),
+            tuple(student for (student,) in db.execute(_RETAKING, {"quiz": assignment})),
         )
         for course, title, max_bytes, settings, manifest, key in db.execute(sql, (assignment,))
     ]
+
+
+class QuizChangeRow(Row):
+    """Something that can change scores, at a log index: "key", "withdrawn", "reinstated" or "counted"."""
+
+    position: int
+    kind: str
+
+
+@query
+def list_quiz_changes(db: Database, assignment: int) -> list[QuizChangeRow]:
+    """Return a quiz's changes in log order, starting with its first answer key."""
+    sql = """
+        SELECT position, kind FROM school_quiz_changes WHERE assignment = :quiz
+        UNION ALL SELECT i.position, 'key' FROM school_assignments a
+        CROSS JOIN school_items i ON i.student = 0 AND i.course = a.course AND i.assignment = a.stable_id
+        WHERE a.assignment = :quiz AND i.type = :type ORDER BY 1"""
+    return fetch_rows(QuizChangeRow, db.execute(sql, {"quiz": assignment, "type": QuizAnswerKey.TYPE}))

@@ -1,13 +1,13 @@
 """Returning a submission for the student to revise."""
 
-from lms_desktop.client.courses.extensions import set_resubmission
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.points import format_grade
-from lms_desktop.client.grading.resubmission import return_for_resubmission
+from lms_desktop.client.grading.resubmission import return_for_resubmission, withdraw_resubmission
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
+from lms_desktop.school.quizzes.quizzes import get_quiz
 from lms_desktop.views.grade_changes.preview import ChangesTable
 from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -25,10 +25,7 @@ def toggle_resubmission(page: Page, form: GradingForm) -> None:
     if row is None or form.error_banner.text():
         return
     if row.needs_resubmission:
-        withdraw = set_resubmission(
-            page.session, assignment=row.assignment, student=row.student, submission=None
-        )
-        page.tasks.start(withdraw, busy=form.resubmit_button)
+        page.tasks.start(withdraw_resubmission(page.session, row=row), busy=form.resubmit_button)
     elif grade.is_blank:
         page.messages.info(_("First write feedback that says what to change"))
         form.feedback.setFocus()
@@ -59,6 +56,9 @@ class ResubmissionDialog(Dialog):
                 role="inset",
             ),
         )
+        self._retake = Banner()
+        self.add(self._retake)
+        self.tasks.start(self._explain_retake(), on_error=self.show_error)
         if row.due != NO_DUE_DATE:
             zone, due = page.context.zone, None if has_passed(row.due, now_ms()) else row.due
             self._due = DueDateEdit("resubmission.due", _("Resubmit by"), zone, due)
@@ -74,6 +74,16 @@ class ResubmissionDialog(Dialog):
         self.tasks.start(effects.preview_grade(page.context, row, grade, extension), on_error=self.show_error)
         self.on_submit = self._return
         FormAutosave(self, page.context, str(row.submission))
+
+    async def _explain_retake(self) -> None:
+        for quiz in await self._session.query(get_quiz, self._row.assignment):
+            text = _(
+                "The student can start one more attempt now. "
+                "The correct answers are hidden until it is submitted."
+            )
+            if self._row.released and quiz.settings.show_answers:
+                text += " " + _("Results that you released earlier may have shown the correct answers.")
+            self._retake.set_message(text)
 
     async def _return(self) -> None:
         due_ms = NO_DUE_DATE if self._due is None else self._due.validated_timestamp()

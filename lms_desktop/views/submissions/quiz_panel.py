@@ -2,8 +2,10 @@
 
 from functools import partial
 
+from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.submitting import list_queued_attempts
 from lms_desktop.client.quizzes.timing import load_extra_time
@@ -11,7 +13,7 @@ from lms_desktop.client.records import load_records
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.quizzes.quiz_records import QuizReview
-from lms_desktop.school.quizzes.quizzes import QuizRow, allowed_minutes, list_attempts
+from lms_desktop.school.quizzes.quizzes import allowed_minutes, is_reopened, list_attempts
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.submissions.receipt import ReceiptBox
@@ -66,11 +68,15 @@ class QuizPanel(Card):
         )
         open_attempts = {row.attempt for row in rows if row.submission is None}
         settings, obstacle = quiz.settings, ""
+        used, reopened = rows[-1].number if rows else 0, is_reopened(rows)
+        allowed = max(used, quiz.allowed_attempts(student))
         if open_attempts & await list_queued_attempts(session):
             obstacle = _("Your answers will be sent when enough computers are online. Leave this one on.")
         elif open_attempts:
-            pass
-        elif len(rows) >= settings.attempts:
+            settings = rows[-1].quiz
+        elif reopened:
+            settings = replace(settings, minutes=rows[-1].reopened_minutes)
+        elif used == allowed:
             obstacle = _("You have no attempts left.")
         elif not details.deadline.accepts_submissions:
             obstacle = _("This quiz is closed.")
@@ -82,18 +88,20 @@ class QuizPanel(Card):
         self._heading.setText(
             _("Exam") if settings.exam_mode else _("Practice quiz") if settings.practice else _("Quiz")
         )
-        self._notice.set_message(obstacle)
-        relabel(self._start, _("&Continue attempt") if open_attempts else _("&Start attempt"))
+        self._notice.set_message(
+            _("Your instructor reopened your attempt. Your answers are kept.") if reopened else obstacle
+        )
+        relabel(self._start, _("&Continue attempt") if open_attempts or reopened else _("&Start attempt"))
         self._start.setVisible(not obstacle)
         self._review.setVisible(bool(reviews) or (settings.practice and len(rows) > len(open_attempts)))
         clear_layout(self._facts)
-        for icon_name, text in _conditions(quiz, len(rows), extra):
+        for icon_name, text in _conditions(settings, used, allowed, extra):
             self._facts.addLayout(hbox(IconLabel(icon_name, "muted", 18), label(text, wrap=True), stretch=1))
         clear_layout(self._attempts)
         versions = {version.submission: version for version in details.versions}
-        for row in rows:
-            if row.submission in versions:
-                self._attempts.addWidget(self._attempt_row(row.number, versions[row.submission]))
+        submitted = {row.number: versions[row.submission] for row in rows if row.submission in versions}
+        for number, version in submitted.items():
+            self._attempts.addWidget(self._attempt_row(number, version))
         self._receipt.show_version(details.current_version)
         self.show()
 
@@ -108,16 +116,16 @@ class QuizPanel(Card):
         )
 
 
-def _conditions(quiz: QuizRow, used: int, extra_percent: int) -> list[tuple[str, str]]:
+def _conditions(settings: QuizSettings, used: int, allowed: int, extra_percent: int) -> list[tuple[str, str]]:
     """Return (icon name, text) of each thing that a student should know before starting."""
-    settings, limit = quiz.settings, _("No time limit")
+    limit = _("No time limit")
     if minutes := allowed_minutes(settings, extra_percent):
         limit = ngettext("Time limit: {n} minute", "Time limit: {n} minutes", minutes).format(n=minutes)
         if extra_percent:
             limit = _("{limit}, including your extra time").format(limit=limit)
     conditions = [
         ("clock", limit),
-        ("history", _("Attempts used: {used} of {allowed}").format(used=used, allowed=settings.attempts)),
+        ("history", _("Attempts used: {used} of {allowed}").format(used=used, allowed=allowed)),
         ("shield", _("Answers are saved as you work. If this computer fails, continue on another.")),
     ]
     if settings.exam_mode:

@@ -12,10 +12,14 @@ from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.quizzes.quizzes import (
     LOST_START_WINDOW_MS,
+    AttemptGrant,
+    AttemptReopen,
     AttemptStart,
+    QuizSettingsEdit,
     SittingEnd,
     SittingStart,
     current_quiz_manifests,
+    get_quiz,
     list_attempts,
     list_running_exams,
 )
@@ -126,3 +130,35 @@ def test_collecting_after_the_due_date_does_not_make_an_attempt_late(
     (version,) = list_submission_versions(world.db, exam, ann)
     (status,) = [row for row in list_assignment_statuses(world.db, exam, staff) if row.student == ann]
     assert version.is_late == bool(version.late_text) == status.is_late == (not is_collected)
+
+
+def test_a_reopening_works_once_uses_no_attempt_and_ends_with_the_sitting(
+    classroom: Classroom, exam: int
+) -> None:
+    world, ann, staff = classroom.world, classroom.ann, classroom.instructor
+    reopen = AttemptReopen(exam, (ann,), 5)
+    assert world.reject(staff, reopen) is Outcome.UNKNOWN_SUBMISSION
+    world.accept(ann, finish(classroom, exam, world.accept(ann, start(exam))))
+    world.accept(staff, reopen)
+    assert get_quiz(world.db, exam)[0].retaking == (ann,)
+    for number in (1, 2):
+        world.accept(ann, finish(classroom, exam, world.accept(ann, start(exam, number))))
+        assert world.reject(ann, start(exam, number)) is Outcome.ATTEMPT_IN_PROGRESS
+    assert [row.quiz.minutes for row in list_attempts(world.db, exam)] == [30, 5, 30]
+    world.accept(staff, reopen)
+    world.accept(staff, SittingEnd(exam, (ann,)))
+    assert world.reject(ann, start(exam, 2)) is Outcome.NOT_IN_SITTING
+    assert get_quiz(world.db, exam)[0].retaking == ()
+    world.accept(staff, AttemptGrant(exam, ann, 3))
+    world.accept(ann, start(exam, 3))
+
+
+def test_new_settings_never_shorten_an_attempt_or_unlock_an_exam(classroom: Classroom, exam: int) -> None:
+    world, ann, staff = classroom.world, classroom.ann, classroom.instructor
+    settings = get_quiz(world.db, exam)[0].settings
+    world.accept(ann, finish(classroom, exam, world.accept(ann, start(exam))))
+    world.accept(ann, start(exam, 2))
+    for minutes, running in ((10, 30), (45, 45), (0, 0), (20, 0)):
+        world.accept(staff, QuizSettingsEdit(exam, replace(settings, minutes=minutes)))
+        assert [row.quiz.minutes for row in list_attempts(world.db, exam)] == [30, running]
+    assert world.reject(staff, QuizSettingsEdit(exam, replace(settings, exam_mode=False))) is Outcome.INVALID

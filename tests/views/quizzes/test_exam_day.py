@@ -73,9 +73,9 @@ def write_exam(omar: Actor, course: int, gift: Path) -> int:
     omar.find("question_picker.questions").selectAll()
     confirm(omar, "question_picker")
     dialog = omar.dialog("quiz_dialog")
-    dialog.minutes.setValue(45)
+    dialog.settings.minutes.setValue(45)
     for flag in ("exam_mode", "shuffle_questions"):
-        dialog.flags[flag].click()
+        dialog.settings.flags[flag].click()
     confirm(omar, "quiz_dialog")
     (row,) = omar.run(omar.window.session.query(list_assignments, course))
     return row.assignment

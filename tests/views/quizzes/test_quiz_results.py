@@ -6,17 +6,21 @@ from pathlib import Path
 from unittest.mock import AsyncMock
 
 import pytest
+from msgspec.structs import replace
 from PySide6.QtCore import Qt
 from shiboken6 import isValid
 
 from lms_desktop.assessment.prompts import Response
-from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
+from lms_desktop.client.gradebook.history import load_change_history
 from lms_desktop.client.grading.grade_history import load_grade_history
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes import collecting
 from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, start_attempt
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import build_key
 from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.quizzes.submitting import upload_response_file
 from lms_desktop.client.session import Session
@@ -29,7 +33,7 @@ from lms_desktop.views.quizzes.monitor.students import MonitorRow
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH
 from tests.support.exams import EXAM, open_exam
-from tests.support.quiz_items import sample_quiz
+from tests.support.quiz_items import ITEMS, sample_quiz
 from tests.views.actor import Actor
 from tests.views.school import open_session
 
@@ -73,6 +77,14 @@ def released_points(omar: Actor, mia: Session, quiz: QuizRow) -> int | None:
     return omar.run(load_grade_history(mia, assignment=quiz.assignment, student=mia.person.number))[
         0
     ].value.points
+
+
+def previewed(omar: Actor) -> list[tuple[str, str]]:
+    return [(line.before, line.after) for line in omar.find("grade_changes.table").rows.rows]
+
+
+def last_reason(omar: Actor, mia: Session, quiz: QuizRow) -> str:
+    return omar.run(load_change_history(mia, course=quiz.course, student=mia.person.number))[0].reason
 
 
 def test_exam_is_started_extended_ended_and_collected(omar: Actor, mia: Session) -> None:
@@ -175,18 +187,59 @@ def test_corrected_key_is_previewed_and_keeps_an_adjustment(omar: Actor, mia: Se
     omar.type("item_dialog.answers.1.text", "Lisboa")
     for choice, points in (("cancel", "0.5"), ("ok", "2.5")):
         omar.press("item_dialog.ok", settle=False)
-        assert [(line.before, line.after) for line in omar.find("key_change.lines").rows.rows] == [(50, 250)]
-        omar.press(f"key_change.{choice}")
+        assert previewed(omar) == [("0.5 / 6", "2.5 / 6")]
+        omar.press(f"grade_changes.{choice}")
         assert mias_row(omar).points == points
     omar.page.questions.table.selectRow(1)
     omar.press("analysis.withdraw")
-    confirm(omar, "withdraw_question")
+    omar.press("withdraw_question.ok", settle=False)
+    assert previewed(omar) == [("0.5 / 6", "4.5 / 6")]
+    confirm(omar, "grade_changes")
     assert released_points(omar, mia, quiz) == 50
     assert omar.run(load_own_review(mia, quiz)).responses[0].points == 0
     omar.press("monitor.release")
     confirm(omar, "release")
     assert released_points(omar, mia, quiz) == 450
     assert [scored.points for scored in omar.run(load_own_review(mia, quiz)).responses] == [200, 200, 0]
+    assert last_reason(omar, mia, quiz).startswith("Answer key corrected · Question withdrawn")
+
+
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_corrected_key_reaches_the_bank_unless_that_was_edited(omar: Actor, is_edited: bool) -> None:
+    staff = omar.window.session
+    bank = ItemBank(staff, omar.run(list_courses(staff))[0].course)
+    (question,), _sent = omar.run(bank.add([ITEMS["algebraic"]]))
+    key = omar.run(build_key(bank, QuizPlan((FixedQuestion(question),))))
+    omar.window.shell.navigate(Route("quiz", omar.run(open_exam(staff, bank.course, key=key)).assignment))
+    if is_edited:
+        omar.run(bank.change({question: replace(ITEMS["algebraic"], text="Another question")}))
+    omar.settle()
+    omar.page.tabs.setCurrentIndex(1)
+    omar.press("analysis.correct")
+    omar.type("item_dialog.answers.1.text", "2(x+3)")
+    confirm(omar, "item_dialog")
+    omar.run(bank.load())
+    assert bank.items[question].body.solution() == ("(x+1)(x+2)" if is_edited else "2(x+3)",)
+
+
+def test_reopened_attempt_continues_with_its_answers(omar: Actor, mia: Session, open_app) -> None:
+    quiz = publish(omar, "algebraic")
+    omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "(x+1)").submit())
+    omar.wait_until(lambda: mias_row(omar).points == "0")
+    omar.press("monitor.reopen")
+    confirm(omar, "reopen")
+    assert mias_row(omar).status[0] == "Reopened"
+    student = open_app("B").sign_in("mia")
+    student.window.shell.navigate(Route("assignment", quiz.assignment))
+    student.wait_for_text("Your instructor reopened your attempt")
+    student.press("quiz.start")
+    assert student.find("item.0.answer").text() == "(x+1)"
+    student.type("item.0.answer", "(2+x)(x+1)")
+    student.run(student.page.view.attempt.submit())
+    omar.wait_until(lambda: mias_row(omar).points == "2")
+    omar.press("monitor.grade")
+    versions = omar.find("grading.attempt")
+    assert (versions.itemText(0), versions.currentText()) == ("Attempt 1, before reopening", "Attempt 1")
 
 
 def test_staff_choose_between_forked_versions_and_marks_follow(omar: Actor, mia: Session) -> None:
@@ -209,7 +262,7 @@ def test_staff_choose_between_forked_versions_and_marks_follow(omar: Actor, mia:
     omar.wait_until(lambda: omar.page.form.points.text() == "3")
 
 
-def test_highest_attempt_gives_the_grade(omar: Actor, mia: Session) -> None:
+def test_highest_attempt_gives_the_grade_until_the_settings_change(omar: Actor, mia: Session) -> None:
     quiz = publish(omar, "short_answer", settings=QuizSettings(attempts=2))
     for city in ("Lisbon", "Porto"):
         item = omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), city).submit())
@@ -218,6 +271,17 @@ def test_highest_attempt_gives_the_grade(omar: Actor, mia: Session) -> None:
     confirm(omar, "release")
     assert (released_points(omar, mia, quiz), omar.run(load_own_review(mia, quiz)).number) == (200, 1)
     assert not mias_row(omar).grading.is_outdated
+    omar.press("monitor.settings")
+    omar.find("quiz_settings.counted").setCurrentIndex(1)
+    omar.find("quiz_settings.show_answers").setChecked(False)
+    omar.press("quiz_settings.ok", settle=False)
+    assert previewed(omar) == [("2 / 2", "0 / 2")]
+    confirm(omar, "grade_changes")
+    omar.press("monitor.release")
+    confirm(omar, "release")
+    assert released_points(omar, mia, quiz) == 0
+    assert not omar.run(load_own_review(mia, quiz)).responses[0].result.review.solution
+    assert last_reason(omar, mia, quiz).startswith("Rule for which attempt counts changed")
 
 
 def test_practice_attempt_is_collected_by_hand_and_never_graded(omar: Actor, mia: Session) -> None:

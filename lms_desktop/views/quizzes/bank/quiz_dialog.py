@@ -6,7 +6,7 @@ from typing import Any
 from msgspec.structs import replace
 from PySide6.QtWidgets import QTabWidget, QWidget
 
-from lms_desktop.assessment.quiz import MAX_ATTEMPTS, MAX_MINUTES, MAX_QUESTIONS, QuizPlan
+from lms_desktop.assessment.quiz import MAX_QUESTIONS, QuizPlan
 from lms_desktop.client.courses.scheme import save_item_rule
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
@@ -17,29 +17,21 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import (
     publish_quiz_draft,
     save_quiz_draft,
 )
-from lms_desktop.i18n import N_, _
+from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.grade_changes.category import CategoryField
 from lms_desktop.views.grade_changes.preview import confirm_publication
 from lms_desktop.views.quizzes.bank.browser import notify_saved
-from lms_desktop.views.quizzes.bank.quiz_entries import QuizEntriesField, spin_box
+from lms_desktop.views.quizzes.bank.quiz_entries import QuizEntriesField
 from lms_desktop.views.quizzes.bank.quiz_preview import QuizPreviewDialog
-from lms_desktop.views.quizzes.items.body_editor import FlagInput, GrowingTextEdit
+from lms_desktop.views.quizzes.bank.settings_fields import SettingsFields
+from lms_desktop.views.quizzes.items.body_editor import GrowingTextEdit
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, hbox, named, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit
 from lms_desktop.views.widgets.due_date_edit import DueDateNotice, OptionalDueDateEdit
-from lms_desktop.views.widgets.fields import DropDown
-
-SETTING_TITLES = {
-    "shuffle_questions": N_("Shuffle questions"),
-    "shuffle_options": N_("Shuffle options"),
-    "show_answers": N_("Show correct answers and feedback with the results"),
-    "exam_mode": N_("Exam mode: full screen, without the tutor or course materials"),
-    "practice": N_("Practice quiz: not graded, with instant feedback"),
-}
 
 
 class QuizDialog(Dialog):
@@ -83,7 +75,11 @@ class QuizDialog(Dialog):
         self.tabs.addTab(self._build_settings(draft), _("Settings"))
         self._practice_warning = Banner()
         if is_published:
-            self.add(Banner(_("Changes here do not affect the published quiz, which is under Assignments.")))
+            self.add(
+                Banner(
+                    _("Changes here do not affect the published quiz. To edit its settings or key, open it.")
+                )
+            )
         due_title = _("Due date ({zone} time)").format(zone=context.zone)
         self.add(
             hbox(
@@ -100,33 +96,15 @@ class QuizDialog(Dialog):
         self.add_status(self._practice_warning)
         self._add_action("preview", _("Student preview"), self._preview)
         self._add_action("save", _("Save draft"), self._save)
-        self.flags["practice"].toggled.connect(self._on_practice)
+        self.settings.flags["practice"].toggled.connect(self._on_practice)
         self._on_practice(draft.plan.settings.practice)
         self.on_submit = self._publish
         FormAutosave(self, context, f"{bank.course}/{slot or draft.title}")
 
     def _build_settings(self, draft: QuizDraft) -> QWidget:
-        settings = draft.plan.settings
         self.text = GrowingTextEdit("quiz_dialog.text", _("Instructions"), lines=2)
         self.text.set_value(draft.text)
-        self.minutes = spin_box(
-            "quiz_dialog.minutes", _("Time limit in minutes (0 for none)"), settings.minutes, 0, MAX_MINUTES
-        )
-        self.attempts = spin_box(
-            "quiz_dialog.attempts", _("Attempts allowed"), settings.attempts, 1, MAX_ATTEMPTS
-        )
-        self.counted = DropDown("quiz_dialog.counted", _("Score to keep"))
-        self.counted.addItem(_("Highest"), "highest")
-        self.counted.addItem(_("Latest"), "latest")
-        self.counted.setCurrentIndex(self.counted.findData(settings.counted_attempt))
-        self.flags = {
-            name: FlagInput(f"quiz_dialog.{name}", _(title)) for name, title in SETTING_TITLES.items()
-        }
-        for name, box in self.flags.items():
-            box.setChecked(getattr(settings, name))
-        numbers = (
-            form_field(field.accessibleName(), field) for field in (self.minutes, self.attempts, self.counted)
-        )
+        self.settings = SettingsFields("quiz_dialog", draft.plan.settings)
         return wrap_layout(
             vbox(
                 hbox(
@@ -135,8 +113,7 @@ class QuizDialog(Dialog):
                     gap=12,
                     stretch=0,
                 ),
-                hbox(*numbers, gap=12),
-                vbox(*self.flags.values(), gap=0),
+                self.settings,
                 None,
                 gap=12,
                 margins=(0, 12, 0, 0),
@@ -154,22 +131,16 @@ class QuizDialog(Dialog):
             "draw. Do not use those questions in a graded quiz."
         )
         self._practice_warning.set_message(warning if is_practice else "", "warning")
-        self.flags["exam_mode"].setEnabled(not is_practice)
+        self.settings.flags["exam_mode"].setEnabled(not is_practice)
         if is_practice:
-            self.flags["exam_mode"].setChecked(False)
+            self.settings.flags["exam_mode"].setChecked(False)
 
     def _plan(self) -> QuizPlan:
         if len(self.questions.entries) > MAX_QUESTIONS:
             raise InvalidInputError(_("Select 1 to {limit} questions.").format(limit=MAX_QUESTIONS))
-        flags = {name: box.isChecked() for name, box in self.flags.items()}
-        settings = replace(
-            self._original.plan.settings,
-            attempts=self.attempts.value(),
-            minutes=self.minutes.value(),
-            counted_attempt=self.counted.currentData(),
-            **flags,
+        return replace(
+            self._original.plan, entries=tuple(self.questions.entries), settings=self.settings.value()
         )
-        return replace(self._original.plan, entries=tuple(self.questions.entries), settings=settings)
 
     def _draft(self) -> QuizDraft:
         if not (title := " ".join(self.title.text().split())):

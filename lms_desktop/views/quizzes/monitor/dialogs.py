@@ -4,25 +4,26 @@ from collections.abc import Awaitable, Sequence
 
 from PySide6.QtWidgets import QSpinBox, QWidget
 
-from lms_desktop.assessment.quiz import MAX_MINUTES, QuizKey
+from lms_desktop.assessment.quiz import MAX_MINUTES
+from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
 from lms_desktop.client.grading.grades import GradingRow
-from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.grading.quiz_scoring import QuizResults
-from lms_desktop.client.grading.rubrics import RescoreLine
-from lms_desktop.client.quizzes.proctoring import add_time
-from lms_desktop.client.quizzes.publishing import replace_answer_key
+from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer
+from lms_desktop.client.quizzes.proctoring import add_time, reopen_attempts
+from lms_desktop.client.quizzes.publishing import edit_quiz_settings
 from lms_desktop.client.quizzes.timing import set_extra_time
 from lms_desktop.client.session import WriteResult
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.quizzes.quiz_records import MAX_EXTRA_PERCENT
-from lms_desktop.school.quizzes.quizzes import QuizRow
+from lms_desktop.school.quizzes.quizzes import FIXED_SETTINGS, QuizRow
+from lms_desktop.views.grade_changes.preview import confirm_changes
+from lms_desktop.views.quizzes.bank.settings_fields import SettingsFields
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import Banner, label, named
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
-from lms_desktop.views.widgets.tables import Column, Table
 
 MAX_NAMES = 40
+REOPENED_MINUTES = 10
 
 
 def report_waiting(page: Page) -> None:
@@ -85,43 +86,56 @@ class ExtraTimeDialog(StudentActionDialog):
         FormAutosave(self, page.context, f"extra-time/{course}/{self.students[0]}")
 
 
-class KeyChangeDialog(Dialog):
-    """Shows whose points a corrected key changes, and stores the key if the instructor agrees."""
+class ReopenDialog(StudentActionDialog):
+    """Lets students continue attempts that are submitted."""
 
-    def __init__(
-        self, parent: QWidget, page: Page, results: QuizResults, key: QuizKey, lines: Sequence[RescoreLine]
-    ) -> None:
-        super().__init__(
-            parent,
-            "key_change",
-            _("Regrade with the corrected key"),
-            _("Regrade"),
-            page.messages,
-            risk="visible",
-            width=640,
+    def __init__(self, page: Page, quiz: QuizRow, students: Sequence[GradingRow]) -> None:
+        text = _(
+            "These students can continue with the same questions and their answers. "
+            "What they submit then counts instead."
         )
-        text = ngettext("The points of {n} student change.", "The points of {n} students change.", len(lines))
-        self.add(Banner(text.format(n=len(lines)) if lines else _("Nobody's points change.")))
-        if lines:
-            table: Table[RescoreLine] = Table(
-                "key_change.lines",
-                _("Changed points"),
-                [
-                    Column(_("Student"), lambda line: line.row.name, strong=True),
-                    Column(_("Before"), lambda line: format_points(line.before), 90, right=True),
-                    Column(_("After"), lambda line: format_points(line.after), 90, right=True),
-                    Column("", lambda line: _("Released") if line.row.released else "", 110, muted=True),
-                ],
-                identity=lambda line: line.row.student,
-                sortable=False,
+        super().__init__(page, "reopen", _("Reopen attempts"), text, students)
+        title = _("Time limit in minutes (0 for none)")
+        minutes = named(QSpinBox(maximum=MAX_MINUTES), "reopen.minutes", title)
+        minutes.setValue(min(quiz.settings.minutes, REOPENED_MINUTES))
+        minutes.selectAll()
+        self.add(form_field(title, minutes, _("The timer starts when the student continues.")))
+        if quiz.settings.show_answers and any(row.released for row in students):
+            self.add(
+                Banner(_("Results that you released earlier may have shown the correct answers."), "warning")
             )
-            table.set_rows(lines)
-            table.fit_to_rows(8)
-            self.add(table)
-        note = _(
-            "Points that you entered by hand are kept. Students see the new grades when you release them."
-        )
-        self.add(label(note, "muted", wrap=True))
         self.on_submit = lambda: send(
-            page, replace_answer_key(page.session, results.quiz, results.paper, key)
+            page, reopen_attempts(page.session, quiz, self.students, minutes.value())
         )
+        FormAutosave(self, page.context, f"reopen/{quiz.assignment}")
+
+
+async def confirm_rescoring(parent: QWidget, page: Page, before: QuizResults, after: QuizResults) -> None:
+    """Show the grade-change preview for a change to a quiz. Declining cancels the calling task."""
+    note = _("Points that you entered by hand are kept. Students see the new grades when you release them.")
+    await confirm_changes(
+        parent, page.context, await preview_rescoring(page.session, before, after), note=note
+    )
+
+
+class QuizSettingsDialog(Dialog):
+    """Edits the settings of a published quiz."""
+
+    def __init__(self, page: Page, scorer: QuizScorer, quiz: QuizRow) -> None:
+        super().__init__(page, "quiz_settings", _("Quiz settings"), _("Save"), page.messages, width=720)
+        fields = SettingsFields("quiz_settings", quiz.settings)
+        for name in FIXED_SETTINGS:
+            fields.flags[name].setEnabled(False)
+        note = _(
+            "Attempts in progress get a longer time limit, but never a shorter one. "
+            "To change a setting that is disabled, publish the quiz again."
+        )
+        self.add(fields, label(note, "muted", wrap=True))
+
+        async def save() -> None:
+            results, settings = await scorer.load(), fields.value()
+            await confirm_rescoring(self, page, results, results.with_settings(settings))
+            await send(page, edit_quiz_settings(page.session, quiz, settings))
+
+        self.on_submit = save
+        FormAutosave(self, page.context, str(quiz.assignment))

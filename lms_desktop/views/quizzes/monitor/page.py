@@ -10,9 +10,11 @@ from PySide6.QtWidgets import QTabWidget
 from lms_desktop.client.grading.grades import preview_release
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults
+from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
+from lms_desktop.views.quizzes.monitor.dialogs import QuizSettingsDialog
 from lms_desktop.views.quizzes.monitor.questions import ItemAnalysisTab
 from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
 from lms_desktop.views.quizzes.monitor.students import StudentMonitor
@@ -46,6 +48,12 @@ class QuizMonitorPage(Page):
             icon_name="grading",
             on_click=lambda: context.navigate(Route("grading", route.key, self._title.text())),
         )
+        self._settings = button(
+            _("Settings ..."),
+            "monitor.settings",
+            icon_name="settings",
+            on_click=lambda: self.tasks.start(self._edit_settings(), busy=self._settings),
+        )
         self._release = button(
             _("&Release ..."),
             "monitor.release",
@@ -65,7 +73,12 @@ class QuizMonitorPage(Page):
         self.tabs.addTab(self.questions, _("Questions"))
         self.tabs.addTab(wrap_layout(vbox(scores, None, margins=(0, 12, 0, 0))), _("Scores"))
         header = hbox(
-            vbox(self._title, self._subtitle, gap=2), self._scoring.progress, grade, self._release, stretch=0
+            vbox(self._title, self._subtitle, gap=2),
+            self._scoring.progress,
+            self._settings,
+            grade,
+            self._release,
+            stretch=0,
         )
         self.set_content(wrap_layout(vbox(header, self.tabs, gap=12, margins=(24, 16, 24, 16), stretch=1)))
         self._timer = QTimer(self, interval=POLL_MS)
@@ -75,6 +88,7 @@ class QuizMonitorPage(Page):
     async def load(self) -> None:
         results = await self._scoring.scorer.load()
         self.course_id = results.quiz.course
+        self._settings.setVisible(results.roster.course.is_staff)
         totals = await asyncio.to_thread(_totals, results)
         self._show_summary(results, totals)
         self.questions.show_results(results, await asyncio.to_thread(results.analyse))
@@ -113,6 +127,9 @@ class QuizMonitorPage(Page):
     def _poll(self) -> None:
         if self.is_loaded and not self.tasks.is_running("poll"):
             self.tasks.start(self.students.poll(), key="poll")
+
+    async def _edit_settings(self) -> None:
+        QuizSettingsDialog(self, self._scoring.scorer, await load_quiz(self.session, self._assignment)).open()
 
     async def _prepare_release(self) -> None:
         await self._scoring.finish()

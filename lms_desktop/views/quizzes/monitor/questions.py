@@ -1,6 +1,5 @@
 """Item analysis, with the actions that it leads to: correcting a key and withdrawing a question."""
 
-import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass
 from string import ascii_uppercase
@@ -10,18 +9,22 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.assessment.item_analysis import ItemStatistics
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import as_bank_item
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.types.blanks import BLANK_MARKER
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.errors import ClientError
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer
+from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.proctoring import withdraw_question
+from lms_desktop.client.quizzes.publishing import replace_answer_key
 from lms_desktop.i18n import _
 from lms_desktop.views.quizzes.items.answer_widget import captioned, option_text
+from lms_desktop.views.quizzes.items.body_editor import FlagInput
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.quizzes.items.item_text import ItemText
-from lms_desktop.views.quizzes.monitor.dialogs import KeyChangeDialog, send
+from lms_desktop.views.quizzes.monitor.dialogs import confirm_rescoring, send
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
 from lms_desktop.views.widgets.common import (
@@ -105,7 +108,11 @@ class ItemAnalysisTab(QWidget):
             identity=lambda row: row.index,
         )
         self.table.row_selected.connect(self._show_question)
-        self._correct = button(_("Correct &key ..."), "analysis.correct", on_click=self._edit_key)
+        self._correct = button(
+            _("Correct &key ..."),
+            "analysis.correct",
+            on_click=lambda: page.tasks.start(self._edit_key(), busy=self._correct),
+        )
         self._withdraw = button(_("&Withdraw ..."), "analysis.withdraw", on_click=self._ask_withdraw)
         self._details = vbox(gap=12)
         details = vbox(
@@ -189,34 +196,47 @@ class ItemAnalysisTab(QWidget):
             )
         dialog = Dialog(page, "withdraw_question", title, title, page.messages, risk="visible")
         dialog.add(label(row.item.title, "strong", wrap=True), label(text, wrap=True))
-        dialog.on_submit = lambda: send(
-            page, withdraw_question(page.session, quiz, row.index, withdrawn=not row.is_withdrawn)
-        )
+
+        async def save() -> None:
+            results, withdrawn = await self._scorer.load(), not row.is_withdrawn
+            await confirm_rescoring(dialog, page, results, results.with_withdrawn(row.index, withdrawn))
+            await send(page, withdraw_question(page.session, quiz, row.index, withdrawn=withdrawn))
+
+        dialog.on_submit = save
         dialog.open()
 
-    def _edit_key(self) -> None:
+    async def _edit_key(self) -> None:
         page, row = self._page, self._shown
         if row is None:
             return
-
-        async def preview(item: QuizItem) -> None:
-            results = await self._scorer.load()
-            key = results.key.corrected(row.index, item)
-            dialog = KeyChangeDialog(
-                editor, page, results, key, await asyncio.to_thread(results.preview_key, key)
-            )
-            answers: asyncio.Queue[int] = asyncio.Queue()
-            dialog.finished.connect(answers.put_nowait)
-            dialog.open()
-            if not await answers.get():
-                raise InvalidInputError(
-                    _("The key has not been changed."), hint=_("Edit it further, or discard it.")
-                )
-
-        editor = ItemDialog(
-            page, page.context, row.item, f"quiz-key/{page.assignment_id}/{row.index}", preview
+        bank = ItemBank(page.session, self._results.quiz.course)
+        try:
+            await bank.load()
+        except ClientError as error:  # The quiz can still be corrected.
+            page.messages.error(error)
+        question = dict(enumerate(self._results.key.sources)).get(row.index, -1)
+        source = bank.items.get(question)
+        is_same = source is not None and as_bank_item(row.item, source) == source
+        also_bank = FlagInput(
+            "item_dialog.bank",
+            _("Also correct the question bank")
+            if is_same
+            else _("Also replace the question in the bank, which differs from this one"),
         )
-        relabel(editor.submit_button, _("Preview regrade"))
+        also_bank.setChecked(is_same)
+
+        async def save(item: QuizItem) -> None:
+            results = await self._scorer.load()
+            corrected = results.with_key(results.key.corrected(row.index, item))
+            await confirm_rescoring(editor, page, results, corrected)
+            await send(page, replace_answer_key(page.session, results.quiz, results.paper, corrected.key))
+            if source is not None and also_bank.isChecked():
+                await bank.change({question: as_bank_item(item, source)})
+
+        editor = ItemDialog(page, page.context, row.item, f"quiz-key/{page.assignment_id}/{row.index}", save)
+        editor.add_status(also_bank)
+        also_bank.setVisible(source is not None)
+        relabel(editor.submit_button, _("Regrade"))
         editor.open()
 
 

@@ -217,11 +217,14 @@ class QuizAnswersPane(QWidget):
         results = await self.scoring.scorer.load()
         counted = results.counted(submission.student) if is_current else None
         wanted = (counted.version.submission if counted else None) or submission
-        for history in results.histories.get(submission.student, ()):
+        histories = results.histories.get(submission.student, [])
+        for history in (part for last in histories for part in (*last.replaced, last)):
             if history.error is not None:
                 self._page.messages.error(history.error)
             for position, version in enumerate(history.versions):
                 text = _("Attempt {number}, other version {other}") if position else _("Attempt {number}")
+                if history not in histories:
+                    text = _("Attempt {number}, before reopening")
                 self._choices.append((history, version))
                 self._versions.addItem(text.format(number=history.row.number, other=position))
                 is_wanted = version.submission and version.submission.submission == wanted.submission

@@ -20,6 +20,7 @@ from lms_desktop.school.machines.machines import list_machine_identities
 from lms_desktop.views.quizzes.monitor.dialogs import (
     AddTimeDialog,
     ExtraTimeDialog,
+    ReopenDialog,
     StudentActionDialog,
     report_waiting,
     send,
@@ -45,6 +46,14 @@ class MonitorRow:
         return self.live is not None and self.live.row.submission is None
 
     @property
+    def is_reopened(self) -> bool:
+        return self.live is not None and self.live.row.reopened_minutes is not None
+
+    @property
+    def is_submitted(self) -> bool:
+        return self.live is not None and not self.is_open
+
+    @property
     def is_running(self) -> bool:
         return (
             self.live is not None
@@ -63,6 +72,8 @@ class MonitorRow:
         live, submission = self.live, self.grading.current_version
         if live is None:
             return _("Not started") if self.is_admitted else _("Not admitted"), ""
+        if self.is_reopened:
+            return _("Reopened"), "accent"
         if not self.is_open:
             return _("Collected") if submission and submission.is_collected else _("Submitted"), "success"
         if live.deadline is not None and live.now >= live.deadline:
@@ -156,6 +167,7 @@ class StudentMonitor(QWidget):
         self._set_extra = button(_("E&xtra time ..."), "monitor.extra_time", on_click=self._ask_extra)
         self._collect = button(_("C&ollect ..."), "monitor.collect", on_click=self._ask_collect)
         self._end = button(_("&End now ..."), "monitor.end", on_click=self._ask_end)
+        self._reopen = button(_("Reo&pen ..."), "monitor.reopen", on_click=self._ask_reopen)
         self._clear = button(
             _("Clear selection"), "monitor.clear", kind="link", on_click=self.table.clearSelection
         )
@@ -166,7 +178,9 @@ class StudentMonitor(QWidget):
         )
         self._offline, self._lost = Banner(), Banner(action=self._refund)
         self._hint = label("", "small", wrap=True)
-        actions = hbox(self._start, self._add, self._set_extra, self._collect, self._end, None, self._clear)
+        actions = hbox(
+            self._start, self._add, self._set_extra, self._collect, self._end, self._reopen, None, self._clear
+        )
         self.setLayout(
             vbox(actions, self._offline, self._lost, self.table, self._hint, margins=(0, 12, 0, 0), stretch=3)
         )
@@ -253,21 +267,23 @@ class StudentMonitor(QWidget):
 
     def _can_start(self, row: MonitorRow) -> bool:
         used = 0 if row.live is None else row.live.row.number - (row.is_open and row.live.is_start_missing)
-        has_attempts = used < self._results.quiz.settings.attempts
+        has_attempts = used < self._results.quiz.allowed_attempts(row.grading.student)
         return has_attempts and not row.is_admitted and row.grading.has_signed_in
 
     def _can_end(self, row: MonitorRow) -> bool:
-        return row.is_running or row.grading.student in self._results.quiz.sitting
+        return row.is_running or row.is_reopened or row.grading.student in self._results.quiz.sitting
 
     def _update_actions(self) -> None:
         settings, is_instructor = self._results.quiz.settings, self._results.roster.course.is_staff
         selected = self.table.selected_rows()
+        is_timed = any(row.remaining_ms is not None for row in self.table.rows.rows)
         for action, is_offered, students in (
             (self._start, settings.exam_mode and is_instructor, self._targets(self._can_start)),
-            (self._add, settings.minutes, self._targets(lambda row: row.is_running)),
+            (self._add, settings.minutes or is_timed, self._targets(lambda row: row.is_running)),
             (self._set_extra, settings.minutes and is_instructor, selected),
             (self._collect, True, self._targets(lambda row: row.is_disconnected)),
             (self._end, True, self._targets(self._can_end)),
+            (self._reopen, not settings.practice, self._targets(lambda row: row.is_submitted)),
             (self._clear, selected, selected),
         ):
             action.setVisible(bool(is_offered))
@@ -300,10 +316,13 @@ class StudentMonitor(QWidget):
 
     def _ask_end(self) -> None:
         page, quiz = self._page, self._results.quiz
-        text = _("Attempts in progress are submitted as they are, and cannot be continued.")
+        text = _("Attempts in progress are submitted as they are.")
         dialog = StudentActionDialog(page, "end_exam", _("End now"), text, self._targets(self._can_end))
         dialog.on_submit = lambda: send(page, proctoring.end_sitting(page.session, quiz, dialog.students))
         dialog.open()
+
+    def _ask_reopen(self) -> None:
+        ReopenDialog(self._page, self._results.quiz, self._targets(lambda row: row.is_submitted)).open()
 
     def _ask_time(self) -> None:
         AddTimeDialog(self._page, self._results.quiz, self._targets(lambda row: row.is_running)).open()

@@ -1,0 +1,131 @@
+"""Returned quizzes, reopened exams and edited settings on a real node."""
+
+import asyncio
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.assessment.attempt_scores import ResponseMark
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.client.courses.extensions import close_assignment
+from lms_desktop.client.errors import CommandRejectedError
+from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.resubmission import return_for_resubmission, withdraw_resubmission
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.people import people
+from lms_desktop.client.quizzes import proctoring
+from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, start_attempt
+from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz
+from lms_desktop.client.records import load_records
+from lms_desktop.client.recovery import changes, restorer
+from lms_desktop.client.session import Session
+from lms_desktop.school.people.people import list_accounts
+from lms_desktop.school.quizzes.quiz_records import QuizReview
+from lms_desktop.school.quizzes.quizzes import QuizRow
+from tests.e2e.lab import DAY_MS, Classroom
+from tests.support.exams import EXAM, open_exam
+from tests.support.orphans import abandoned_history, session_at
+from tests.support.polling import eventually
+from tests.support.quiz_items import sample_quiz
+
+
+async def take(student: Session, quiz: QuizRow, *values: str) -> QuizAttempt:
+    attempt = await start_attempt(student, quiz.assignment)
+    for prompt, value in zip(attempt.prompts, values, strict=False):
+        attempt.answer(Response(prompt.item, (value,)))
+    await student.wait_for_outcome(await attempt.submit(), "")
+    return attempt
+
+
+async def scored_row(room: Classroom, quiz: QuizRow) -> grades.GradingRow:
+    assert await QuizScorer(room.instructor, quiz.assignment).score()
+    rows = (await grades.load_grading_roster(room.instructor, assignment=quiz.assignment)).rows
+    return next(row for row in rows if row.versions)
+
+
+async def return_quiz(room: Classroom, quiz: QuizRow) -> None:
+    row = await scored_row(room, quiz)
+    assert row.latest_grade is not None
+    grade = replace(row.latest_grade, feedback="Try again")
+    await return_for_resubmission(room.instructor, row=row, grade=grade, due_ms=row.due + DAY_MS)
+
+
+def test_returned_quiz_gives_one_attempt_and_hides_the_key_until_then(classroom: Classroom) -> None:
+    staff, student = classroom.instructor, classroom.students[0]
+
+    async def can_read(text: bytes) -> bool:
+        records = await load_records(student, QuizReview, course=classroom.course, history=True)
+        return any(text in record.content.inline for record in records)
+
+    async def run() -> None:
+        quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+        await take(student, quiz, "Porto")
+        for _repeat in range(2):
+            await return_quiz(classroom, quiz)
+        assert [await can_read(text) for text in (b"Porto", b"Lisbon", b"SECRET")] == [True, False, False]
+        assert not (await scored_row(classroom, quiz)).has_unreleased_changes
+        await take(student, quiz, "Lisbon")
+        with pytest.raises(CommandRejectedError, match="no attempts left"):
+            await take(student, quiz)
+        row = await scored_row(classroom, quiz)
+        assert [grade and grade.points for grade in (row.released_grade, row.saved_grade)] == [0, 200]
+        await grades.release_grades(
+            staff, preview=await grades.preview_release(staff, assignment=quiz.assignment)
+        )
+        await eventually(lambda: can_read(b"SECRET"))
+        await return_quiz(classroom, quiz)
+        await withdraw_resubmission(staff, row=row)
+        with pytest.raises(CommandRejectedError, match="no attempts left"):
+            await take(student, quiz)
+
+    asyncio.run(run())
+
+
+def test_reopened_exam_keeps_answers_marks_and_lateness_across_a_key_reset(classroom: Classroom) -> None:
+    async def run() -> None:
+        staff, admin, student = classroom.instructor, classroom.admin, classroom.students[0]
+        key, number = (
+            sample_quiz("short_answer", "essay", "single_choice", settings=EXAM),
+            student.person.number,
+        )
+        quiz = await open_exam(staff, classroom.course, [student], key)
+        first, scorer = await take(student, quiz, "Lisbon", "The tilt"), QuizScorer(staff, quiz.assignment)
+        before = (await scorer.load()).all_counted()[number]
+        await scorer.save_mark(before, before.responses[1].response, ResponseMark(150))
+        await proctoring.end_sitting(staff, quiz, [number])
+        await close_assignment(staff, assignment=quiz.assignment)
+        await proctoring.reopen_attempts(staff, quiz, [number], 5)
+        (account,) = [row for row in await admin.query(list_accounts) if row.person == number]
+        student = await classroom.school.first_sign_in(
+            classroom.school.nodes[0], await people.reinvite(admin, person=account)
+        )
+        await Rewrapper(staff).run()
+        for open_attempt in (start_attempt, resume_attempt):
+            second = await open_attempt(student, quiz.assignment)
+            assert (second.prompts, second.responses) == (first.prompts, first.responses)
+            assert second.row.deadline(0) == second.row.started + 5 * 60_000
+        await take(student, quiz, "Porto")
+        after = (await scorer.load()).all_counted()[number]
+        assert (after.total, after.rivals, after.score.submitted) == (150, (), before.score.submitted)
+        with pytest.raises(CommandRejectedError):
+            await take(student, quiz)
+
+    asyncio.run(run())
+
+
+def test_settings_and_granted_attempts_lost_in_a_recovery_are_restored(classroom: Classroom) -> None:
+    async def run() -> None:
+        staff, student, school = classroom.instructor, classroom.students[0], classroom.school
+        quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+        await take(student, quiz)
+        async with abandoned_history(classroom):
+            await edit_quiz_settings(staff, quiz, replace(quiz.settings, minutes=7))
+            await proctoring.grant_attempt(staff, quiz, student.person.number)
+        staff = await session_at(school, school.nodes[0], staff.person.username)
+        await eventually(lambda: changes.count_lost_changes(staff))
+        assert await restorer.restore_changes(staff, (await changes.load_lost_changes(staff)).own) == {}
+        quiz = await load_quiz(staff, quiz.assignment)
+        assert (quiz.settings.minutes, quiz.allowed_attempts(student.person.number)) == (7, 2)
+
+    asyncio.run(run())
