@@ -211,7 +211,7 @@ def _grade_with(row: GradingRow, attempts: AttemptScores, grader: int) -> GradeC
 
 
 def _has_scores(row: GradingRow, attempts: AttemptScores) -> bool:
-    saved = row.saved_grade and row.saved_grade.rubric
+    saved = row.saved_grade.rubric if row.saved_grade else None
     if saved is None or row.is_outdated or saved.attempts != attempts:
         return False
     current = _grade_with(row, attempts, grader=0).rubric

@@ -83,7 +83,7 @@ class CategoriesEditor(QWidget):
         scheme = book.scheme
         # Includes the rules of archived and unpublished assignments, which have no fields.
         self._rules = {rule.item: rule for rule in (*scheme.rules, *(item.rule for item in book.items))}
-        self._ruled = {rule.item for rule in scheme.rules}
+        self._saved_rules = set(scheme.rules)
         self._names = {category.name for category in scheme.categories}
         self._fields: list[_CategoryFields] = []
         self._items: dict[int, tuple[QComboBox, QCheckBox]] = {}
@@ -136,7 +136,7 @@ class CategoriesEditor(QWidget):
         return tuple(
             rule
             for rule in self._rules.values()
-            if rule.item in self._ruled or rule != GradeItemRule(rule.item)
+            if rule in self._saved_rules or rule != GradeItemRule(rule.item)
         )
 
     def draft_text(self) -> str:
