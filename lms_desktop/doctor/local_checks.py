@@ -26,7 +26,7 @@ from lms_desktop.system import filesystem, platform_hints
 from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
 
 LOW_DISK_BYTES = 5_000_000_000
-QUARANTINE_PATTERNS = ("*.damaged-*", "segments/*.damaged-*", "evidence-*", "before-*")
+QUARANTINE_PATTERNS = ("*.damaged-*", "segments/*.damaged-*", "blobs/*.damaged-*", "evidence-*", "before-*")
 MAX_NAMES_SHOWN = 5
 PRIVATE_FILES = (identity.KEY_FILE, "school.json", LEDGER_FILE, "outbox.db")
 CONNECT_TIMEOUT_S = 3.0

@@ -116,6 +116,7 @@ class AppService:
         await self.reconciler.close()
         await self._swarm.close()
         await self._outbox.close()
+        await asyncio.to_thread(self._store.close)
 
     @property
     def store_full_reason(self) -> Text:
@@ -227,7 +228,9 @@ class AppService:
         return [0] if manifest is None else self._store.missing_chunks(manifest)
 
     async def _put_chunk(self, request: local.PutChunk) -> None:
-        await asyncio.to_thread(self._store.put_chunk, request.digest, request.data)
+        await asyncio.to_thread(
+            self._store.put_chunk, request.digest, request.data, essential=request.essential
+        )
         self._outbox.trace("chunk-stored")
 
     # --- Events ---

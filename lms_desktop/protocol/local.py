@@ -633,10 +633,11 @@ class PutManifest(Request[Chunks]):
 
 
 class PutChunk(Request[None]):
-    """Store a chunk. Responds once it is on the local disk."""
+    """Store a chunk. Responds once it is on the local disk. An essential one may use the disk reserve."""
 
     digest: Hash
     data: bytes
+    essential: bool = True
 
 
 class FetchManifest(Request[bytes]):

@@ -61,4 +61,6 @@ def _edit(workspace: Workspace, number: int) -> None:
 
 
 def _count_images(lab: Classroom) -> int:
-    return sum(path.stat().st_size >= IMAGE_BYTES for path in (lab.school.nodes[0].data / "blobs").rglob("*"))
+    return sum(
+        path.stat().st_size >= IMAGE_BYTES for path in (lab.school.nodes[0].data / "blobs/chunks").rglob("*")
+    )

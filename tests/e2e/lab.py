@@ -4,7 +4,7 @@ import asyncio
 import hashlib
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeVar
@@ -21,7 +21,7 @@ from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import ADMINISTRATOR, INSTRUCTOR, STUDENTS, DemoSchool
-from lms_desktop.node.blobs.store import stored_path
+from lms_desktop.node.blobs.reader import BlobReader
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, get_assignment
 from lms_desktop.school.courses.courses import Course
@@ -183,11 +183,9 @@ async def edit_from_revision(staff: Session, base: AssignmentRow, title: str, du
 
 def has_blob(machine: DemoNode, manifest: bytes) -> bool:
     """Return whether a blob's manifest and all its chunks are on the machine's disk."""
-    blobs = machine.data / "blobs"
-    path = stored_path(blobs, "manifests", manifest)
-    return path.is_file() and all(
-        stored_path(blobs, "chunks", chunk).is_file() for chunk in Manifest.decode(path.read_bytes()).hashes
-    )
+    with closing(BlobReader(machine.data / "blobs")) as blobs:
+        raw = blobs.raw_manifest(manifest)
+        return raw is not None and all(map(blobs.chunk, Manifest.decode(raw).hashes))
 
 
 def sha256_of(path: Path) -> bytes:

@@ -12,7 +12,8 @@ import pytest
 
 from lms_desktop.client.drafts import DraftStore, TextDraft
 from lms_desktop.client.node_client import read_address
-from lms_desktop.node.blobs.store import BlobStore, stored_path
+from lms_desktop.node.blobs.chunk_files import chunk_path
+from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.machine import identity
 from lms_desktop.node.storage.segment_files import SegmentDirectory
 from lms_desktop.system import filesystem
@@ -185,10 +186,11 @@ def test_locked_draft_is_read_and_replaced(tmp_path: Path, scanner: FakeVirusSca
 
 
 def test_locked_chunk_is_not_reported_as_lost(tmp_path: Path, scanner: FakeVirusScanner) -> None:
-    store, name = BlobStore(tmp_path), chunk_hash(b"work")
-    store.put_chunk(name, b"work")
-    scanner.lock(stored_path(tmp_path, "chunks", name))
-    assert store.chunk(name) == b"work"
+    work = b"work" * 100_000
+    store, name = BlobStore(tmp_path), chunk_hash(work)
+    store.put_chunk(name, work)
+    scanner.lock(chunk_path(tmp_path, name))
+    assert store.chunk(name) == work
     assert scanner.now
     assert not store.loss_count
 

@@ -39,6 +39,7 @@ class UploadSource:
         self.size = sum(entry.file.size for entry in files) + len(trailer)
         self._trailer = trailer
         self.chunk_size = PLAIN_CHUNK_BYTES if key is None else ENCRYPTED_CHUNK_BYTES
+        self.is_essential = key is not None  # users' work is encrypted, and course files are not
         self._files = files
         self._key = key
 
@@ -185,7 +186,7 @@ async def _put_chunks(
     in_flight: deque[asyncio.Task[None]] = deque()
 
     async def put(digest: bytes, data: bytes, done: int) -> None:
-        await link.call(PutChunk(digest, data), timeout_s=_PUT_TIMEOUT_S)
+        await link.call(PutChunk(digest, data, source.is_essential), timeout_s=_PUT_TIMEOUT_S)
         if on_progress is not None:
             on_progress(done, source.size)
 

@@ -16,7 +16,7 @@ from lms_desktop.backup import format as layout
 from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import BackedUpEntries, BackedUpEntry, BackupCounts, BackupHeader
 from lms_desktop.errors import as_text, translatable
-from lms_desktop.node.blobs.store import stored_path
+from lms_desktop.node.blobs.reader import BlobReader
 from lms_desktop.node.machine import identity
 from lms_desktop.node.storage.log_storage import LEDGER_FILE
 from lms_desktop.node.storage.segment_files import SEGMENTS_DIR, SegmentDirectory
@@ -51,7 +51,7 @@ class LedgerSource:
     """
 
     def __init__(self, data: Path, now_ms: int, *, segment_size: int = SEGMENT_SIZE) -> None:
-        self._blobs = data / "blobs"
+        self._blobs = BlobReader(data / "blobs")
         path = data / LEDGER_FILE
         if not path.is_file():
             raise _no_school_error(data)
@@ -73,7 +73,7 @@ class LedgerSource:
         try:
             self._read_state(data, now_ms)
         except BaseException:
-            self._db.close()
+            self.close()
             raise
 
     def _read_state(self, data: Path, now_ms: int) -> None:
@@ -106,7 +106,7 @@ class LedgerSource:
             db.execute(query).fetchone()[0] for query in _COUNT_QUERIES
         )
         db.execute("COMMIT")
-        self._stored = [name for name in files if stored_path(self._blobs, "manifests", name).is_file()]
+        self._stored = [name for name in files if self._manifest(name) is not None]
         self.missing = len(files) - len(self._stored)
         size = sum(Manifest.decode(raw).total_size for raw in self.manifests())
         self.header = BackupHeader(
@@ -128,6 +128,7 @@ class LedgerSource:
 
     def close(self) -> None:
         self._db.close()
+        self._blobs.close()
 
     def trusts(self, machine_public: bytes) -> bool:
         """Return whether the key belongs to this machine or an active storage node.
@@ -180,26 +181,35 @@ class LedgerSource:
     def manifests(self) -> Iterator[bytes]:
         """Yield each referenced manifest that is stored locally."""
         for name in self._stored:
-            raw = filesystem.read(stored_path(self._blobs, "manifests", name))
-            if manifest_hash(raw) != name:
-                raise BackupError(
-                    translatable(
-                        "A file manifest is damaged on this computer ({hash})", hash=name.hex()[:16]
-                    ),
-                    location=str(self._blobs),
-                    hint=translatable(
-                        "It will be repaired automatically from another computer. Try again later."
-                    ),
-                )
+            if (raw := self._manifest(name)) is None:  # erased since the backup began
+                raise self._damaged_manifest_error(name)
             yield raw
+
+    def _manifest(self, name: bytes) -> bytes | None:
+        try:
+            raw = self._blobs.raw_manifest(name)
+        except OSError as error:
+            raise self._damaged_manifest_error(name) from error
+        if raw is None or manifest_hash(raw) == name:
+            return raw
+        if chunk_hash(raw) == name:  # a modified app named a chunk
+            return None
+        raise self._damaged_manifest_error(name)
+
+    def _damaged_manifest_error(self, name: bytes) -> BackupError:
+        return BackupError(
+            translatable("A file manifest is damaged on this computer ({hash})", hash=name.hex()[:16]),
+            location=str(self._blobs.folder),
+            hint=translatable("It will be repaired automatically from another computer. Try again later."),
+        )
 
     def chunk(self, name: bytes) -> bytes | None:
         """Return a chunk by hash, or None if it is missing or corrupt. The node repairs those itself."""
         try:
-            data = filesystem.read(stored_path(self._blobs, "chunks", name))
+            data = self._blobs.chunk(name)
         except OSError:
             return None
-        return data if chunk_hash(data) == name else None
+        return data if data is not None and chunk_hash(data) == name else None
 
 
 def _no_school_error(data: Path) -> BackupError:

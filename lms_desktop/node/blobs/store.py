@@ -1,27 +1,27 @@
 """The local content-addressed store of chunks and manifests.
 
-File names are hex digits of hashes, so no name from a user or peer ever becomes a path. Writes are atomic
-(temporary file, fsync, rename, directory fsync) and every read verifies the hash. All methods block on the
-disk and are thread-safe: call them from a worker thread, never on the event loop.
+Manifests and small chunks are in SQLite (`small_objects`), and large chunks are files (`chunk_files`). Writes
+are durable and every read verifies the hash. All methods block on the disk and are thread-safe: call them
+from a worker thread, never on the event loop.
 
-A stored file may be the last copy of someone's work. An unreadable file is therefore left in place and a
-corrupt one is quarantined. Both count as missing and are deleted only once a good copy arrives.
+A stored object may be the last copy of someone's work. One that is unreadable or corrupt is therefore kept
+until a good copy arrives, although it counts as missing.
 """
 
 import contextlib
 import errno
 import logging
-import os
-import secrets
 import shutil
+import sqlite3
 import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 
 from lms_desktop.errors import Text, translatable
+from lms_desktop.node.blobs.chunk_files import ChunkFiles
+from lms_desktop.node.blobs.small_objects import MAX_SMALL_BYTES, SmallObjects
 from lms_desktop.node.errors import DiskFullError, NodeError
-from lms_desktop.system import filesystem
 from lms_desktop.trust.manifest import (
     MAX_CHUNK_BYTES,
     MAX_MANIFEST_BYTES,
@@ -35,16 +35,14 @@ from lms_desktop.wire import WireError
 GC_GRACE_PERIOD_S = 30 * 86400
 DEFAULT_QUOTA_BYTES = 200 * 10**9
 DEFAULT_RESERVE_BYTES = 500 * 10**6
-_QUARANTINE_SUFFIX = ".damaged"
-_HEX_DIGITS = 2 * HASH_BYTES
+ESSENTIAL_RESERVE_SHARE = 0.2
+"""The part of the reserve that large chunks of users' work leave free, so that exams can still be taken."""
+SMALL_RESERVE_SHARE = 0.02
+"""The part of the reserve that small objects leave free for the ledger, the outbox and autosaves."""
+_MAX_UNREADABLE = 100_000
 _log = logging.getLogger(__name__)
+_DISK_FULL_CODES = {sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_SHMSIZE}
 _DISK_FULL_ERRNOS = {errno.ENOSPC, errno.EFBIG} | ({errno.EDQUOT} if hasattr(errno, "EDQUOT") else set())
-
-
-def stored_path(folder: Path, kind: str, digest: bytes) -> Path:
-    """Return the path for a hash in the store at `folder`. `kind` is "chunks" or "manifests"."""
-    digits = digest.hex()
-    return folder / kind / digits[:2] / digits[2:4] / digits
 
 
 class BlobError(NodeError):
@@ -63,17 +61,23 @@ class HashMismatchError(BlobError):
     code = "wrong_hash"
 
 
+class InvalidBlobError(BlobError):
+    """A manifest is malformed or misstates its chunks' sizes, or a blob is larger than was declared."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            translatable("The uploaded file is invalid"),
+            hint=translatable("Ask the author to upload it again."),
+        )
+
+
 class BlobStore:
-    """Stores chunks and manifests under `folder`. Opening it deletes leftovers of interrupted writes.
+    """Stores chunks and manifests under `folder`. It opens even if the disk is full or partly unreadable.
 
     Args:
         quota_bytes: The maximum total size of the store.
-        reserve_bytes: Disk space to leave free for other uses.
+        reserve_bytes: Disk space that only small or essential writes may use.
         now: Returns Unix time in seconds.
-
-    Attributes:
-        used_bytes: The total size of all stored files.
-        loss_count: The number of files found corrupt or unreadable since the store was opened.
     """
 
     def __init__(
@@ -89,28 +93,52 @@ class BlobStore:
         self._reserve = reserve_bytes
         self._now = now
         self._lock = threading.Lock()
-        self._rename_lock = threading.Lock()
-        """Held while a file is moved into or out of its final path."""
-        self._unreadable: set[Path] = set()
-        """Files whose latest read failed."""
-        self.loss_count = 0
+        self._writing_bytes = 0
+        self._unreadable: set[bytes] = set()
+        """Objects whose latest read failed."""
+        self._failed_reads = 0
         self.full_reason: Text = ""
         """Why the latest write did not fit, or "" if it did."""
-        self._temp_folder = folder / "tmp"
-        filesystem.remove_folder(self._temp_folder, ignore_errors=True)
-        self._temp_folder.mkdir(parents=True, exist_ok=True)
-        for kind in ("chunks", "manifests"):
-            (folder / kind).mkdir(exist_ok=True)
-        self.used_bytes = sum(
-            path.stat().st_size for kind in ("chunks", "manifests") for path in self._files(kind)
-        )
+        self._files = ChunkFiles(folder)
+        self._small = SmallObjects(folder)
+
+    def close(self) -> None:
+        """Close the databases."""
+        self._small.close()
+        self._files.close()
+
+    @property
+    def used_bytes(self) -> int:
+        """The total size of all chunks and manifests."""
+        return self._small.used_bytes + self._files.used_bytes
+
+    @property
+    def loss_count(self) -> int:
+        """How often data was found corrupt or unreadable since the store was opened."""
+        return self._failed_reads + self._small.salvage_count
+
+    @property
+    def is_damaged(self) -> bool:
+        """Whether something is unreadable now, or the database was replaced since the store was opened."""
+        return bool(self._unreadable or self._files.unreadable_folders or self._small.salvage_count)
+
+    def disk_free_bytes(self) -> int:
+        """Return the free space on the disk, including the reserve."""
+        return shutil.disk_usage(self._folder).free
+
+    def spare_bytes(self) -> int:
+        """Like `free_bytes`, but negative by as much as the quota is exceeded or the reserve is in use."""
+        return min(self._quota - self.used_bytes, self.disk_free_bytes() - self._reserve)
 
     def free_bytes(self) -> int:
         """Return how many more bytes fit within the quota and the disk reserve."""
-        return max(min(self._quota - self.used_bytes, self._disk_free_bytes() - self._reserve), 0)
+        return max(self.spare_bytes(), 0)
 
-    def put_chunk(self, digest: bytes, data: bytes) -> None:
+    def put_chunk(self, digest: bytes, data: bytes, *, essential: bool = False) -> None:
         """Store a chunk durably.
+
+        Args:
+            essential: It is part of a user's work, and may use the reserve. Small chunks always may.
 
         Raises:
             HashMismatchError: `data` is too large or does not hash to `digest`.
@@ -121,7 +149,7 @@ class BlobStore:
                 f"The {len(data):,} bytes received do not match chunk {digest.hex()[:16]}",
                 hint="Send the chunk again.",
             )
-        self._put("chunks", digest, data)
+        self._put(digest, data, essential=essential)
 
     def put_manifest(self, raw: bytes) -> bytes:
         """Store a serialised manifest durably and return its hash.
@@ -134,16 +162,16 @@ class BlobStore:
             raise WireError("The manifest is too long.")
         Manifest.decode(raw)
         digest = manifest_hash(raw)
-        self._put("manifests", digest, raw)
+        self._put(digest, raw, essential=True)
         return digest
 
     def chunk(self, digest: bytes) -> bytes | None:
         """Return a chunk, or None if it is missing, corrupt or unreadable."""
-        return self._get("chunks", digest, chunk_hash)
+        return self._get(digest, chunk_hash, self._files, self._small)
 
     def raw_manifest(self, digest: bytes) -> bytes | None:
         """Return a serialised manifest, or None if it is missing, corrupt or unreadable."""
-        return self._get("manifests", digest, manifest_hash)
+        return self._get(digest, manifest_hash, self._small)
 
     def manifest(self, digest: bytes) -> Manifest | None:
         """Return a parsed manifest, or None if it is missing, corrupt or unreadable."""
@@ -151,15 +179,12 @@ class BlobStore:
         return None if raw is None else Manifest.decode(raw)
 
     def missing_chunks(self, manifest: Manifest) -> list[int]:
-        """Return the positions of the manifest's chunks that are not stored, in ascending order."""
-        present: dict[bytes, bool] = {}
-        for digest in manifest.hashes:
-            if digest not in present:
-                path = self._path("chunks", digest)
-                present[digest] = path.is_file() and (
-                    path not in self._unreadable or self.chunk(digest) is not None
-                )
-        return [position for position, digest in enumerate(manifest.hashes) if not present[digest]]
+        """Return the positions of the chunks that are not stored with the size that the manifest states."""
+        return [
+            position
+            for position, digest in enumerate(manifest.hashes)
+            if not self._has_chunk(digest, manifest.chunk_size_at(position))
+        ]
 
     def complete_blobs(self, digests: Iterable[bytes]) -> set[bytes]:
         """Return those of the manifest hashes whose manifest and chunks are all stored."""
@@ -171,7 +196,29 @@ class BlobStore:
 
     def damaged_chunks(self, manifest: Manifest) -> list[int]:
         """Like `missing_chunks`, but also read every chunk and verify its hash."""
-        return [position for position, digest in enumerate(manifest.hashes) if self.chunk(digest) is None]
+        return [
+            position
+            for position, digest in enumerate(manifest.hashes)
+            if len(self.chunk(digest) or b"") != manifest.chunk_size_at(position)
+        ]
+
+    def inventory(self, digests: Collection[bytes]) -> dict[bytes, dict[bytes, int]]:
+        """Map those of the manifests that are stored, oldest first, to their stored chunks' sizes by hash."""
+        with self._reporting_errors():
+            small = {stored.digest: stored.size for stored in self._small.listing()}
+        inventory: dict[bytes, dict[bytes, int]] = {}
+        for digest in small:
+            if digest in digests and (manifest := self.manifest(digest)) is not None:
+                inventory[digest] = {}
+                for chunk in manifest.hashes:
+                    with contextlib.suppress(OSError):
+                        if size := small.get(chunk) or self._files.size(chunk):
+                            inventory[digest][chunk] = size
+        return inventory
+
+    def reindex(self) -> None:
+        """Scan the chunk files, to correct `used_bytes` after a power cut and find unreadable folders."""
+        self._files.scan()
 
     def collect_garbage(self, referenced: Iterable[bytes]) -> int:
         """Delete unreferenced files that were last stored over 30 days ago, and return the bytes freed.
@@ -183,18 +230,13 @@ class BlobStore:
             UnreadableManifestsError: One of them is unreadable, so its chunks would look unreferenced.
         """
         manifests = set(referenced)
-        chunks = self._chunks_of(manifests)
+        keep = manifests | self._chunks_of(manifests)
         cutoff = self._now() - GC_GRACE_PERIOD_S
-        freed = 0
-        for kind, keep in (("manifests", manifests), ("chunks", chunks)):
-            for path in self._files(kind):
-                stat = path.stat()
-                if bytes.fromhex(path.name[:_HEX_DIGITS]) not in keep and stat.st_mtime < cutoff:
-                    filesystem.remove(path, missing_ok=True)
-                    freed += stat.st_size
-        with self._lock:
-            self.used_bytes -= freed
-        return freed
+        with self._reporting_errors():
+            objects = self._files.scan() + self._small.listing()
+            if self._small.has_quarantined_copy() and manifests - {stored.digest for stored in objects}:
+                return 0  # the chunks of a manifest in that copy would look unreferenced
+        return self.delete_objects({stored.digest for stored in objects if stored.stored_at < cutoff} - keep)
 
     def delete(self, manifests: Collection[bytes], referenced: Collection[bytes]) -> int:
         """Delete blobs now, except for chunks shared with `referenced` blobs. Return the bytes freed.
@@ -207,16 +249,29 @@ class BlobStore:
         chunks = self._chunks_of(manifests, skip_corrupt=True)
         if chunks:
             chunks -= self._chunks_of(referenced)
-        paths = [*(self._path("chunks", chunk) for chunk in chunks)]
-        freed = 0
-        for path in (*paths, *(self._path("manifests", digest) for digest in manifests)):  # manifests last
-            for copy in (path, _quarantine_path(path)):
-                with contextlib.suppress(FileNotFoundError):
-                    size = copy.stat().st_size
-                    filesystem.remove(copy)
-                    freed += size
-        with self._lock:
-            self.used_bytes -= freed
+        # Authors choose these hashes, and may have named someone else's chunk as a manifest or the reverse.
+        return self.delete_objects(
+            {digest for digest in chunks if self.raw_manifest(digest) is None}
+            | {digest for digest in manifests if self.chunk(digest) is None}
+        )
+
+    def delete_objects(self, digests: Collection[bytes]) -> int:
+        """Delete chunks or manifests, whatever refers to them. Return the bytes freed.
+
+        Files go first: that needs no free space, and their manifests remain if it is interrupted.
+        """
+        with self._reporting_errors():
+            freed = 0
+            for digest in digests:
+                try:
+                    freed += self._files.delete(digest)
+                except OSError:
+                    if self._small.read(digest) is None:  # otherwise the unreadable folder is irrelevant
+                        raise
+            freed += self._small.delete(digests)
+        self._unreadable.difference_update(digests)
+        if freed:
+            self.full_reason = ""
         return freed
 
     def _chunks_of(self, manifests: Iterable[bytes], *, skip_corrupt: bool = False) -> set[bytes]:
@@ -228,10 +283,14 @@ class BlobStore:
         chunks: set[bytes] = set()
         unreadable: list[bytes] = []
         for digest in manifests:
-            manifest, path = self.manifest(digest), self._path("manifests", digest)
-            if manifest is not None:
-                chunks.update(manifest.hashes)
-            elif path.exists() or (_quarantine_path(path).exists() and not skip_corrupt):
+            try:
+                raw = self._small.read(digest)
+            except (OSError, sqlite3.Error):
+                unreadable.append(digest)
+                continue
+            if raw is not None and manifest_hash(raw) == digest:
+                chunks.update(Manifest.decode(raw).hashes)
+            elif raw is not None and not skip_corrupt and not _is_intact(digest, raw):
                 unreadable.append(digest)
         if unreadable:
             error = UnreadableManifestsError(
@@ -242,60 +301,55 @@ class BlobStore:
             raise error
         return chunks
 
-    def _path(self, kind: str, digest: bytes) -> Path:
-        return stored_path(self._folder, kind, digest)
+    def _put(self, digest: bytes, data: bytes, *, essential: bool) -> None:
+        size, now = len(data), int(self._now())
+        tier: SmallObjects | ChunkFiles
+        if size <= MAX_SMALL_BYTES:
+            tier, share = self._small, SMALL_RESERVE_SHARE
+        else:
+            tier, share = self._files, ESSENTIAL_RESERVE_SHARE if essential else 1
+        with self._reporting_errors(size):
+            if not tier.touch(digest, data, now):
+                with self._allocating(size, int(self._reserve * share)):
+                    tier.write(digest, data, now)
+                self.full_reason = ""
+        self._unreadable.discard(digest)
 
-    def _files(self, kind: str) -> Iterator[Path]:
-        """Iterate over all files of a kind, including quarantined ones."""
-        return (self._folder / kind).glob("??/??/*")
-
-    def _put(self, kind: str, digest: bytes, data: bytes) -> None:
-        path = self._path(kind, digest)
-        if path.is_file() and path.stat().st_size == len(data) and path not in self._unreadable:
-            os.utime(path, (self._now(), self._now()))
-            return
-        self._allocate(len(data))
-        temporary = self._temp_folder / secrets.token_hex(8)
+    @contextlib.contextmanager
+    def _reporting_errors(self, size: int = 0) -> Iterator[None]:
+        """Convert errors of the disk and SQLite, while storing `size` bytes, to `NodeError`."""
         try:
-            with temporary.open("xb") as file:
-                file.write(data)
-                filesystem.fsync(file)
-            for folder in (path.parent.parent, path.parent):
-                if not folder.is_dir():
-                    folder.mkdir(exist_ok=True)
-                    filesystem.fsync_directory(folder.parent)
-            with self._rename_lock:
-                replaced_size = (
-                    path.stat().st_size if path.is_file() else 0
-                )  # unreadable, truncated or stored concurrently
-                filesystem.replace(temporary, path)
-                self._unreadable.discard(path)
-            filesystem.fsync_directory(path.parent)
-        except OSError as error:
-            self._release(len(data))
-            filesystem.remove(temporary, missing_ok=True)
-            if error.errno in _DISK_FULL_ERRNOS:
-                raise self._disk_full_error(len(data), translatable("the disk is full")) from error
+            yield
+        except (OSError, sqlite3.Error) as error:
+            if (
+                getattr(error, "errno", 0) in _DISK_FULL_ERRNOS
+                or getattr(error, "sqlite_errorcode", 0) in _DISK_FULL_CODES
+            ):
+                raise self._disk_full_error(size, translatable("the disk is full")) from error
+            reason = getattr(error, "strerror", None) or str(error)
             raise BlobError(
-                translatable("A file could not be stored: {reason}", reason=error.strerror),
+                translatable("A file could not be stored: {reason}", reason=reason),
                 location=str(self._folder),
                 hint=translatable("Check this computer's disk."),
             ) from error
-        self._release(replaced_size)
-        self._delete_quarantined(path)
-        self.full_reason = ""
 
-    def _allocate(self, size: int) -> None:
+    @contextlib.contextmanager
+    def _allocating(self, size: int, reserve: int) -> Iterator[None]:
+        if size > self.disk_free_bytes() - reserve:
+            raise self._disk_full_error(
+                size, translatable("the last {size} bytes of the disk are reserved", size=reserve)
+            )
         with self._lock:
-            if self.used_bytes + size > self._quota:
+            if self.used_bytes + self._writing_bytes + size > self._quota:
                 raise self._disk_full_error(
                     size, translatable("the storage quota of {size} bytes is used up", size=self._quota)
                 )
-            if size > self._disk_free_bytes() - self._reserve:
-                raise self._disk_full_error(
-                    size, translatable("the last {size} bytes of the disk are reserved", size=self._reserve)
-                )
-            self.used_bytes += size
+            self._writing_bytes += size
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._writing_bytes -= size
 
     def _disk_full_error(self, size: int, reason: Text) -> DiskFullError:
         error = DiskFullError(
@@ -306,61 +360,40 @@ class BlobStore:
         self.full_reason = reason
         return error
 
-    def _release(self, size: int) -> None:
-        with self._lock:
-            self.used_bytes -= size
+    def _has_chunk(self, digest: bytes, size: int) -> bool:
+        if size <= MAX_SMALL_BYTES:
+            return len(self._get(digest, chunk_hash, self._small) or b"") == size
+        if digest not in self._unreadable:
+            with contextlib.suppress(OSError):
+                return self._files.size(digest) == size
+        return len(self._get(digest, chunk_hash, self._files) or b"") == size
 
-    def _disk_free_bytes(self) -> int:
-        return shutil.disk_usage(self._folder).free
-
-    def _get(self, kind: str, digest: bytes, hash_function: Callable[[bytes], bytes]) -> bytes | None:
+    def _get(
+        self, digest: bytes, hash_function: Callable[[bytes], bytes], *tiers: SmallObjects | ChunkFiles
+    ) -> bytes | None:
         if len(digest) != HASH_BYTES:
             return None
-        path = self._path(kind, digest)
-        data = self._read(path)
-        if data is None or hash_function(data) == digest:
-            return data
-        with self._rename_lock:
-            data = self._read(path)  # a good copy may have arrived meanwhile
-            if data is None or hash_function(data) == digest:
-                return data
-            self._quarantine(path)
+        problem = ""
+        for tier in tiers:
+            try:
+                data = tier.read(digest)
+                if data is not None and hash_function(data) == digest:
+                    self._unreadable.discard(digest)
+                    return data
+                if data is not None and not _is_intact(digest, data):
+                    problem = "it does not match its hash"
+                    self._files.quarantine(digest)
+            except (OSError, sqlite3.Error) as error:
+                problem = str(error)
+        if not problem:
+            self._unreadable.discard(digest)
+        elif digest not in self._unreadable and len(self._unreadable) < _MAX_UNREADABLE:
+            self._unreadable.add(digest)
+            self._failed_reads += 1
+            _log.error("cannot read %s in the blob store: %s", digest.hex(), problem)
         return None
 
-    def _read(self, path: Path) -> bytes | None:
-        try:
-            data = filesystem.read(path)
-        except FileNotFoundError:
-            return None
-        except OSError as error:
-            self._mark_unreadable(path, "read", error)
-            return None
-        self._unreadable.discard(path)
-        return data
 
-    def _quarantine(self, path: Path) -> None:
-        try:
-            self._delete_quarantined(path)
-            filesystem.replace(path, _quarantine_path(path))
-        except OSError as error:
-            self._mark_unreadable(path, "quarantined", error)
-        else:
-            self.loss_count += 1
-            _log.error("corrupt blob file quarantined as %s", _quarantine_path(path))
-
-    def _mark_unreadable(self, path: Path, action: str, error: OSError) -> None:
-        """Leave the file in place but treat it as missing, so that it is downloaded again."""
-        if path not in self._unreadable:
-            self._unreadable.add(path)
-            self.loss_count += 1
-            _log.error("blob file cannot be %s (%s): %s", action, error.strerror, path)
-
-    def _delete_quarantined(self, path: Path) -> None:
-        with contextlib.suppress(OSError):
-            size = _quarantine_path(path).stat().st_size
-            filesystem.remove(_quarantine_path(path))
-            self._release(size)
-
-
-def _quarantine_path(path: Path) -> Path:
-    return path.with_name(path.name + _QUARANTINE_SUFFIX)
+def _is_intact(digest: bytes, data: bytes) -> bool:
+    """Accept either kind of object, so that naming a chunk as a manifest does not look like corruption."""
+    return digest in (chunk_hash(data), manifest_hash(data))

@@ -6,18 +6,19 @@ stored on arrival, so an interrupted transfer resumes where it stopped.
 """
 
 import asyncio
+import contextlib
 import random
 import time
 from collections.abc import Callable
 
 from lms_desktop.errors import translatable
-from lms_desktop.node.blobs.store import BlobError, BlobStore, HashMismatchError
-from lms_desktop.node.errors import PeerError
+from lms_desktop.node.blobs.store import BlobError, BlobStore, HashMismatchError, InvalidBlobError
+from lms_desktop.node.errors import DiskFullError, PeerError
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.peer_selector import INVALID_DATA_BACKOFF_S, PeerSelector, PeerSupplier
 from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
 from lms_desktop.protocol.peers import GetChunk, GetChunkBitmap, GetManifest
-from lms_desktop.trust.manifest import Manifest, manifest_hash
+from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.wire import WireError
 
 MAX_CONCURRENT_DOWNLOADS = MAX_UPLOAD_SLOTS = 4
@@ -35,11 +36,12 @@ class BlobUnavailableError(BlobError):
 
 
 class Transfer:
-    """A blob download in progress. `done_bytes` are already on disk."""
+    """A blob download in progress. `done_bytes` are already on disk. See `Swarm.start` for the flags."""
 
     def __init__(self, digest: bytes, create_task: "Callable[[Transfer], asyncio.Task[Manifest]]") -> None:
         self.digest = digest
         self.done_bytes = 0
+        self.essential = self.wait = False
         self.task = create_task(self)
 
 
@@ -59,11 +61,15 @@ class Swarm:
         peers.on_request(GetChunkBitmap, lambda _, request: asyncio.to_thread(self._bitmap, request.manifest))
         peers.on_request(GetChunk, self._serve_chunk)
 
-    def start(self, digest: bytes, sources: PeerSupplier) -> Transfer:
+    def start(
+        self, digest: bytes, sources: PeerSupplier, *, essential: bool = True, wait: bool = True
+    ) -> Transfer:
         """Start downloading the blob with this manifest hash, or join its running transfer.
 
         Args:
             sources: Returns the machines to download from.
+            essential: The blob is a user's work, and may use the disk reserve.
+            wait: If no source has a missing chunk, wait a few seconds for one to get it.
 
         Returns:
             A transfer whose `task` completes or fails as `fetch` does.
@@ -73,6 +79,8 @@ class Swarm:
             transfer = Transfer(digest, lambda new: asyncio.create_task(_Download(self, new, sources).run()))
             self._transfers[digest] = transfer
             transfer.task.add_done_callback(lambda task: self._on_transfer_done(digest, task))
+        transfer.essential |= essential
+        transfer.wait |= wait
         return transfer
 
     async def fetch(self, digest: bytes, sources: PeerSupplier) -> Manifest:
@@ -81,7 +89,8 @@ class Swarm:
         Raises:
             BlobUnavailableError: No reachable peer has a missing part.
             DiskFullError: The blob does not fit.
-            BlobError: The manifest is invalid or a write failed.
+            InvalidBlobError: The manifest is malformed, or misstates the size of a chunk.
+            BlobError: A write failed.
         """
         return await asyncio.shield(self.start(digest, sources).task)
 
@@ -119,14 +128,15 @@ class Swarm:
         try:
             await asyncio.to_thread(self._store.put_manifest, raw)
         except WireError as error:
-            raise BlobError(
-                translatable("The uploaded file is invalid"),
-                hint=translatable("Ask the author to upload it again."),
-            ) from error
+            raise InvalidBlobError from error
         return raw
 
     async def fetch_chunk(self, digest: bytes, sources: PeerSupplier) -> bytes:
-        """Return a chunk, downloading and storing it if necessary. Raises like `fetch`."""
+        """Return a chunk, downloading it if necessary. It is also stored, unless that fails.
+
+        Raises:
+            BlobUnavailableError: No reachable peer has it.
+        """
         deadline = time.monotonic() + self.timeouts.blob_stall_timeout_s
         while True:
             data = await asyncio.to_thread(self._store.chunk, digest)
@@ -138,10 +148,21 @@ class Swarm:
                     hint=UNAVAILABLE_HINT,
                 )
             for machine in self.selector.available(sources):
-                if await self._download_chunk(digest, machine):
-                    break
-            else:
-                await asyncio.sleep(RETRY_DELAY_S)
+                with contextlib.suppress(PeerError):
+                    data = await self._request_chunk(digest, machine)
+                    if data is not None and await asyncio.to_thread(self._cache_chunk, digest, data):
+                        return data
+                    if data is not None:
+                        self.selector.back_off(machine, INVALID_DATA_BACKOFF_S)
+            await asyncio.sleep(RETRY_DELAY_S)
+
+    def _cache_chunk(self, digest: bytes, data: bytes) -> bool:
+        """Try to store a chunk, and return whether it matches its hash."""
+        try:
+            self._store.put_chunk(digest, data)
+        except (BlobError, DiskFullError) as error:
+            return not isinstance(error, HashMismatchError)
+        return True
 
     async def close(self) -> None:
         """Cancel all transfers, keeping the chunks already stored."""
@@ -177,20 +198,9 @@ class Swarm:
         self._upload_slots[machine] = now
         return True
 
-    async def _download_chunk(self, digest: bytes, machine: int) -> bool | None:
-        """Download and store a chunk. Return False if the peer lacks it, or None if the request fails."""
-        try:
-            async with self._download_limit:
-                data = await self.selector.request(machine, GetChunk(digest))
-            if data is None:
-                return False
-            await asyncio.to_thread(self._store.put_chunk, digest, data)
-            return True
-        except HashMismatchError:
-            self.selector.back_off(machine, INVALID_DATA_BACKOFF_S)
-        except PeerError:
-            pass
-        return None
+    async def _request_chunk(self, digest: bytes, machine: int) -> bytes | None:
+        async with self._download_limit:
+            return await self.selector.request(machine, GetChunk(digest))
 
 
 class _Download:
@@ -224,20 +234,13 @@ class _Download:
                 while len(downloads) < MAX_CONCURRENT_DOWNLOADS and (choice := self._choose()) is not None:
                     position, machine = choice
                     self._in_flight.add(position)
-                    downloads.add(
-                        asyncio.create_task(
-                            self._download_chunk(manifest.hashes[position], position, machine)
-                        )
-                    )
+                    downloads.add(asyncio.create_task(self._download_chunk(manifest, position, machine)))
                 before = len(self._missing)
                 await self._wait_for_any(downloads, bitmap_requests)
                 if len(self._missing) < before:
                     progressed_at = time.monotonic()
                     self._update_progress(manifest)
-                elif (
-                    not downloads
-                    and time.monotonic() - progressed_at > self._swarm.timeouts.blob_stall_timeout_s
-                ):
+                elif not downloads and self._has_stalled(progressed_at):
                     raise BlobUnavailableError(
                         translatable(
                             "{missing} of the file's {total} parts are not available on any computer that is "
@@ -250,6 +253,13 @@ class _Download:
         finally:
             await cancel_and_wait(*downloads, *bitmap_requests)
         return manifest
+
+    def _has_stalled(self, progressed_at: float) -> bool:
+        if not self._transfer.wait and self._bitmaps.keys() >= set(self._sources()):
+            missing = sum(1 << position for position in self._missing)
+            if not any(bitmap & missing for bitmap in self._bitmaps.values()):
+                return True
+        return time.monotonic() - progressed_at > self._swarm.timeouts.blob_stall_timeout_s
 
     async def _wait_for_any(
         self, downloads: set[asyncio.Task[None]], bitmap_requests: set[asyncio.Task[None]]
@@ -270,7 +280,7 @@ class _Download:
 
     def _refresh_bitmaps(self, manifest: Manifest) -> set[asyncio.Task[None]]:
         complete = (1 << len(manifest.hashes)) - 1
-        machines = self._selector.available(self._sources)
+        machines = sorted(self._selector.available(self._sources), key=self._bitmaps.__contains__)
         targets = [machine for machine in machines if self._bitmaps.get(machine) != complete][
             :MAX_BITMAP_REQUESTS
         ]
@@ -281,8 +291,7 @@ class _Download:
             bitmap = await self._selector.request(machine, GetChunkBitmap(self._transfer.digest))
         except PeerError:
             return
-        if bitmap is not None:
-            self._bitmaps[machine] = int.from_bytes(bitmap, "little")
+        self._bitmaps[machine] = int.from_bytes(bitmap or b"", "little")
 
     def _choose(self) -> tuple[int, int] | None:
         """Pick a random (missing chunk, peer that has it), or None if there is no such pair."""
@@ -295,12 +304,22 @@ class _Download:
                 return position, self._selector.rng.choice(holders)
         return None
 
-    async def _download_chunk(self, digest: bytes, position: int, machine: int) -> None:
+    async def _download_chunk(self, manifest: Manifest, position: int, machine: int) -> None:
+        digest = manifest.hashes[position]
         try:
-            received = await self._swarm._download_chunk(digest, machine)
+            data = await self._swarm._request_chunk(digest, machine)
+            if data is None:
+                self._bitmaps[machine] &= ~(1 << position)
+            elif len(data) != manifest.chunk_size_at(position) and chunk_hash(data) == digest:
+                raise InvalidBlobError
+            else:
+                await asyncio.to_thread(
+                    self._store.put_chunk, digest, data, essential=self._transfer.essential
+                )
+                self._missing.discard(position)
+        except HashMismatchError:
+            self._selector.back_off(machine, INVALID_DATA_BACKOFF_S)
+        except PeerError:
+            pass
         finally:
             self._in_flight.discard(position)
-        if received:
-            self._missing.discard(position)
-        elif received is False:
-            self._bitmaps[machine] &= ~(1 << position)

@@ -257,13 +257,18 @@ class BlobReplicator:
 
     async def _handle_store_blob(self, sender: Sender, request: StoreBlob) -> bytes | FetchProgress:
         digest = manifest_hash(request.manifest)
-        self._validate(Envelope.parse(request.envelope), Manifest.decode(request.manifest), digest)
+        envelope = Envelope.parse(request.envelope)
+        self._validate(envelope, Manifest.decode(request.manifest), digest)
         if digest not in self._receiving and len(self._receiving) >= MAX_CONCURRENT_UPLOADS:
             raise PeerError("busy", "Too many uploads are in progress")
         self._receiving.add(digest)
         try:
             await asyncio.to_thread(self._store.put_manifest, request.manifest)
-            transfer = self._swarm.start(digest, partial(self._sources, sender.machine))
+            transfer = self._swarm.start(
+                digest,
+                partial(self._sources, sender.machine),
+                essential=not has_trait(envelope.kind, Trait.COURSE_FILES),
+            )
             await asyncio.wait({transfer.task}, timeout=POLL_INTERVAL_S)
             if not transfer.task.done():
                 return FetchProgress(transfer.done_bytes)

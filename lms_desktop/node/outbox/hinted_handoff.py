@@ -33,6 +33,7 @@ from lms_desktop.school.people.people import active_signing_key
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait
 from lms_desktop.trust.envelope import MAX_ATTESTATIONS, Envelope
+from lms_desktop.trust.manifest import Manifest
 
 HANDOFF_COPIES: Final = 2
 REQUEST_TIMEOUT_S: Final = 5.0
@@ -164,7 +165,7 @@ class HintedHandoff:
         self._check_limits(envelope)
         self._receiving[item.key] = envelope
         try:
-            if manifest is not None and not await self._try_fetch(manifest, sender.machine):
+            if manifest is not None and not await self._try_fetch(envelope, manifest, sender.machine):
                 return False
             await self._held.save(item, lambda: True)
         finally:
@@ -184,8 +185,11 @@ class HintedHandoff:
         if attached != manifest and (manifest is not None or has_trait(envelope.kind, Trait.RECEIPT)):
             raise PeerError("wrong_file", "The blob does not belong to the command")
 
-    async def _try_fetch(self, manifest: bytes, source: int) -> bool:
+    async def _try_fetch(self, envelope: Envelope, manifest: bytes, source: int) -> bool:
         """Download the blob from the sender. Return False if it is still in progress."""
+        raw = await self._swarm.fetch_manifest(manifest, lambda: [source])
+        if Manifest.decode(raw).total_size > _total_blob_size([envelope]):
+            raise PeerError("too_large", "The blob is larger than the command declares")
         transfer = self._swarm.start(manifest, lambda: [source])
         await asyncio.wait({transfer.task}, timeout=REQUEST_TIMEOUT_S / 2)
         if not transfer.task.done():

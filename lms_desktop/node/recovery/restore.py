@@ -98,14 +98,15 @@ class RestoreService:
         async with self._lock:
             self._lifecycle.transition_to(MachineState.RESTORING)
             self._empty()
-            filesystem.write_atomically(self._folder / MARKER_FILE, b"", 0o600)
+            write_atomically(self._folder / MARKER_FILE, b"", 0o600)
+            self._close_store()
             self._store = await asyncio.to_thread(BlobStore, self._folder / "blobs")
 
     async def _cancel(self) -> None:
         async with self._lock:
             if self._lifecycle.state is MachineState.RESTORING:
                 self._empty()
-                self._store = None
+                self._close_store()
                 filesystem.remove(self._folder / MARKER_FILE, missing_ok=True)
                 self._lifecycle.transition_to(MachineState.FRESH)
 
@@ -214,9 +215,14 @@ class RestoreService:
             cluster = ClusterInfo(ledger.cluster_id, command.epoch, command.machine, {}, ledger.epoch_id)
             cluster_file.save_cluster_info(self._folder, cluster)
             filesystem.remove(self._folder / MARKER_FILE)
-            self._store = None
+            self._close_store()
             _log.info("restored the school: machine %d, epoch %d", command.machine, command.epoch)
             self._on_restored(cluster)
+
+    def _close_store(self) -> None:
+        if self._store is not None:
+            self._store.close()
+            self._store = None
 
     def _require_store(self) -> BlobStore:
         if self._store is None:

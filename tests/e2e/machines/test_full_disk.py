@@ -15,13 +15,14 @@ from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.school import DemoSchool
-from lms_desktop.node.blobs.store import DEFAULT_RESERVE_BYTES
+from lms_desktop.node.blobs.store import DEFAULT_RESERVE_BYTES, ESSENTIAL_RESERVE_SHARE
 from lms_desktop.protocol.local import ItemState
 from tests.client import pdfs
 from tests.client.pdfs import grow_pdf
 from tests.e2e.lab import Classroom, create_classroom, read_single_file, sha256_of
 
-FREE_BYTES = 8_000_000
+RESERVED_BYTES = int(DEFAULT_RESERVE_BYTES * ESSENTIAL_RESERVE_SHARE)
+FREE_BYTES = 16_000_000
 FILE_BYTES = 2 * FREE_BYTES
 
 
@@ -36,7 +37,7 @@ def small_disk(tmp_path: Path) -> Iterator[Path]:
     """A real file system with space for the reserve plus half of the file."""
     folder = tmp_path / "disk"
     folder.mkdir()
-    if sys.platform != "linux" or os.geteuid() != 0 or not _mount(folder, DEFAULT_RESERVE_BYTES + FREE_BYTES):
+    if sys.platform != "linux" or os.geteuid() != 0 or not _mount(folder, RESERVED_BYTES + FREE_BYTES):
         pytest.skip("needs root on Linux to mount a small disk")
     yield folder
     subprocess.run(["umount", str(folder)], check=True)
@@ -71,7 +72,7 @@ def test_a_disk_that_fills_up_while_uploading_loses_nothing(
         assert not page.versions
         assert not page.pending
 
-        assert _mount(small_disk, DEFAULT_RESERVE_BYTES + 4 * FILE_BYTES, remount=True)
+        assert _mount(small_disk, RESERVED_BYTES + 4 * FILE_BYTES, remount=True)
         (upload,) = await submit.list_pending_uploads(student)
         item = await submit.resume_upload(student, upload=upload)
         item = await submit.wait_for_submission(student, item=item, until=ItemState.ACCEPTED)

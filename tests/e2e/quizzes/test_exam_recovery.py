@@ -27,7 +27,7 @@ from lms_desktop.client.quizzes.submitting import (
 from lms_desktop.client.quizzes.timing import AttemptClock
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import create_demo_nodes
-from lms_desktop.node.blobs.store import stored_path
+from lms_desktop.node.blobs.reader import BlobReader
 from lms_desktop.node.latest_values.replicator import FALLBACK_DELAY_S
 from lms_desktop.protocol.latest_values import GetValues, ReadValues
 from lms_desktop.school.deadlines import HOUR
@@ -38,6 +38,7 @@ from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.machines.test_restore import back_up, restore_latest
 from tests.e2e.quizzes.test_exams import begin, essay, history_of, texts, wait_for_quorum
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.node.blobs.files import overwrite_object
 from tests.support.exams import open_exam, write_essay
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
@@ -118,7 +119,8 @@ def test_checkpoint_keeps_an_upload_until_it_is_submitted_or_erased(
         assert await linked_blobs() == [blob]
 
         async def is_deleted() -> bool:
-            return not stored_path(node.data / "blobs", "manifests", blob).exists()
+            with closing(BlobReader(node.data / "blobs")) as blobs:
+                return blobs.raw_manifest(blob) is None
 
         if ending == "submitted":
             await student.wait_for_outcome(await attempt.submit(), "")
@@ -216,7 +218,8 @@ def test_typing_survives_a_kill_despite_a_stalled_query_and_upload(
 
         file = await upload_response_file(student, quiz, drawing, ())
         upload = Response(attempt.prompts[-2].item, files=(file,))
-        stored_path(c.data / "blobs", "manifests", *uploaded_blobs([upload])).unlink()
+        (blob,) = uploaded_blobs([upload])
+        overwrite_object(c.data / "blobs", blob, b"lost")
         monkeypatch.setattr(attempt, "refresh", stall)
         attempt.set_away(True)  # Makes a heartbeat due.
         autosave = asyncio.create_task(attempt.run())

@@ -1,7 +1,15 @@
 """Helpers that build and store test blobs."""
 
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+from lms_desktop.node.blobs.small_objects import DATABASE_FILE
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.trust.manifest import Manifest, chunk_hash
+
+LARGE = 100_000
+"""A chunk of this size is stored as a file."""
 
 
 def manifest_of(data: bytes, chunk_size: int) -> Manifest:
@@ -16,3 +24,9 @@ def store_blob(store: BlobStore, data: bytes, chunk_size: int) -> tuple[bytes, M
     for position, name in enumerate(manifest.hashes):
         store.put_chunk(name, data[position * chunk_size :][:chunk_size])
     return store.put_manifest(manifest.encode()), manifest
+
+
+def overwrite_object(folder: Path, digest: bytes, data: bytes) -> None:
+    """Corrupt a manifest or small chunk of the store at `folder`."""
+    with closing(sqlite3.connect(folder / DATABASE_FILE)) as db, db:
+        assert db.execute("UPDATE objects SET data = ? WHERE digest = ?", (data, digest)).rowcount

@@ -9,11 +9,11 @@ import pytest
 
 from lms_desktop.node.blobs import reconciler
 from lms_desktop.node.blobs.reconciler import BlobReconciler, RequiredBlobs
-from lms_desktop.node.blobs.store import GC_GRACE_PERIOD_S, stored_path
+from lms_desktop.node.blobs.store import GC_GRACE_PERIOD_S
 from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.machine.timeouts import Timeouts
 from tests.node.blob_peers import connected_blob_peers
-from tests.node.blobs.files import store_blob
+from tests.node.blobs.files import LARGE, overwrite_object, store_blob
 from tests.node.blobs.test_swarm import run
 from tests.support.polling import eventually
 
@@ -26,7 +26,7 @@ def test_required_blobs_are_downloaded_and_repaired(tmp_path: Path, caplog: pyte
             swarms = [Swarm(machine.store, machine.transport) for machine in machines]
             source, store = machines[0].store, machines[1].store
             material, _ = store_blob(source, random.Random(1).randbytes(9_000), 1_000)
-            submission, sent = store_blob(source, random.Random(2).randbytes(9_000), 1_000)
+            submission, sent = store_blob(source, random.Random(2).randbytes(9 * LARGE), LARGE)
             unavailable = bytes(32)
             referenced: list[tuple[bytes, int]] = []
             reconciler = BlobReconciler(
@@ -108,9 +108,7 @@ def test_corrupt_manifest_does_not_block_garbage_collection_forever(
             referenced, manifest = store_blob(machines[0].store, b"named", 1_000)
             store_blob(store, b"named", 1_000)
             store_blob(store, b"nothing names this", 1_000)
-            stored_path(tmp_path / "2/blobs", "manifests", referenced).write_bytes(
-                bytes(len(manifest.encode()))
-            )
+            overwrite_object(tmp_path / "2/blobs", referenced, bytes(len(manifest.encode())))
             now = time.time() + GC_GRACE_PERIOD_S + 3600
             monkeypatch.setattr(store, "_now", lambda: now)
             reconciler = BlobReconciler(

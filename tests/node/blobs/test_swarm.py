@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from lms_desktop.node.blobs.store import BlobStore
+from lms_desktop.node.blobs.store import BlobStore, InvalidBlobError
 from lms_desktop.node.blobs.swarm import BlobUnavailableError, Swarm
 from lms_desktop.node.errors import DiskFullError
 from lms_desktop.node.machine.timeouts import Timeouts
@@ -235,5 +235,33 @@ def test_false_bitmap_does_not_block_the_download(tmp_path: Path) -> None:
             assert read_blob(machines[2].store, manifest) == DATA
             for swarm in swarms:
                 await swarm.close()
+
+    run(scenario())
+
+
+@pytest.mark.parametrize("stated", [1, CHUNK + 1])
+def test_chunks_of_another_size_than_the_manifest_states_are_refused(tmp_path: Path, stated: int) -> None:
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 2) as (source, machine):
+            _, swarm = (Swarm(peer.store, peer.transport) for peer in (source, machine))
+            hashes = store_blob(source.store, DATA, CHUNK)[1].hashes
+            raw = Manifest(stated * len(hashes), stated, hashes).encode()
+            name = source.store.put_manifest(raw)
+            assert not source.store.complete_blobs([name])
+            source.transport.on_request(GetChunkBitmap, lambda *_: b"\xff" * 5)
+            with pytest.raises(InvalidBlobError):
+                await swarm.fetch(name, lambda: [1])
+            assert machine.store.used_bytes == len(raw)
+
+    run(scenario())
+
+
+def test_chunk_can_be_read_without_space_to_store_it(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 2) as (source, machine):
+            Swarm(source.store, source.transport)
+            swarm = Swarm(BlobStore(tmp_path / "full", quota_bytes=0), machine.transport)
+            _, manifest = store_blob(source.store, DATA, len(DATA))
+            assert await swarm.fetch_chunk(manifest.hashes[0], lambda: [1]) == DATA
 
     run(scenario())
