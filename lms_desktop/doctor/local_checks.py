@@ -83,7 +83,7 @@ def _check_disk_space(data_dir: Path) -> Finding:
             "disk",
             Health.FAULT,
             message,
-            _("Free up disk space. Below 0.5 GB, this computer stops accepting files."),
+            _("Free up disk space. Below 0.5 GB, this computer stops accepting course files."),
         )
     if free < LOW_DISK_BYTES:
         return Finding(

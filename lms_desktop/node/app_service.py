@@ -2,11 +2,15 @@
 
 import asyncio
 from collections.abc import Coroutine, Sequence
+from functools import partial
 
-from lms_desktop.errors import Text, translatable
-from lms_desktop.node.blobs.reconciler import BlobReconciler, RequiredBlobs
+from lms_desktop.errors import translatable
+from lms_desktop.node.blob_policy import BlobPolicy
+from lms_desktop.node.blobs.cache import BlobCache
+from lms_desktop.node.blobs.reconciler import BlobReconciler
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.blobs.swarm import Swarm
+from lms_desktop.node.blobs.used_courses import UsedCourses
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.errors import RequestRejectedError
@@ -28,16 +32,13 @@ from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.node.tutoring.service import TutorService
 from lms_desktop.protocol import local
+from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.changes import ChangeScope, ChangeSet
-from lms_desktop.school.courses.materials import current_manifests, material_manifests
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.quizzes.quizzes import current_quiz_manifests
-from lms_desktop.school.records import linked_blob_manifests
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait
-from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.manifest import Manifest
 
@@ -78,15 +79,24 @@ class AppService:
         self._orphans = OrphanTracker(me, host, outbox, server)
         self.proposals = ProposalRouter(host)
         self._dispatcher = OutboxDispatcher(outbox, host, self.proposals, replicator, self._publish_item)
-        self.reconciler = BlobReconciler(store, swarm, self._required_blobs, self._referenced, online)
+        self._used_courses = UsedCourses(me.folder, host.clock.utc_ms)
+        self._policy = policy = BlobPolicy(
+            host, self._used_courses, tutoring.served_courses, self._in_transit
+        )
+        self._was_storage_node = policy.is_storage_node()
+        self._cache = cache = BlobCache(store, host.transport, policy)
+        self.reconciler = BlobReconciler(
+            store, swarm, partial(policy.required, cache.wanted), policy.referenced, online
+        )
+        cache.on_evicted.append(self.reconciler.rescan)
         self._purge_cleaner = PurgeCleaner(
-            db, store, outbox, self.reconciler, self._referenced, replicator.cancel, tutoring.clear_index
+            db, store, outbox, self.reconciler, policy.referenced, replicator.cancel, tutoring.clear_index
         )
         self._handoff = HintedHandoff(host, swarm, outbox, self.proposals, replicator, self._publish_item)
         self.scheduled_publisher = ScheduledPublisher(me, host, store, swarm, self.proposals)
         self._receipt_claimer = ReceiptClaimer(me, host, outbox, self.proposals)
         self._queries = QueryService(host)
-        self.latest_values = LatestValueService(me, host, server, store, swarm, self._referenced)
+        self.latest_values = LatestValueService(me, host, server, store, swarm, policy.referenced)
         self._register_handlers(server)
         host.on_applied(self._on_applied)
 
@@ -97,6 +107,7 @@ class AppService:
         self._dispatcher.start()
         self._dispatcher.resume()
         self.reconciler.start()
+        self._cache.start()
         self._handoff.start()
         self.latest_values.start()
         self._purge_cleaner.start()
@@ -113,15 +124,20 @@ class AppService:
         self._dispatcher.close()
         await self._purge_cleaner.close()
         await self._replicator.close()
+        await self._cache.close()
         await self.reconciler.close()
         await self._swarm.close()
         await self._outbox.close()
         await asyncio.to_thread(self._store.close)
 
-    @property
-    def store_full_reason(self) -> Text:
-        """Why the blob store is out of space, or "" if it is not."""
-        return self._store.full_reason
+    def update_alarms(self) -> None:
+        """Raise or clear the alarms about file storage. Call once a second."""
+        store, alarms = self._store, self._host.alarms
+        missing = self.reconciler.overdue_count if self._was_storage_node else 0
+        alarms.set_if(bool(store.full_reason), Alarm.BLOB_STORE_FULL, reason=store.full_reason)
+        alarms.set_if(self._cache.is_disk_low and not store.full_reason, Alarm.DISK_LOW)
+        alarms.set_if(store.is_damaged, Alarm.BLOB_STORE_DAMAGED)
+        alarms.set_if(missing > 0, Alarm.BLOBS_MISSING, count=missing)
 
     def unsynced_count(self) -> int:
         """Count the items that would be lost or late if this disk were rolled back now.
@@ -169,8 +185,9 @@ class AppService:
         voters = tuple(map(tuple, self._ledger.voters_since(request.index)))
         return local.CommittedEntry(*position, *outcome, voters)
 
-    def _activate_courses(self, request: local.ActivateCourses) -> None:
+    async def _activate_courses(self, request: local.ActivateCourses) -> None:
         self._tutoring.activate(request.courses)
+        await self._used_courses.add(request.courses)
         self.reconciler.wake()
 
     def _command_result(self, request: local.GetCommandResult) -> local.CommandResult | None:
@@ -217,7 +234,7 @@ class AppService:
 
     async def _put_manifest(self, request: local.PutManifest) -> tuple[bytes, ...]:
         manifest = Manifest.decode(request.manifest)
-        digest = await asyncio.to_thread(self._store.put_manifest, request.manifest)
+        digest = await self._cache.write(partial(self._store.put_manifest, request.manifest))
         missing = await asyncio.to_thread(self._missing, digest)
         if not missing:
             self._outbox.trace("all-chunks-stored")
@@ -228,8 +245,8 @@ class AppService:
         return [0] if manifest is None else self._store.missing_chunks(manifest)
 
     async def _put_chunk(self, request: local.PutChunk) -> None:
-        await asyncio.to_thread(
-            self._store.put_chunk, request.digest, request.data, essential=request.essential
+        await self._cache.write(
+            partial(self._store.put_chunk, request.digest, request.data, essential=request.essential)
         )
         self._outbox.trace("chunk-stored")
 
@@ -253,36 +270,17 @@ class AppService:
             self._host.raft.evict_entries(self._ledger.applied)
             self._purge_cleaner.on_purge(changes)
             self.latest_values.on_purge()
+        if changes & Changes.MACHINES and self._was_storage_node != self._policy.is_storage_node():
+            self._was_storage_node = not self._was_storage_node
+            self.reconciler.rescan()
         if changes & _BLOB_CHANGES:
             self.reconciler.wake()
 
-    def _required_blobs(self, after: int) -> RequiredBlobs:
-        if self._ledger.is_storage_node(self._host.machine):
-            # Nobody attests to linked blobs, so a missing one must not make this node count as incomplete.
-            unattested = [*material_manifests(self._db), *linked_blob_manifests(self._db, after)]
-            return RequiredBlobs(unattested, encrypted_blob_manifests(self._db, after))
-        record = self._ledger.machine(self._host.machine)
-        if record is None:  # still replaying the time before it joined
-            return RequiredBlobs((), ())
-        courses = None if record.guest_token is None else self._tutoring.served_courses()
-        now = self._ledger.timestamp
-        return RequiredBlobs(
-            [*current_quiz_manifests(self._db, now), *current_manifests(self._db, courses, now)], ()
-        )
-
-    def _referenced(self) -> set[bytes] | None:
-        if self._ledger.applied < self._host.raft.commit_index or not self._orphans.loaded:
-            return None
+    def _in_transit(self) -> set[bytes] | None:
         autosaved = self.latest_values.manifests()
-        if autosaved is None:
+        if autosaved is None or not self._orphans.loaded:
             return None
-        referenced = {
-            *autosaved,
-            *linked_blob_manifests(self._db),
-            *material_manifests(self._db),
-            *(manifest for manifest, _ in encrypted_blob_manifests(self._db)),
-        }
-        referenced |= self._handoff.held_manifests() | self._orphans.pending_manifests()
+        referenced = autosaved | self._handoff.held_manifests() | self._orphans.pending_manifests()
         for item in self._outbox.items.values():
             if item.manifest is not None:
                 referenced.add(item.manifest)

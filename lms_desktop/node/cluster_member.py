@@ -47,7 +47,7 @@ from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.node.transport.peer_transport import ONLINE_TIMEOUT_MS, DropMonitor, PeerTransport
 from lms_desktop.node.tutoring.service import TutorService
-from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.alarms import STORAGE_ALARMS, Alarm
 from lms_desktop.protocol.consensus import Server
 from lms_desktop.protocol.local import (
     ClusterOverview,
@@ -324,6 +324,7 @@ class ClusterMember:
                 0,
                 diverged_at,
                 self._local_status().blobs_complete_index >= self._ledger.applied,
+                tuple(alarm for alarm in STORAGE_ALARMS if alarm in self.host.alarms),
             )
         silent_ms = observation.silent_ms if observation is not None else None
         role = "leader" if number == self.host.leader else "voter" if self._is_voter(record) else "learner"
@@ -347,6 +348,7 @@ class ClusterMember:
             record.rules_version,
             self._transport.is_rolled_back(number),
             observation is not None and observation.has_all_files,
+            observation.storage_alarms if observation is not None else (),
         )
 
     @property
@@ -380,10 +382,7 @@ class ClusterMember:
         self.host.health.check_for_fork(self._options.clock.utc_ms())
         self._sleep_inhibitor.set_inhibited(self._app_service.unsynced_count() > 0)
         self._transport.versions.update_alarm(self.host.alarms)
-        if self._app_service.store_full_reason:
-            self.host.alarms.set(Alarm.BLOB_STORE_FULL, reason=self._app_service.store_full_reason)
-        else:
-            self.host.alarms.clear(Alarm.BLOB_STORE_FULL)
+        self._app_service.update_alarms()
         self._publish_status()
         if self._lifecycle.state is MachineState.GUEST and self._membership.must_rejoin:
             _log.info("guest enrolment expired; rejoining")

@@ -18,7 +18,12 @@ from collections.abc import Callable, MutableMapping
 
 from lms_desktop.errors import as_text, encode_line, translatable
 from lms_desktop.node.errors import NodeError
-from lms_desktop.node.machine.data_dir import DataDirectory, clear_data_dir, restrict_permissions
+from lms_desktop.node.machine.data_dir import (
+    DataDirectory,
+    adjust_ballast,
+    clear_data_dir,
+    restrict_permissions,
+)
 from lms_desktop.node.machine.lifecycle import MachineState
 from lms_desktop.node.node import Node
 from lms_desktop.node.options import NodeOptions
@@ -43,6 +48,7 @@ def run(options: NodeOptions) -> int:
         if options.reset_identity:
             _reset(options)
             return 0
+        adjust_ballast(options.data)
         configure_logging(options.data, NODE_LOG)
         restrict_permissions(options.data)
         with asyncio.Runner(loop_factory=new_selector_loop) as runner:

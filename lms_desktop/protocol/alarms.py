@@ -253,6 +253,24 @@ class Alarm(Enum):
         N_("This computer has no space for more files: {reason}."),
         N_("Free up disk space on this computer. Stored files are not affected."),
     )
+    DISK_LOW = _AlarmSpec(
+        "disk_low",
+        N_("This computer has less than 2 GB of free disk space."),
+        N_("Free up disk space on this computer. Stored files are not affected."),
+        self_healing=True,
+    )
+    BLOB_STORE_DAMAGED = _AlarmSpec(
+        "blob_store_damaged",
+        N_("Some stored files on this computer are damaged or unreadable."),
+        N_("Check its disk and the permissions of its data folder, then restart it."),
+        self_healing=True,
+    )
+    BLOBS_MISSING = _AlarmSpec(
+        "blobs_missing",
+        N_("Files that this storage computer has been unable to copy: {count}."),
+        N_("Turn on the other computers, which may have them. See the log file for details."),
+        self_healing=True,
+    )
     BACKUP_OVERDUE = _AlarmSpec(
         "backup_overdue",
         N_("This computer has not completed a backup for two days. {reason}"),
@@ -363,3 +381,5 @@ PEER_COMPARISON_ALARMS: Final = frozenset(
     (Alarm.STATE_DIVERGED, Alarm.VOTERS_SPLIT, Alarm.LOG_DIVERGED, Alarm.FORK, Alarm.STRANDED)
 )
 """Alarms raised by comparing with peers. After a majority rollback they blame the wrong machines."""
+STORAGE_ALARMS: Final = (Alarm.DISK_LOW, Alarm.BLOB_STORE_FULL, Alarm.BLOB_STORE_DAMAGED, Alarm.BLOBS_MISSING)
+"""Alarms that are gossiped, so that administrators see them on any computer."""

@@ -334,6 +334,7 @@ class MachineInfo(Extensible):
     rules_version: int
     rolled_back: bool = False
     has_all_files: bool = False
+    storage_alarms: Annotated[tuple[Alarm, ...], Meta(max_length=8)] = ()
 
     @property
     def active(self) -> bool:
@@ -708,7 +709,7 @@ class GetTutorState(Request[TutorState]):
 
 
 class ActivateCourses(Request[None]):
-    """Have the node prefetch and index the signed-in user's courses for the next 15 minutes."""
+    """Have the node index the signed-in user's courses for 15 minutes, and prefetch them for 30 days."""
 
     courses: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 

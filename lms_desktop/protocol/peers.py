@@ -12,6 +12,7 @@ from typing import Annotated, Final, TypeAlias
 from msgspec import Meta
 
 from lms_desktop.protocol import consensus
+from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Configuration, Entry, Incarnation, Position, Timestamp
 from lms_desktop.protocol.rpc import MAX_WAIT_MS, CommandRequest, Request
 from lms_desktop.protocol.tutor import AnswerUpdate, DocumentStatuses, MessageText, QuestionId, WorkerState
@@ -166,6 +167,7 @@ class MachineStatus(Record, tag=6):
     announcement: SignedAnnouncement | None = None
     survivor: RollbackSurvivor | None = None
     forked: bool = False
+    storage_alarms: Annotated[tuple[Alarm, ...], Meta(max_length=8)] = ()
 
 
 class ForwardedCommands(Record, tag=16):
@@ -294,6 +296,7 @@ class PeerObservation(Record):
     ahead_ms: Annotated[int, Meta(ge=-MAX_TIME_MS, le=MAX_TIME_MS)]
     diverged_at: Count
     has_all_files: bool
+    storage_alarms: Annotated[tuple[Alarm, ...], Meta(max_length=8)] = ()
 
 
 class ListPeerObservations(Request[Annotated[tuple[PeerObservation, ...], Meta(max_length=10_000)]]):
@@ -464,6 +467,12 @@ class GetChunk(Request[bytes | None]):
     """Get a chunk by hash. May fail with `busy`."""
 
     digest: Hash
+
+
+class VerifyBlob(Request[bool]):
+    """Ask a storage node to read a whole blob now and confirm that it is intact. False during recovery."""
+
+    manifest: Hash
 
 
 class FetchProgress(Record):

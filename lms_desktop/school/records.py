@@ -308,10 +308,22 @@ def _find_version(db: Database, course: int, item: int) -> tuple[str, RecordAddr
     return None if record_type is None else (record_type, RecordAddress(course, *address), position)
 
 
-def linked_blob_manifests(db: Database, after: int = 0) -> list[bytes]:
-    """Return the blobs that the kept versions after the log index `after` link to."""
-    rows = db.execute("SELECT manifest FROM school_linked_blobs WHERE position > ?", (after,))
+def linked_blob_manifests(db: Database) -> list[bytes]:
+    """Return the blobs that the kept versions link to."""
+    rows = db.execute("SELECT manifest FROM school_linked_blobs")
     return list(dict.fromkeys(manifest for (manifest,) in rows))
+
+
+def linked_blob_sizes(db: Database, after: int) -> list[tuple[list[bytes], int, int]]:
+    """Return (linked manifests, log index, declared total bytes) of the kept versions after index `after`."""
+    sql = """
+        SELECT l.manifest, l.position, d.linked_bytes FROM school_linked_blobs l
+        CROSS JOIN school_items i ON i.position = l.position CROSS JOIN school_records d ON d.item = i.item
+        WHERE l.position > ?"""
+    versions: dict[int, tuple[list[bytes], int, int]] = {}
+    for manifest, position, size in db.execute(sql, (after,)):
+        versions.setdefault(position, ([], position, size))[0].append(manifest)
+    return list(versions.values())
 
 
 def unlink_blobs(db: Database, record_type: str, address: RecordAddress) -> None:

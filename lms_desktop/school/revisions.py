@@ -10,6 +10,7 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
+from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.rules import (
@@ -39,6 +40,7 @@ CREATE TABLE IF NOT EXISTS school_revisions (
     grading INTEGER,
     max_bytes INTEGER,
     manifest BLOB,
+    blob_bytes INTEGER,
     solves INTEGER,
     author INTEGER NOT NULL,
     timestamp INTEGER NOT NULL,
@@ -61,6 +63,7 @@ def _columns(content: Record) -> dict[str, Any]:
     return {
         "content": encode_compact(content),
         "manifest": None if files is None else files.manifest,
+        "blob_bytes": None if files is None else min(files.size, limits.MAX_BLOB_BYTES),
         "solves": None if solutions is None or solutions.opened else solutions.assignment,
         "scale": None if scale is None else encode(scale),
         **denormalised,

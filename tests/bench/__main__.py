@@ -51,6 +51,7 @@ NAMES = (
     "school_year",
     "scoring",
     "setback",
+    "storage",
     "submit",
     "tutor",
     "windows",

@@ -68,6 +68,9 @@ class _StubTutor:
     def on_ledger_changed(self, changes: Changes) -> None:
         """Do nothing."""
 
+    def served_courses(self) -> set[int]:
+        return set()
+
     async def clear_index(self) -> None:
         """Do nothing."""
 

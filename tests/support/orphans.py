@@ -129,7 +129,7 @@ async def abandoned_history(classroom: Classroom) -> AsyncIterator[None]:
     for path in list(node.data.glob("ledger.db*")):
         path.rename(quarantine / path.name)
     shutil.copytree(
-        image, node.data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("outbox.db*", "values-*")
+        image, node.data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("outbox.db*", "values-*", "blobs")
     )
     async with contextlib.AsyncExitStack() as stack:
         records = open_node_state(node.data, None, now, stack)

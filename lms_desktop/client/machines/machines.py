@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -13,6 +13,7 @@ from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.config import MAX_SEEDS, Provisioning, Seed
 from lms_desktop.i18n import N_, _, format_short_date, ngettext
+from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import (
     AskTutor,
     GetEntry,
@@ -151,14 +152,32 @@ async def load_free_space(session: Session) -> dict[int, int]:
 
 
 async def load_space_warning(session: Session) -> str:
-    """Return a warning that names the nearly full storage nodes, or "". As slow as `load_free_space`."""
+    """Return a warning about machines that lack space or files, or "". As slow as `load_free_space`."""
     low = {machine for machine, free in (await load_free_space(session)).items() if free < LOW_STORAGE_BYTES}
-    if not low:
+    try:
+        return format_storage_warning((await session.link.call(ListMachines())).machines, low)
+    except (NodeUnreachableError, NodeRequestError):
         return ""
-    return _(
-        "Storage is almost full on {names}. Free up disk space or raise the storage quota, "
-        "or new submissions may fail."
-    ).format(names=", ".join(row.name for row in await session.query(list_machines) if row.machine in low))
+
+
+def format_storage_warning(machines: Sequence[MachineInfo], low: Collection[int] = ()) -> str:
+    """Return a warning that names the machines with storage alarms and those `low` on space, or ""."""
+
+    def names(*alarms: Alarm, also: Collection[int] = ()) -> str:
+        return ", ".join(
+            row.name for row in machines if row.machine in also or set(alarms) & set(row.storage_alarms)
+        )
+
+    warnings = {
+        _(
+            "Storage is almost full on {names}. Free up disk space or raise the storage quota, "
+            "or new submissions may fail."
+        ): names(Alarm.DISK_LOW, Alarm.BLOB_STORE_FULL, also=low),
+        _("Some files are missing or damaged on {names}. Run lms-desktop doctor there."): names(
+            Alarm.BLOBS_MISSING, Alarm.BLOB_STORE_DAMAGED
+        ),
+    }
+    return " ".join(text.format(names=listed) for text, listed in warnings.items() if listed)
 
 
 def format_guest_warning(tokens: Sequence[TokenRow], now: int, zone: str) -> str:

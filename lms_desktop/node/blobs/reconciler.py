@@ -1,23 +1,55 @@
-"""Background blob maintenance: prefetching, repair and garbage collection."""
+"""Background blob maintenance: prefetching, repair and garbage collection.
+
+Downloads run in four independent lanes: submissions and other blobs, each for first attempts and for retries.
+Blobs that nobody can deliver therefore cannot starve the rest.
+"""
 
 import asyncio
 import contextlib
 import logging
+import math
 import time
-from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass
-from itertools import islice
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import chain
 
-from lms_desktop.node.blobs.store import BlobStore, UnreadableManifestsError
+from lms_desktop.node.blobs.store import BlobStore, InvalidBlobError, UnreadableManifestsError
 from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.peer_selector import PeerSupplier
+from lms_desktop.trust.manifest import Manifest
 
-MAX_CONCURRENT_FETCHES = 2
+FETCHES_PER_LANE = 2
+LANE_BATCH_SIZE = 32
+MAX_BACKOFF_FACTOR = 32
+OVERDUE_AFTER_INTERVALS = 2
+REINDEX_DELAY_S = 30.0
 CHECK_BATCH_SIZE = 256
 """Blobs looked up on disk in one step. After a restart, a storage node looks up all of them."""
 _log = logging.getLogger(__name__)
+
+
+@dataclass(slots=True)
+class Allowance:
+    """The total size in bytes that the command at log `index` declared, and was charged, for some blobs."""
+
+    manifests: Sequence[bytes]
+    index: int
+    size: int
+    spent: dict[bytes, int] | None = None
+    """The actual sizes of those whose manifests are stored. Loaded at the first download."""
+
+
+@dataclass(slots=True)
+class _MissingBlob:
+    index: int = 0
+    """The log index of its submission, or 0 if it does not count for `complete_index`."""
+    allowances: list[Allowance] = field(default_factory=list)
+    is_looked_up: bool = False
+    failures: int = 0
+    first_failed_at: float = math.inf
+    retry_at: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,10 +60,13 @@ class RequiredBlobs:
         materials: The manifest hashes of the course files to prefetch. Others are fetched when opened.
         submissions: On storage nodes, (manifest hash, log index) of the submissions after the requested
             index, in log order.
+        allowances: On storage nodes, the declared sizes of all blobs after that index. These include linked
+            blobs, to which nobody attests: a missing one does not make the node count as incomplete.
     """
 
     materials: Sequence[bytes]
     submissions: Sequence[tuple[bytes, int]]
+    allowances: Sequence[Allowance] = ()
 
 
 class BlobReconciler:
@@ -59,10 +94,15 @@ class BlobReconciler:
         self._referenced = referenced
         self._sources = sources
         self._complete: set[bytes] = set()
-        self._missing: dict[bytes, int] = {}  # manifest hash -> ledger index; 0 for materials
-        self._absent: set[bytes] = set()  # the missing blobs that have been looked up on disk
+        self._missing: dict[bytes, _MissingBlob] = {}
+        self._materials: dict[bytes, None] = {}
+        self._lanes: dict[tuple[bool, bool], asyncio.Task[None]] = {}
+        self._online: set[int] = set()
         self._scanned_index = 0
-        self._failed_at: dict[bytes, float] = {}
+        self._must_rescan = False
+        self._next_prune = 0.0
+        self.overdue_count = 0
+        """The number of required blobs whose download has been failing for a while."""
         self._loss_count = store.loss_count
         self._scanned_at = -1, 0  # (applied index, loss count) at the last scan
         self._pruned_at = -1, -1  # the same at the last `_prune_missing`
@@ -75,19 +115,21 @@ class BlobReconciler:
 
     async def close(self) -> None:
         """Stop the background tasks."""
-        await cancel_and_wait(*self._tasks)
+        await cancel_and_wait(*self._tasks, *self._lanes.values())
 
     def wake(self) -> None:
         """Check for missing blobs now. Call this when the ledger references new ones."""
         self._wakeup.set()
 
+    def rescan(self) -> None:
+        """Forget what is required and stored. Call this after an eviction or a change of role."""
+        self._must_rescan, self._scanned_at = True, (-1, 0)
+
     def discard(self, digests: Collection[bytes]) -> None:
         """Stop tracking the blobs with these manifest hashes."""
         for digest in digests:
             self._complete.discard(digest)
-            self._absent.discard(digest)
             self._missing.pop(digest, None)
-            self._failed_at.pop(digest, None)
 
     def has_blob(self, digest: bytes) -> bool:
         """Return whether the blob with this manifest hash is known to be stored completely."""
@@ -98,51 +140,57 @@ class BlobReconciler:
         if (applied, self._store.loss_count) != self._scanned_at:  # called every second, even when idle
             self._scan()
             self._scanned_at = applied, self._store.loss_count
-        return min((index - 1 for index in self._missing.values() if index), default=applied)
+        return min((blob.index - 1 for blob in self._missing.values() if blob.index), default=applied)
 
     def _scan(self) -> None:
         """Pick up newly required blobs, or rescan all of them after a file was lost."""
-        if self._store.loss_count != self._loss_count:
-            self._loss_count = self._store.loss_count
+        if self._must_rescan:
+            self._missing.clear()
+        if self._must_rescan or self._store.loss_count != self._loss_count:
+            self._loss_count, self._must_rescan = self._store.loss_count, False
             self._complete.clear()
             self._scanned_index = 0
+            for blob in self._missing.values():
+                blob.allowances.clear()
         required = self._required(self._scanned_index)
-        for digest in required.materials:
-            if digest not in self._complete:
-                self._missing.setdefault(digest, 0)
+        previous, self._materials = self._materials, dict.fromkeys(required.materials)
+        for digest in (previous.keys() - self._materials.keys()) & self._missing.keys():
+            if not self._missing[digest].allowances:
+                del self._missing[digest]
+        for digest in self._materials.keys() - self._complete:
+            self._missing.setdefault(digest, _MissingBlob())
         for digest, index in required.submissions:
             self._scanned_index = index
             if digest not in self._complete:
-                self._missing[digest] = index
+                blob = self._missing.setdefault(digest, _MissingBlob())
+                blob.index = blob.index or index
+        for allowance in required.allowances:
+            self._scanned_index = max(self._scanned_index, allowance.index)
+            for digest in set(allowance.manifests) - self._complete:
+                self._missing.setdefault(digest, _MissingBlob()).allowances.append(allowance)
 
     async def _fetch_loop(self) -> None:
-        idle = False
         while True:
             self._wakeup.clear()
             try:
-                if idle:
-                    self._prune_missing()
                 self._scan()
                 await self._find_stored()
-                due = self._next_batch()
-                await asyncio.gather(*map(self._fetch_blob, due))
+                self._prune_missing()
+                self._start_lanes()
             except Exception:  # the loop must survive, or downloads would stop for good
                 _log.exception("could not check for missing blobs")
-                due = []
-            idle = False
-            if not due:
-                try:
-                    async with asyncio.timeout(self._timeouts.blob_retry_interval_s):
-                        await self._wakeup.wait()
-                except TimeoutError:
-                    idle = True
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(self._timeouts.blob_retry_interval_s):
+                    await self._wakeup.wait()
 
     def _prune_missing(self) -> None:
         """Give up on missing blobs that are no longer referenced, such as those of drafts.
 
         A node that is catching up sees such references long after every peer deleted the blob.
         """
-        if self._missing and self._pruned_at != self._scanned_at:
+        is_due = time.monotonic() >= self._next_prune and self._pruned_at != self._scanned_at
+        if is_due and any(blob.failures for blob in self._missing.values()):
+            self._next_prune = time.monotonic() + self._timeouts.blob_retry_interval_s
             referenced = self._referenced()
             if referenced is not None:
                 self._pruned_at = self._scanned_at
@@ -150,9 +198,7 @@ class BlobReconciler:
 
     async def _find_stored(self) -> None:
         """Mark the blobs that are already on disk as complete, without starting a transfer for each."""
-        if len(self._missing) == len(self._absent):
-            return
-        unchecked = [digest for digest in self._missing if digest not in self._absent]
+        unchecked = [digest for digest, blob in self._missing.items() if not blob.is_looked_up]
         for start in range(0, len(unchecked), CHECK_BATCH_SIZE):
             batch, loss_count = unchecked[start : start + CHECK_BATCH_SIZE], self._store.loss_count
             stored = await asyncio.to_thread(self._store.complete_blobs, batch)
@@ -160,30 +206,83 @@ class BlobReconciler:
                 if digest in stored and loss_count == self._store.loss_count:
                     self._mark_complete(digest)
                 else:
-                    self._absent.add(digest)
+                    self._missing[digest].is_looked_up = True
 
     def _mark_complete(self, digest: bytes) -> None:
         self.discard((digest,))
         self._complete.add(digest)
 
-    def _next_batch(self) -> list[bytes]:
-        """Return the next missing blobs to download, skipping those that failed recently."""
-        now = time.monotonic()
-        retry_s = self._timeouts.blob_retry_interval_s
-        due = (digest for digest in self._missing if now - self._failed_at.get(digest, -retry_s) >= retry_s)
-        return list(islice(due, MAX_CONCURRENT_FETCHES))
+    def _start_lanes(self) -> None:
+        """Give each idle lane a batch. A peer that comes online ends every backoff."""
+        now, online = time.monotonic(), set(self._sources())
+        has_new_peer, self._online = not online <= self._online, online
+        cutoff = now - OVERDUE_AFTER_INTERVALS * self._timeouts.blob_retry_interval_s
+        self.overdue_count = sum(blob.first_failed_at <= cutoff for blob in self._missing.values())
+        due: dict[tuple[bool, bool], list[bytes]] = {}
+        for digest in dict.fromkeys(
+            chain(filter(self._missing.__contains__, self._materials), self._missing)
+        ):
+            blob = self._missing[digest]
+            if has_new_peer:
+                blob.retry_at = 0
+            if blob.is_looked_up and blob.retry_at <= now:
+                due.setdefault((blob.index > 0, blob.failures > 0), []).append(digest)
+        for lane in due.keys() - self._lanes.keys():
+            batch = sorted(due[lane], key=lambda digest: self._missing[digest].failures)[:LANE_BATCH_SIZE]
+            self._lanes[lane] = asyncio.create_task(self._run_lane(lane, iter(batch)))
 
-    async def _fetch_blob(self, digest: bytes) -> None:
+    async def _run_lane(self, lane: tuple[bool, bool], batch: Iterator[bytes]) -> None:
+        async def work() -> None:
+            for digest in batch:
+                if digest in self._missing:
+                    await self._fetch_blob(digest, self._missing[digest])
+
+        await asyncio.gather(*(work() for _ in range(FETCHES_PER_LANE)))
+        del self._lanes[lane]
+        self.wake()
+
+    async def _fetch_blob(self, digest: bytes, blob: _MissingBlob) -> None:
         try:
-            await self._swarm.fetch(digest, self._sources)
-        except NodeError as error:
-            if digest not in self._failed_at:
-                _log.info("could not download blob %s: %s", digest.hex()[:16], error)
-            self._failed_at[digest] = time.monotonic()
+            if blob.allowances:
+                await self._check_size(digest, blob.allowances)
+            essential = digest not in self._materials
+            await asyncio.shield(
+                self._swarm.start(digest, self._sources, essential=essential, wait=False).task
+            )
+        except Exception as error:
+            if not blob.failures:
+                blob.first_failed_at = time.monotonic()
+                is_unexpected = not isinstance(error, NodeError)
+                _log.info("could not download blob %s: %s", digest.hex()[:16], error, exc_info=is_unexpected)
+            if isinstance(error, InvalidBlobError):
+                blob.index = 0  # no storage node accepts it, so this one is not behind
+            factor = min(2**blob.failures, MAX_BACKOFF_FACTOR)
+            blob.retry_at = time.monotonic() + factor * self._timeouts.blob_retry_interval_s
+            blob.failures += 1
         else:
             self._mark_complete(digest)
 
+    async def _check_size(self, digest: bytes, allowances: Sequence[Allowance]) -> None:
+        """Raise `InvalidBlobError` unless some command that refers to the blob declared enough for it."""
+        size = Manifest.decode(await self._swarm.fetch_manifest(digest, self._sources)).total_size
+        for allowance in allowances:
+            if allowance.spent is None:
+                others = set(allowance.manifests) - {digest}
+                stored = await asyncio.to_thread(self._sizes, others) if others else {}
+                allowance.spent = stored | (allowance.spent or {})
+            allowance.spent[digest] = size
+            if sum(allowance.spent.values()) <= allowance.size:
+                return
+        raise InvalidBlobError
+
+    def _sizes(self, digests: Collection[bytes]) -> dict[bytes, int]:
+        return {
+            digest: manifest.total_size for digest in digests if (manifest := self._store.manifest(digest))
+        }
+
     async def _gc_loop(self) -> None:
+        await asyncio.sleep(min(REINDEX_DELAY_S, self._timeouts.blob_gc_interval_s))
+        await asyncio.to_thread(self._store.reindex)
         while True:
             await asyncio.sleep(self._timeouts.blob_gc_interval_s)
             try:

@@ -201,6 +201,10 @@ def _readable_rows(path: Path) -> Iterator[list[object]]:
     """Yield the rows of a corrupt database, seeking past those that cannot be read."""
     with closing(sqlite3.connect(path)) as db:
         db.execute("PRAGMA writable_schema=ON")  # also makes SQLite read a truncated file
+        try:
+            db.execute("SELECT * FROM objects LIMIT 0")
+        except (sqlite3.DatabaseError, UnicodeError):
+            return
         rowid = last_read = 0
         while rowid - last_read < _MAX_SALVAGE_GAP:
             rowid += 1

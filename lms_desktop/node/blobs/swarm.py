@@ -255,7 +255,7 @@ class _Download:
         return manifest
 
     def _has_stalled(self, progressed_at: float) -> bool:
-        if not self._transfer.wait and self._bitmaps.keys() >= set(self._sources()):
+        if not self._transfer.wait and self._bitmaps and self._bitmaps.keys() >= set(self._sources()):
             missing = sum(1 << position for position in self._missing)
             if not any(bitmap & missing for bitmap in self._bitmaps.values()):
                 return True

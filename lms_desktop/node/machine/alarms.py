@@ -29,6 +29,13 @@ class AlarmRegistry:
         if self._active.pop(alarm, None) is not None:
             _log.info("alarm cleared: %s", alarm.value)
 
+    def set_if(self, condition: bool, alarm: Alarm, **values: Text | int) -> None:
+        """Raise or update an alarm if `condition` holds, and otherwise clear it."""
+        if condition:
+            self.set(alarm, **values)
+        else:
+            self.clear(alarm)
+
     def allows(self, duty: Capability) -> bool:
         """Return True unless an active alarm forbids `duty`."""
         return not self._active or not any(duty in alarm.disables for alarm in self._active)

@@ -1,8 +1,10 @@
 """The node's data directory: location checks, exclusive locking and quarantine of corrupt files."""
 
+import contextlib
 import itertools
 import logging
 import os
+import shutil
 import sqlite3
 import time
 from collections.abc import Iterable
@@ -18,6 +20,8 @@ from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 from lms_desktop.system import filesystem
 
 LOCK_FILE = "lock.db"
+BALLAST_FILE = "ballast"
+BALLAST_BYTES = 2 << 20
 _log = logging.getLogger(__name__)
 NETWORK_FILE_SYSTEMS = frozenset(
     {
@@ -77,6 +81,17 @@ class DataDirectory:
 
     def close(self) -> None:
         self._lock.close()
+
+
+def adjust_ballast(folder: Path) -> None:
+    """Set space aside while there is plenty, and release it if the disk is too full for the node to start."""
+    path = folder / BALLAST_FILE
+    with contextlib.suppress(OSError):
+        free = shutil.disk_usage(folder).free
+        if free < BALLAST_BYTES:
+            filesystem.remove(path)
+        elif free > 10 * BALLAST_BYTES and not (path.exists() and path.stat().st_size == BALLAST_BYTES):
+            path.write_bytes(os.urandom(BALLAST_BYTES))  # incompressible
 
 
 def restrict_permissions(path: Path) -> None:

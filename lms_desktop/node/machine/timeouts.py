@@ -61,7 +61,9 @@ class Timeouts:
     blob_stall_timeout_s: float = 5.0
     """A blob download fails after this long without progress."""
     blob_retry_interval_s: float = 10.0
-    """Interval between attempts to replicate a missing blob."""
+    """Initial interval between attempts to replicate a missing blob. It doubles on each failure."""
+    blob_cache_interval_s: float = 3.0
+    """Interval between checks of the free disk space and the size of the cache."""
     blob_gc_interval_s: float = 3_600.0
     """Interval between garbage collections of unreferenced blobs."""
 

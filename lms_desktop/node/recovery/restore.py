@@ -98,7 +98,7 @@ class RestoreService:
         async with self._lock:
             self._lifecycle.transition_to(MachineState.RESTORING)
             self._empty()
-            write_atomically(self._folder / MARKER_FILE, b"", 0o600)
+            filesystem.write_atomically(self._folder / MARKER_FILE, b"", 0o600)
             self._close_store()
             self._store = await asyncio.to_thread(BlobStore, self._folder / "blobs")
 

@@ -23,7 +23,7 @@ from lms_desktop.node.raft.configuration import quorum_value
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.transport.authenticator import MAX_REJECTED_ATTEMPTS
 from lms_desktop.node.transport.peer_transport import ONLINE_TIMEOUT_MS, Address, PeerTransport, Sender
-from lms_desktop.protocol.alarms import Capability
+from lms_desktop.protocol.alarms import STORAGE_ALARMS, Capability
 from lms_desktop.protocol.peers import (
     MAX_REPORTED_ATTEMPTS,
     ListPeerObservations,
@@ -193,6 +193,7 @@ class Gossip:
             tuple(self._attempts_to_report()[-MAX_REPORTED_ATTEMPTS:]),
             local.announcement,
             local.survivor,
+            storage_alarms=tuple(alarm for alarm in STORAGE_ALARMS if alarm in self._host.alarms),
         )
         for machine in self._recipients():
             if machine != self._self_id:
@@ -349,6 +350,7 @@ class PeerObserver:
             ahead_ms,
             diverged_at,
             report.status.blobs_complete_index >= report.status.applied,
+            report.status.storage_alarms,
         )
 
 

@@ -1,4 +1,4 @@
-"""The courses in use on this computer, which limit what it indexes and prefetches."""
+"""The courses in use on this computer, which limit what it indexes."""
 
 import time
 from collections.abc import Callable, Iterable

@@ -414,32 +414,35 @@ def material_manifests(db: Database) -> list[bytes]:
     return [manifest for (manifest,) in cursor]
 
 
-RECENT_FILES = 3
+def material_blob_sizes(db: Database, after: int) -> list[tuple[bytes, int, int]]:
+    """Return (manifest hash, log index, maximum bytes) of the course files published after index `after`."""
+    return db.execute(
+        "SELECT manifest, position, blob_bytes FROM school_revisions "
+        "WHERE position > :after AND manifest NOT NULL UNION ALL "
+        "SELECT quiz_manifest, position, :quiz_bytes FROM school_assignments "
+        "WHERE position > :after AND quiz_manifest <> zeroblob(32)",
+        {"after": after, "quiz_bytes": limits.MAX_UPLOAD_BYTES},
+    ).fetchall()
 
 
-def current_manifests(db: Database, courses: Collection[int] | None, now_ms: int) -> list[bytes]:
-    """Return the manifest hashes of the files to keep readable offline, newest first.
+def current_file_sizes(db: Database, courses: Collection[int] | None) -> dict[bytes, int]:
+    """Return the size in bytes, by manifest hash, of the files to keep readable offline, newest first.
 
     Earlier revisions, archived items and archived courses are left out.
 
     Args:
-        courses: The courses to include completely, or None for all. Any other contributes its `RECENT_FILES`
-            newest materials with files, as many assignments, and all that are due after `now_ms`.
+        courses: The courses to include, or None for all.
     """
-    cursor = db.execute(
+    rows = db.execute(
         """
-        SELECT r.manifest, c.course, r.due > ?
-            OR row_number() OVER (PARTITION BY c.course, item.is_material ORDER BY r.position DESC) <= ?
-        FROM (SELECT course, revision, TRUE AS is_material FROM school_materials WHERE NOT archived
-              UNION ALL SELECT course, revision, FALSE FROM school_assignments WHERE NOT archived) item
+        SELECT r.manifest, r.blob_bytes
+        FROM (SELECT course, revision FROM school_materials WHERE NOT archived
+              UNION ALL SELECT course, revision FROM school_assignments WHERE NOT archived) item
         JOIN school_courses c ON c.course = item.course
         JOIN school_revisions r ON r.revision = item.revision
-        WHERE r.manifest NOT NULL AND NOT c.archived ORDER BY r.position DESC
+        WHERE r.manifest NOT NULL AND NOT c.archived AND (? OR c.course IN (SELECT value FROM json_each(?)))
+        ORDER BY r.position DESC
         """,
-        (now_ms, RECENT_FILES),
+        (courses is None, str(list(courses or ()))),
     )
-    return [
-        manifest
-        for manifest, course, is_recent in cursor
-        if is_recent or courses is None or course in courses
-    ]
+    return dict(rows)

@@ -4,7 +4,7 @@ A quiz is an assignment with a `QuizDefinition`, and an attempt ends with an ord
 is encrypted, so no rule enforces a time limit: the staff's apps compare the recorded times with it.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Annotated, Final
 
 from msgspec import Meta
@@ -452,12 +452,24 @@ def is_attempt_submitted(db: Database, attempt: int) -> bool:
     return bool(select_int(db, "SELECT count(submission) FROM school_attempts WHERE attempt = ?", (attempt,)))
 
 
-def current_quiz_manifests(db: Database, now_ms: int) -> list[bytes]:
-    """Return the encrypted questions that every computer keeps, so that an attempt can move to it."""
+def current_quiz_manifests(db: Database, now_ms: int, courses: Collection[int] | None = None) -> list[bytes]:
+    """Return the encrypted questions that a computer keeps, so that an attempt can start on it or move to it.
+
+    Args:
+        courses: The courses to include, or None for all. Any other contributes the quizzes with an open
+            attempt that began in the last six hours.
+    """
     sql = """
         SELECT a.quiz_manifest FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
-        WHERE a.quiz_manifest <> zeroblob(32) AND NOT a.archived AND r.due > ? ORDER BY r.due"""
-    return [manifest for (manifest,) in db.execute(sql, (now_ms - 14 * deadlines.DAY,))]
+        WHERE a.quiz_manifest <> zeroblob(32) AND NOT a.archived AND r.due > ? AND (
+            ? OR a.course IN (SELECT value FROM json_each(?)) OR EXISTS (
+                SELECT 1 FROM school_attempts t
+                WHERE t.assignment = a.assignment AND t.submission IS NULL AND t.started > ?))
+        ORDER BY r.due"""
+    due, started = now_ms - 14 * deadlines.DAY, now_ms - deadlines.DAY // 4
+    return [
+        manifest for (manifest,) in db.execute(sql, (due, courses is None, str(list(courses or ())), started))
+    ]
 
 
 class AttemptRow(Row):

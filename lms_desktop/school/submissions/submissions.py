@@ -467,6 +467,17 @@ def encrypted_blob_manifests(db: Database, after: int = 0) -> list[tuple[bytes, 
     ).fetchall()
 
 
+def encrypted_blob_sizes(db: Database, after: int) -> list[tuple[bytes, int, int]]:
+    """Like `encrypted_blob_manifests`, but add each declared plaintext size, which the index lacks."""
+    return db.execute(
+        "SELECT manifest, position, size FROM school_items "
+        "WHERE position > :after AND manifest <> zeroblob(32) UNION ALL "
+        "SELECT manifest, position, size FROM school_grade_files "
+        "WHERE position > :after AND manifest <> zeroblob(32) ORDER BY position",
+        {"after": after},
+    ).fetchall()
+
+
 def submission_storage_nodes(db: Database, submission: int) -> set[int]:
     """Return the storage nodes whose attestations counted when a submission was accepted."""
     cursor = db.execute(

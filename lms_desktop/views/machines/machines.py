@@ -103,6 +103,7 @@ class MachinesPage(Page):
         self._summary = label("", "muted")
         self._free_space = label("", "muted", wrap=True)
         self._alarm = Banner("", "danger")
+        self._storage_warning = Banner("", "warning")
         self._divergence = Banner("", "danger")
         self._clock = Banner("", "warning")
         self._tutor = Banner("", "warning")
@@ -260,6 +261,7 @@ class MachinesPage(Page):
             ScrollPage(
                 head,
                 self._alarm,
+                self._storage_warning,
                 self._divergence,
                 hbox(self._rebuild, self._recover_button, None),
                 self._clock,
@@ -335,6 +337,8 @@ class MachinesPage(Page):
         )
         self._rebuild.setVisible(status.needs_rebuild and self._is_administrator)
         self._alarm.set_message(status.alarm_text, "danger")
+        others = [machine for machine in overview.machines if not machine.is_local]
+        self._storage_warning.set_message(api.format_storage_warning(others), "warning")
         self._clock.set_message(overview.clock_warning, "warning")
         self._guest_expiry.set_message(overview.guest_warning, "warning")
         self._storage_notice.set_message(overview.storage_notice if self._is_administrator else "")

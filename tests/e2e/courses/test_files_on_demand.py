@@ -1,4 +1,4 @@
-"""A guest prefetches only current course files, and fetches the others when they are opened."""
+"""A guest prefetches only its user's current course files, and fetches the others when they are opened."""
 
 import asyncio
 from contextlib import closing
@@ -14,12 +14,11 @@ from lms_desktop.client.submissions.receipts import fetch_raw_receipt
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.protocol.local import ActivateCourses, FetchChunk, FetchManifest
-from lms_desktop.school.courses.materials import RECENT_FILES, Material, MaterialArchive
+from lms_desktop.school.courses.materials import Material, MaterialArchive
 from lms_desktop.school.submissions.submissions import list_student_submissions
 from lms_desktop.trust.manifest import Manifest
 from tests.e2e.lab import (
     has_blob,
-    new_assignment,
     read_single_file,
     sign_in,
     submit_file,
@@ -29,11 +28,11 @@ from tests.support.polling import eventually
 
 
 @pytest.mark.slow
-def test_guest_prefetches_recent_files_then_those_of_its_user(tmp_path: Path) -> None:
+def test_guest_prefetches_only_current_files_of_its_user(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with temporary_classroom(tmp_path, ("A",)) as lab:
             manifests, path = [], tmp_path / "notes.txt"
-            for week in range(RECENT_FILES + 2):
+            for week in range(3):
                 path.write_text(f"Week {week}")
                 sent = await course.add_material(
                     lab.instructor, course=lab.course, content=Material(f"Week {week}"), paths=[path]
@@ -42,10 +41,7 @@ def test_guest_prefetches_recent_files_then_those_of_its_user(tmp_path: Path) ->
                 assert files is not None
                 manifests.append(files.manifest)
             await lab.instructor.send(MaterialArchive(sent.record_id, True), label="Archive")
-            task = tmp_path / "task.txt"
-            task.write_text("A newer assignment must not displace the materials.")
-            await new_assignment(lab, paths=[task])
-            old, *recent, archived = manifests
+            *current, archived = manifests
             with closing(create_demo_nodes(tmp_path, ("G",))[0]) as guest:
                 guest.data.mkdir(parents=True)
                 await machines.create_provisioning_file(
@@ -54,13 +50,17 @@ def test_guest_prefetches_recent_files_then_those_of_its_user(tmp_path: Path) ->
 
                 async def is_synced(*expected: bytes) -> bool:
                     has_files = all(has_blob(guest, manifest) for manifest in expected)
-                    return has_files and (await guest.status()).catch_up_percent is None
+                    return (
+                        has_files
+                        and (status := await guest.status()).quorum
+                        and status.catch_up_percent is None
+                    )
 
                 await guest.restart()
-                await eventually(lambda: is_synced(*recent))
-                assert not has_blob(guest, old)
+                await eventually(is_synced)
+                assert not any(has_blob(guest, manifest) for manifest in current)
                 await guest.link.call(ActivateCourses((lab.course,)))
-                await eventually(lambda: is_synced(old))
+                await eventually(lambda: is_synced(*current))
                 assert not has_blob(guest, archived)
                 (chunk,) = Manifest.decode(await guest.link.call(FetchManifest(archived))).hashes
                 assert await guest.link.call(FetchChunk(chunk)) == path.read_bytes()
@@ -91,10 +91,15 @@ def test_guests_without_storage_nodes_explain_what_is_missing(tmp_path: Path) ->
                 async def is_ready(*, quorum: bool) -> bool:
                     return has_blob(guest, files.manifest) and (await guest.status()).quorum == quorum
 
+                async def has_joined() -> bool:
+                    return (await guest.status()).quorum
+
                 async def join_problem() -> str:
                     return (await get_setup_status(late.link)).message
 
                 await guest.restart()
+                await eventually(has_joined)
+                await guest.link.call(ActivateCourses((lab.course,)))
                 await eventually(lambda: is_ready(quorum=True))
                 lab.school.node("A").kill()
                 await late.restart()

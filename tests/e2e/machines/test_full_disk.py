@@ -1,29 +1,51 @@
-"""A full disk during an upload gives a clear error, and the submission can be resumed exactly once."""
+"""On a small or full disk, work continues or fails with a clear error, and nothing is lost."""
 
 import asyncio
 import hashlib
 import os
 import random
+import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, closing
 from pathlib import Path
 
 import pytest
 
+from lms_desktop.client.courses import course
 from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.machines import machines
+from lms_desktop.client.quizzes.attempt import start_attempt
+from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.config import PROVISIONING_FILE
+from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.node.blobs.store import DEFAULT_RESERVE_BYTES, ESSENTIAL_RESERVE_SHARE
-from lms_desktop.protocol.local import ItemState
+from lms_desktop.protocol.local import ActivateCourses, CatchUp, ItemState
+from lms_desktop.school.courses.materials import Material
 from tests.client import pdfs
 from tests.client.pdfs import grow_pdf
-from tests.e2e.lab import Classroom, create_classroom, read_single_file, sha256_of
+from tests.e2e.lab import (
+    ONE_NODE,
+    Classroom,
+    copy_classroom,
+    create_classroom,
+    has_blob,
+    read_single_file,
+    sha256_of,
+    sign_in,
+    submit_file,
+)
+from tests.support.exams import open_exam, write_essay
+from tests.support.polling import eventually
+from tests.support.templates import Templates
 
 RESERVED_BYTES = int(DEFAULT_RESERVE_BYTES * ESSENTIAL_RESERVE_SHARE)
-FREE_BYTES = 16_000_000
-FILE_BYTES = 2 * FREE_BYTES
+FREE_BYTES = 12_000_000
+FILE_BYTES = 16_000_000
 
 
 def _mount(folder: Path, size: int, *, remount: bool = False) -> bool:
@@ -34,7 +56,7 @@ def _mount(folder: Path, size: int, *, remount: bool = False) -> bool:
 
 @pytest.fixture
 def small_disk(tmp_path: Path) -> Iterator[Path]:
-    """A real file system with space for the reserve plus half of the file."""
+    """A real file system with space for the reserve plus part of the file."""
     folder = tmp_path / "disk"
     folder.mkdir()
     if sys.platform != "linux" or os.geteuid() != 0 or not _mount(folder, RESERVED_BYTES + FREE_BYTES):
@@ -83,3 +105,79 @@ def test_a_disk_that_fills_up_while_uploading_loses_nothing(
         assert not await submit.list_pending_uploads(student)
 
     asyncio.run(run())
+
+
+def test_node_starts_after_a_power_cut_on_a_full_disk_without_its_index(
+    classroom: Classroom, small_disk: Path, tmp_path: Path
+) -> None:
+    async def run() -> None:
+        (node,), (student,) = classroom.school.nodes, classroom.students
+        (path := tmp_path / "work.bin").write_bytes(os.urandom(1_050_000))
+        await submit_file(student, classroom.assignment, path)
+        node.kill()
+        for index in node.data.glob("blobs/index.db*"):
+            index.unlink()
+        assert _mount(small_disk, shutil.disk_usage(small_disk).used, remount=True)
+        await node.restart()
+        (version,) = (await load_assignment_details(student, assignment=classroom.assignment)).versions
+        assert (
+            await read_single_file(await submit.open_own_submission(student, version=version))
+            == path.read_bytes()
+        )
+
+    asyncio.run(run())
+
+
+@pytest.fixture
+def lab(templates: Templates) -> Iterator[Classroom]:
+    with copy_classroom(templates, ONE_NODE) as classroom:
+        yield classroom
+
+
+@asynccontextmanager
+async def guest_on(disk: Path, lab: Classroom) -> AsyncIterator[tuple[DemoNode, Session]]:
+    with closing(create_demo_nodes(disk, ("G",))[0]) as guest:
+
+        async def has_joined() -> bool:
+            return (await guest.status()).quorum
+
+        guest.data.mkdir(parents=True)
+        await machines.create_provisioning_file(
+            lab.admin, destination=guest.data / PROVISIONING_FILE, guests=True
+        )
+        await guest.restart()
+        await eventually(has_joined)
+        await guest.link.call(CatchUp())
+        yield guest, await sign_in(lab.school, lab.students[0].person.username, guest)
+
+
+def test_cache_gives_way_and_work_continues_when_the_disk_fills(
+    lab: Classroom, small_disk: Path, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        assert _mount(small_disk, 600_000_000, remount=True)
+        (path := tmp_path / "clip.bin").write_bytes(os.urandom(3_000_000))
+        sent = await course.add_material(
+            lab.instructor, course=lab.course, content=Material("Clip"), paths=[path]
+        )
+        files = (await course.get_material(lab.instructor, sent.record_id)).content.files
+        assert files is not None
+        async with guest_on(small_disk, lab) as (guest, student):
+            assert "almost full on G" in await eventually(lambda: machines.load_space_warning(lab.admin))
+            assert not has_blob(guest, files.manifest)
+            await guest.link.call(ActivateCourses((lab.course,)))
+            await eventually(lambda: has_blob(guest, files.manifest))
+
+            assert _mount(small_disk, 450_000_000, remount=True)
+            await eventually(lambda: not has_blob(guest, files.manifest))
+            stored = await course.open_material(student, material=sent.record_id)
+            assert await read_single_file(stored) == path.read_bytes()
+            assert (await submit_file(student, lab.assignment, path)).state is ItemState.ACCEPTED
+
+            assert _mount(small_disk, 50_000_000, remount=True)
+            quiz = await open_exam(lab.instructor, lab.course, [student])
+            attempt = await start_attempt(student, quiz.assignment)
+            write_essay(attempt, "Because the axis is tilted.")
+            await student.wait_for_outcome(await attempt.submit(), "")
+
+    asyncio.run(scenario())

@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.node.blobs import reconciler
-from lms_desktop.node.blobs.reconciler import BlobReconciler, RequiredBlobs
+from lms_desktop.node.blobs.reconciler import Allowance, BlobReconciler, RequiredBlobs
 from lms_desktop.node.blobs.store import GC_GRACE_PERIOD_S
 from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.machine.timeouts import Timeouts
 from tests.node.blob_peers import connected_blob_peers
-from tests.node.blobs.files import LARGE, overwrite_object, store_blob
+from tests.node.blobs.files import LARGE, manifest_of, overwrite_object, store_blob
 from tests.node.blobs.test_swarm import run
 from tests.support.polling import eventually
 
@@ -143,5 +143,64 @@ def test_restart_does_not_query_the_ledger_for_each_stored_blob(tmp_path: Path) 
             await reconciler.close()
             for swarm in swarms:
                 await swarm.close()
+
+    run(scenario())
+
+
+@pytest.mark.parametrize("kind", ["materials", "submissions"])
+def test_undeliverable_blobs_are_counted_and_do_not_starve_a_submission(tmp_path: Path, kind: str) -> None:
+    timeouts = Timeouts(blob_retry_interval_s=0.01, blob_stall_timeout_s=3_600)
+
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 2, timeouts=timeouts) as (source, machine):
+            _, swarm = (Swarm(peer.store, peer.transport) for peer in (source, machine))
+            lost = [source.store.put_manifest(manifest_of(bytes([n]), 1).encode()) for n in range(10)]
+            essay, _manifest = store_blob(source.store, b"essay", 1_000)
+            materials, submissions = (lost, [essay]) if kind == "materials" else ([], [*lost, essay])
+            reconciler = BlobReconciler(
+                machine.store,
+                swarm,
+                lambda after: RequiredBlobs(materials, [] if after else [(blob, 1) for blob in submissions]),
+                lambda: [*lost, essay],
+                lambda: [1],
+            )
+            reconciler.start()
+            await eventually(lambda: reconciler.has_blob(essay) and reconciler.overdue_count == 10)
+            store_blob(source.store, bytes(range(10)), 1)
+            await eventually(lambda: reconciler.overdue_count == 0)
+            await reconciler.close()
+
+    run(scenario())
+
+
+def test_blobs_beyond_their_declared_size_are_not_downloaded(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 2, Timeouts(blob_retry_interval_s=0.01)) as (
+            source,
+            machine,
+        ):
+            _, swarm = (Swarm(peer.store, peer.transport) for peer in (source, machine))
+            blobs = [store_blob(source.store, bytes([number]) * 100, 100)[0] for number in range(4)]
+            understated, honest, stored, linked = blobs
+            store_blob(machine.store, bytes([2]) * 100, 100)
+            allowances = [
+                Allowance([understated], 1, 99),
+                Allowance([honest], 2, 0),  # someone else's claim must not block it
+                Allowance([honest], 3, 100),
+                Allowance([stored, linked], 4, 199),
+            ]
+            required = RequiredBlobs([], [(understated, 1), (honest, 3)], allowances)
+            reconciler = BlobReconciler(
+                machine.store,
+                swarm,
+                lambda after: RequiredBlobs([], []) if after else required,
+                lambda: blobs,
+                lambda: [1],
+            )
+            reconciler.start()
+            await eventually(lambda: reconciler.has_blob(honest) and reconciler.overdue_count == 2)
+            assert machine.store.complete_blobs(blobs) == {honest, stored}
+            assert reconciler.complete_index(4) == 4
+            await reconciler.close()
 
     run(scenario())

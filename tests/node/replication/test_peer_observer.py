@@ -18,7 +18,12 @@ def leader(**ages_ms: int) -> PeerObserver:
         int(name[1:]): SimpleNamespace(
             received_ms=NOW - ago,
             status=SimpleNamespace(
-                utc_ms=NOW - ago, applied=10, blobs_complete_index=9, unsynced=0, version="1"
+                utc_ms=NOW - ago,
+                applied=10,
+                storage_alarms=(),
+                blobs_complete_index=9,
+                unsynced=0,
+                version="1",
             ),
         )
         for name, ago in ages_ms.items()

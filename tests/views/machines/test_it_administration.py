@@ -1,5 +1,6 @@
 """IT workflows by keyboard: computers, provisioning files, people, the audit log and diagnostics."""
 
+import dataclasses
 import zipfile
 from dataclasses import replace
 from pathlib import Path
@@ -15,12 +16,14 @@ from lms_desktop.client.machines.machines import create_provisioning_file
 from lms_desktop.client.people import people
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.config import Provisioning
+from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.school.people.people import AccountRow
 from lms_desktop.views.machines.machines import format_role, presence_badge
 from lms_desktop.views.widgets.tables import PADDING
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.runner import Runner
 
 
 @pytest.fixture
@@ -317,3 +320,15 @@ def test_dashboard_warns_while_storage_is_almost_full(ines: Actor, monkeypatch: 
     monkeypatch.setattr(machines_api, "LOW_STORAGE_BYTES", 0)
     ines.page.refresh()
     ines.wait_until(lambda: "almost full" not in ines.visible_text())
+
+
+def test_computers_page_names_other_computers_with_storage_alarms(ines: Actor, run: Runner) -> None:
+    ines.press("nav.machines")
+    overview = run(machines_api.load_overview(ines.page.session))
+    alarms = Alarm.DISK_LOW, Alarm.BLOBS_MISSING
+    other = structs.replace(
+        overview.machines[0], machine=99, name="Lab 7", role="learner", is_local=False, storage_alarms=alarms
+    )
+    ines.page.show_machines(dataclasses.replace(overview, machines=(*overview.machines, other)))
+    assert "almost full on Lab 7" in ines.visible_text()
+    assert "missing or damaged on Lab 7" in ines.visible_text()

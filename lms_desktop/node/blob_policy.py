@@ -1,0 +1,116 @@
+"""Derives from the ledger which blobs this machine must store, must keep and may evict."""
+
+import math
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import Final
+
+from lms_desktop.node.blobs.reconciler import Allowance, RequiredBlobs
+from lms_desktop.node.blobs.used_courses import UsedCourses
+from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.school.courses.materials import current_file_sizes, material_blob_sizes, material_manifests
+from lms_desktop.school.quizzes.quizzes import current_quiz_manifests
+from lms_desktop.school.records import linked_blob_manifests, linked_blob_sizes
+from lms_desktop.school.submissions.submissions import encrypted_blob_manifests, encrypted_blob_sizes
+from lms_desktop.trust.item_encryption import encrypted_size
+
+MAX_CACHE_BYTES: Final = 4 * 10**9
+_RECOVERY_ALARMS: Final = (
+    Alarm.MAJORITY_ROLLBACK,
+    Alarm.PEER_ROLLED_BACK,
+    Alarm.RECOVERED_ELSEWHERE,
+    Alarm.RESTORED_ELSEWHERE,
+    Alarm.EPOCH_CONFLICT,
+    Alarm.REMOVED,
+    Alarm.STRANDED,
+)
+
+
+class BlobPolicy:
+    """Answers the reconciler's and the cache's questions. Blobs are named by their manifest hashes.
+
+    Args:
+        served_courses: Returns the courses that the tutor needs here, or None for all.
+        in_transit: Returns the blobs of autosaves and undelivered commands, or None if not known yet.
+    """
+
+    def __init__(
+        self,
+        host: RaftHost,
+        used_courses: UsedCourses,
+        served_courses: Callable[[], set[int] | None],
+        in_transit: Callable[[], set[bytes] | None],
+    ) -> None:
+        self._host = host
+        self._ledger = host.ledger
+        self._db = host.ledger.db
+        self._used_courses = used_courses
+        self._served_courses = served_courses
+        self._in_transit = in_transit
+
+    def storage_nodes(self) -> Collection[int]:
+        """Return the IDs of all storage nodes, online or not."""
+        return self._ledger.storage_nodes()
+
+    def is_storage_node(self) -> bool:
+        """Return whether this machine must store every blob."""
+        return self._ledger.is_storage_node(self._host.machine)
+
+    def is_settled(self) -> bool:
+        """Return whether the cluster has a leader, and this machine is neither behind nor recovering."""
+        host = self._host
+        return (
+            host.leader is not None
+            and self._ledger.machine(host.machine) is not None
+            and self._ledger.applied >= host.raft.commit_index
+            and not any(
+                active.alarm in _RECOVERY_ALARMS or active.alarm.suggests_corruption for active in host.alarms
+            )
+        )
+
+    def required(self, wanted: Callable[[], Sequence[bytes]], after: int) -> RequiredBlobs:
+        """Return the blobs to download: all on a storage node, and otherwise quizzes and those `wanted`."""
+        db = self._db
+        if self._ledger.machine(self._host.machine) is None:  # still replaying the time before it joined
+            return RequiredBlobs((), ())
+        if not self.is_storage_node():
+            return RequiredBlobs([*self._quizzes(), *wanted()], ())
+        encrypted = encrypted_blob_sizes(db, after)
+        allowances = [
+            *(Allowance([blob], index, encrypted_size(size)) for blob, index, size in encrypted),
+            *(Allowance([blob], index, size) for blob, index, size in material_blob_sizes(db, after)),
+            *(Allowance(*links) for links in linked_blob_sizes(db, after)),
+        ]
+        return RequiredBlobs(
+            material_manifests(db), [(blob, index) for blob, index, _ in encrypted], allowances
+        )
+
+    def referenced(self) -> set[bytes] | None:
+        """Return every blob that is not garbage, or None if that is not known yet."""
+        if self._ledger.applied < self._host.raft.commit_index or (in_transit := self._in_transit()) is None:
+            return None
+        return in_transit.union(*self.eviction_classes())
+
+    def pinned(self) -> set[bytes] | None:
+        """Return the blobs that are never evicted, or None if that is not known yet."""
+        in_transit = self._in_transit()
+        return None if in_transit is None else in_transit.union(self._quizzes())
+
+    def eviction_classes(self) -> Sequence[Collection[bytes]]:
+        """Return the ledger's blobs in the order of eviction: course files, then users' work."""
+        work = [*linked_blob_manifests(self._db), *(blob for blob, _ in encrypted_blob_manifests(self._db))]
+        return material_manifests(self._db), work
+
+    def cache_limit(self) -> float:
+        """Return the largest cache size in bytes. A GPU host has none, because it indexes every course."""
+        return math.inf if self.is_storage_node() or self._served_courses() is None else MAX_CACHE_BYTES
+
+    def course_files(self) -> Mapping[bytes, int]:
+        """Return the sizes of the files to prefetch: the signed-in user's first, and then the newest."""
+        served = self._served_courses()
+        return current_file_sizes(self._db, served) | current_file_sizes(
+            self._db, self._used_courses.current()
+        )
+
+    def _quizzes(self) -> list[bytes]:
+        return current_quiz_manifests(self._db, self._ledger.timestamp, self._used_courses.current())

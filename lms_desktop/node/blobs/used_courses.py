@@ -1,0 +1,41 @@
+"""Remembers across restarts which courses were used on this computer, to prefetch their files."""
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from lms_desktop.system import filesystem
+
+FILE: Final = "used-courses.json"
+RETENTION_DAYS: Final = 30
+MAX_COURSES: Final = 1_000
+
+
+class UsedCourses:
+    """The courses used in the last 30 days. Losing the file only delays prefetching until a sign-in."""
+
+    def __init__(self, folder: Path, now_ms: Callable[[], int]) -> None:
+        self._path = folder / FILE
+        self._today: Callable[[], int] = lambda: now_ms() // 86_400_000
+        self._saving = asyncio.Lock()
+        self._days: dict[int, int] = {}  # course -> day of its latest use, most recent first
+        with contextlib.suppress(OSError, ValueError, msgspec.DecodeError):
+            self._days = msgspec.json.decode(filesystem.read(self._path), type=dict[int, int])
+
+    def current(self) -> list[int]:
+        """Return the course IDs, most recently used first."""
+        return [course for course, day in self._days.items() if self._today() - day <= RETENTION_DAYS]
+
+    async def add(self, courses: Sequence[int]) -> None:
+        """Record that these courses are in use now."""
+        before, used = self._days, dict.fromkeys(courses, self._today())
+        self._days = dict(list((used | before | used).items())[:MAX_COURSES])
+        if self._days != before:
+            async with self._saving:
+                with contextlib.suppress(OSError):
+                    data = msgspec.json.encode(self._days)
+                    await asyncio.to_thread(filesystem.write_atomically, self._path, data)
