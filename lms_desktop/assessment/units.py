@@ -46,4 +46,5 @@ def _is_noun(word: str) -> bool:
         return False
     if min(word) >= "\N{CYRILLIC SMALL LETTER A}":  # Variables are Latin or Greek letters.
         return True
-    return len(word) > 2 and re.search("[aeiouαεηιου]", word) is not None
+    is_product = len(word) < 3 or set(word) <= set("abcxyz")
+    return not is_product and re.search("[aeiouαεηιου]", word) is not None

@@ -381,7 +381,8 @@ class Session:
                 request = await asyncio.to_thread(sign_next)
                 await self.checkpoints.ensure_current()
                 with self._use_sequence_numbers(len(request.commands)):
-                    queued += await self.link.call(request, timeout_s=self.link.timeouts.outbox_s)
+                    items = await self.link.call(request, timeout_s=self.link.timeouts.outbox_s)
+            queued += items
         return [WriteResult(item, derive_record_id(*item.key)) for item in queued]
 
     @contextlib.contextmanager

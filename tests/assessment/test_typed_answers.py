@@ -45,7 +45,7 @@ def algebraic(key: str, form: AlgebraicForm = "any", variables: str = "x, y a b 
         (
             "12",
             "12 cm.;12 square feet;12 times",
-            "12 and a half;12 sqrt2;12√2;12 xy;12/x;12 cm + 1;12ⁿ;12ᵐ;12₃",
+            "12 and a half;12 sqrt2;12√2;12 xy;12abc;12/x;12 cm + 1;12ⁿ;12ᵐ;12₃",
         ),
         (
             "1.5",

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import psutil
 
-from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.items import AnyBody, QuizItem
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizKey, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
@@ -34,7 +34,12 @@ from tests.support.fast_kdf import derive_quickly, use_kdf
 
 QUESTIONS = 40
 CITIES = (WeightedAnswer("Lisbon", FULL_CREDIT), *map(WeightedAnswer, ("Porto", "Braga", "Faro")))
-BODIES = (SingleChoice(CITIES), ShortAnswer(CITIES[:1]), Numeric((NumericAnswer("1.5"),)), TrueFalse(True))
+BODIES: tuple[AnyBody, ...] = (
+    SingleChoice(CITIES),
+    ShortAnswer(CITIES[:1]),
+    Numeric((NumericAnswer("1.5"),)),
+    TrueFalse(True),
+)
 
 
 def measure(quick: bool) -> Mapping[str, float]:

@@ -28,7 +28,8 @@ def _coordinate(name: str, index: int) -> Decimal:
 
 
 def _are_close(first: Decimal, second: Decimal) -> bool:
-    with localcontext(ARITHMETIC, traps=[]):
+    with localcontext(ARITHMETIC) as context:
+        context.clear_traps()
         return abs(first - second) <= _RELATIVE_ERROR * abs(first) + _ABSOLUTE_ERROR
 
 

@@ -12,6 +12,7 @@ Libraries misread this notation: SymPy 1.14 takes `I^2` for -1 and calls `eval`,
 
 import re
 from collections import deque
+from decimal import Decimal
 from functools import lru_cache
 from typing import Final
 
@@ -119,7 +120,7 @@ class _Parser:
         self._take()
         exponent = self._signed()
         power = Expression("power", (base, exponent))
-        if not exponent.variables and abs(value_at(exponent, {}) or 0) > MAX_EXPONENT:
+        if not exponent.variables and abs(value_at(exponent, {}) or Decimal(0)) > MAX_EXPONENT:
             raise _too_large()
         if not power.variables and value_at(power, {}) is None:
             raise UnreadableExpressionError(

@@ -106,7 +106,7 @@ def test_attempt_reaches_staff_with_its_files_and_one_valid_receipt(
         history, paper = await history_of(classroom, quiz), await load_staff_paper(staff, quiz)
         assert await collect_attempts(staff, quiz, [history]) == []
         assert (texts(history), history.prompts(paper)) == (["tilt"], attempt.prompts)
-        assert (await get_assignment(student, quiz.assignment)).content.points == 1800
+        assert (await get_assignment(student, quiz.assignment)).content.points == 2000
         submission = history.versions[0].submission
         assert submission is not None
         assert submission.is_collected == is_collected
@@ -134,7 +134,7 @@ def test_staff_actions_reach_a_running_attempt(classroom: Classroom) -> None:
         assert minutes_left(attempt) == 50
         (live,) = await proctoring.load_live_attempts(staff, quiz)
         assert live.presence is not None
-        assert (live.presence.answered, live.presence.total, live.presence.window_exits) == (1, 8, 1)
+        assert (live.presence.answered, live.presence.total, live.presence.window_exits) == (1, 9, 1)
         interrupted = dataclasses.replace(live, silent_ms=150_000)
         for _click in range(2):
             await proctoring.give_back_time(staff, interrupted)
