@@ -1,5 +1,7 @@
 """Partial credit, graders' marks and the score of an attempt."""
 
+from fractions import Fraction
+
 import pytest
 from msgspec.structs import replace
 
@@ -13,7 +15,7 @@ from lms_desktop.assessment.attempt_scores import (
 from lms_desktop.assessment.items import AnyBody, QuizItem
 from lms_desktop.assessment.prompts import Response, ResponseFile
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw, build_quiz
-from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
+from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError, WeightedAnswer, credit_fraction
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.multiple_choice import MultipleChoice, balanced_credits
 from lms_desktop.assessment.types.single_choice import SingleChoice
@@ -68,6 +70,15 @@ def test_partial_credit_and_all_or_nothing(
 def test_rounded_thirds_add_up_to_full_points(credit: int, chosen: str, points: int) -> None:
     body = MultipleChoice(tuple(WeightedAnswer(text, credit) for text in "abc"))
     assert earned(body, chosen, out_of=3000) == points
+
+
+def test_only_a_nearly_exact_third_is_read_as_one() -> None:
+    assert (credit_fraction(3_333_333), credit_fraction(3_333_000)) == (Fraction(1, 3), Fraction("0.3333"))
+
+
+def test_question_needs_a_correct_option() -> None:
+    with pytest.raises(InvalidItemError, match="No answer is marked as correct"):
+        SingleChoice(answers(wrong=0, penalised=-50)).validate("?")
 
 
 def test_each_wrong_option_cancels_one_correct_option() -> None:

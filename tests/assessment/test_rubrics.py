@@ -17,6 +17,7 @@ from lms_desktop.assessment.rubrics import (
     merge_scores,
     rescore,
     set_score,
+    toggle_item,
 )
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.wire import encode
@@ -88,6 +89,26 @@ def test_padded_size_does_not_depend_on_the_selection(items: list[int], points: 
 
     chosen = grade(RubricSelection(tuple(items), points))
     assert len(encode(chosen)) <= chosen.padding_size == grade(None).padding_size
+
+
+def test_levels_replace_each_other_and_deductions_add_up() -> None:
+    weak, spelling = toggle_item(ARGUMENT, None, WEAK.id), toggle_item(STYLE, None, SPELLING.id)
+    assert toggle_item(ARGUMENT, weak, STRONG.id) == RubricSelection((STRONG.id,))
+    assert toggle_item(ARGUMENT, weak, WEAK.id) is None
+    assert toggle_item(STYLE, spelling, SOURCES.id) == RubricSelection((SPELLING.id, SOURCES.id))
+    assert toggle_item(STYLE, spelling, SPELLING.id) == RubricSelection()
+
+
+def test_one_disagreement_makes_a_grade_disputed() -> None:
+    for level, expected in ((WEAK, (False, 1250)), (STRONG, (True, None))):
+        scores = (*edit((), 1, GRADED), *edit((), 2, [(ARGUMENT.id, RubricSelection((level.id,)))]))
+        assessment = RubricAssessment(RUBRIC, merge_scores(scores))
+        assert (assessment.is_disputed, assessment.total) == expected
+
+
+def test_clearing_typed_points_returns_to_the_rubrics_total() -> None:
+    adjusted, _points = rescore(assess(GRADED)[0], 1500, RUBRIC, (), 2000)
+    assert rescore(adjusted, None, RUBRIC, (), 2000)[1] == 1250
 
 
 def test_deleted_deduction_stops_counting_and_deleted_level_needs_grading() -> None:

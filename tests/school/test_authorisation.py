@@ -423,6 +423,30 @@ def test_command_is_accepted_only_from_allowed_authors(
     assert world.audit(1)[0].code == outcome
 
 
+@pytest.mark.parametrize(
+    "kind", [SubmissionWithdraw, GradeSeen, ThreadPost, ReplySeen, OwnRecordSave, ReceiptClaim]
+)
+def test_classmate_cannot_act_on_a_students_work(scenario: Scenario, kind: type[Command]) -> None:
+    scenario.classroom.world.reject(scenario.classroom.bo, scenario.commands[kind])
+
+
+@pytest.mark.parametrize("role", PEOPLE[1:])
+def test_only_administrators_announce_to_the_whole_school(scenario: Scenario, role: str) -> None:
+    world, command = scenario.classroom.world, AnnouncementPublish(None, Announcement("Closed", "Stay home."))
+    for attempt in (command, AnnouncementWithdraw(world.accept(ADMIN, command), True)):
+        assert world.reject(scenario.authors[role], attempt) is Outcome.NOT_ADMINISTRATOR
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [CohortLink, Submission, AttemptStart, GradeDraft, GradeRelease, GradeCorrect, RecordSave, RecordDelete],
+)
+def test_archived_course_is_read_only(scenario: Scenario, kind: type[Command]) -> None:
+    world, author = scenario.classroom.world, scenario.authors[ALLOWED[kind][0]]
+    world.accept(ADMIN, scenario.commands[CourseArchive])
+    assert world.reject(author, scenario.commands[kind]) is Outcome.COURSE_ARCHIVED
+
+
 def test_grading_by_student_is_rejected_and_audited(scenario: Scenario) -> None:
     world = scenario.classroom.world
     world.reject(scenario.classroom.ann, scenario.commands[GradeCorrect])

@@ -4,12 +4,15 @@ from msgspec.structs import replace
 
 from lms_desktop.school import limits
 from lms_desktop.school.audit import audit
+from lms_desktop.school.courses.courses import CourseUnenrol
 from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride, ManualGrade
 from lms_desktop.school.grading import rewrap
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.records import (
+    GroupItemKey,
     OwnRecordSave,
     RecordContent,
     RecordDelete,
@@ -23,7 +26,7 @@ from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
 from tests.school.audit.test_purge import replay_with_tombstones
 from tests.school.sample_records import Diary, Guide, Mark, Paper
-from tests.school.world import ADMIN, Classroom, fake_encrypted_item, seed
+from tests.school.world import ADMIN, Classroom, bank_comment, fake_encrypted_item, seed
 
 
 def save(room: Classroom, kind: type[RecordContent], replaces: int | None = None) -> int:
@@ -82,6 +85,110 @@ def test_policy_limits_writers_readers_and_slots(classroom: Classroom) -> None:
     assert world.reject(ann, replace(diary, disclosed_key=seed("key"))) is Outcome.WRONG_KEY
     assert world.reject(staff, share(classroom, save(classroom, Mark), classroom.bo)) is Outcome.NOT_OWNER
     assert world.reject(staff, share(classroom, save(classroom, Guide), ann)) is Outcome.UNKNOWN_GROUP
+
+
+def record(room: Classroom, kind: type[RecordContent], student: int | None = None) -> RecordSave:
+    return RecordSave(kind.TYPE, room.course, None, student, 0, None, fake_encrypted_item())
+
+
+def add_anns_assistant(room: Classroom) -> tuple[int, int]:
+    """Return the IDs of the assistant and of their group."""
+    assistant = room.world.add_person("tom", Role.INSTRUCTOR)
+    return assistant, room.world.add_group(room.instructor, room.course, [assistant], room.ann)
+
+
+def test_assistant_marks_only_their_own_group(classroom: Classroom) -> None:
+    world, (assistant, _group) = classroom.world, add_anns_assistant(classroom)
+    own = world.accept(assistant, record(classroom, Mark, classroom.ann))
+    other = world.accept(classroom.instructor, record(classroom, Mark, classroom.bo))
+    for command in (
+        record(classroom, Mark, classroom.bo),
+        share(classroom, other, classroom.bo),
+        RecordDelete(classroom.course, (own, other)),
+    ):
+        assert world.reject(assistant, command) is Outcome.NOT_STAFF
+
+
+def test_assistant_cannot_change_or_release_what_instructors_write(classroom: Classroom) -> None:
+    world, (assistant, _group), paper = classroom.world, add_anns_assistant(classroom), save(classroom, Paper)
+    override = replace(record(classroom, FinalOverride, classroom.ann), slot=FINAL_OVERRIDE)
+    for command in (
+        override,
+        record(classroom, Paper),
+        share(classroom, paper, classroom.ann),
+        RecordDelete(classroom.course, (paper,)),
+    ):
+        assert world.reject(assistant, command) is Outcome.NOT_STAFF
+        world.accept(classroom.instructor, command)
+    assert world.reject(assistant, replace(override, type=ManualGrade.TYPE)) is Outcome.INVALID
+
+
+def test_only_the_courses_graders_write_their_shared_records(classroom: Classroom) -> None:
+    world, (assistant, _group) = classroom.world, add_anns_assistant(classroom)
+    world.add_course(classroom.other_instructor)
+    command = bank_comment(classroom.course, None, fake_encrypted_item())
+    for author in (classroom.ann, classroom.other_instructor, ADMIN):
+        assert world.reject(author, command) is Outcome.NOT_STAFF
+    world.accept(assistant, command)
+
+
+def test_only_an_enrolled_student_writes_their_own_records(classroom: Classroom) -> None:
+    world, ann, staff = classroom.world, classroom.ann, classroom.instructor
+    diary = OwnRecordSave(Diary.TYPE, classroom.course, None, ann, 0, None, fake_encrypted_item(student=1))
+    item = world.accept(ann, diary)
+    forged = replace(record(classroom, Diary, ann), content=diary.content)
+    for command in (forged, replace(diary, type=Mark.TYPE), RecordDelete(classroom.course, (item,))):
+        assert world.reject(staff, command) is Outcome.NOT_OWNER
+    assert world.reject(staff, share(classroom, item, ann)) is Outcome.FOR_STAFF_ONLY
+    assert world.reject(ann, replace(diary, content=fake_encrypted_item())) is Outcome.WRONG_KEY
+    world.accept(staff, CourseUnenrol(classroom.course, (ann,)))
+    assert world.reject(ann, diary) is Outcome.NOT_ENROLLED
+
+
+def test_address_must_be_inside_the_course(classroom: Classroom) -> None:
+    world, other = classroom.world, classroom.other_instructor
+    foreign = world.add_assignment(other, world.add_course(other, classroom.ann, classroom.outsider))
+    for command, outcome in (
+        (record(classroom, Mark), Outcome.INVALID),
+        (record(classroom, Paper, classroom.ann), Outcome.INVALID),
+        (record(classroom, Mark, classroom.outsider), Outcome.NOT_A_STUDENT),
+        (replace(record(classroom, Mark, classroom.ann), assignment=foreign), Outcome.UNKNOWN_ASSIGNMENT),
+        (replace(record(classroom, Paper), assignment=foreign), Outcome.UNKNOWN_ASSIGNMENT),
+    ):
+        assert world.reject(classroom.instructor, command) is outcome
+
+
+def test_instructor_cannot_reach_records_through_another_course(classroom: Classroom) -> None:
+    world, other, mark = classroom.world, classroom.other_instructor, save(classroom, Mark)
+    course = world.add_course(other, classroom.ann)
+    for command in (
+        RecordDelete(course, (mark,)),
+        replace(share(classroom, mark, classroom.ann), course=course),
+    ):
+        assert world.reject(other, command) is Outcome.UNKNOWN_ITEM
+
+
+def test_keys_go_only_to_the_readers_in_the_policy(classroom: Classroom) -> None:
+    (_assistant, group), paper = add_anns_assistant(classroom), save(classroom, Paper)
+    current, future, course = WrappedKey(1, b"key"), WrappedKey(2, b"key"), classroom.course
+    for command, outcome in (
+        (replace(record(classroom, Paper), groups=(GroupItemKey(group, current),)), Outcome.FOR_STAFF_ONLY),
+        (replace(record(classroom, Paper), content=fake_encrypted_item(group=group)), Outcome.FOR_STAFF_ONLY),
+        (replace(record(classroom, Guide), groups=(GroupItemKey(group, future),)), Outcome.WRONG_GENERATION),
+        (share(classroom, paper, classroom.outsider), Outcome.NOT_A_STUDENT),
+        (RecordShare(course, (SharedKey(paper, classroom.ann, future),)), Outcome.WRONG_KEY),
+    ):
+        assert classroom.world.reject(classroom.instructor, command) is outcome
+
+
+def test_attached_blobs_may_fill_the_quota_exactly(classroom: Classroom) -> None:
+    world, staff, mark = classroom.world, classroom.instructor, record(classroom, Mark, classroom.ann)
+    world.db.execute(
+        "UPDATE school_items SET size = ? WHERE item = ?",
+        (limits.STUDENT_QUOTA_BYTES - 10, save(classroom, Mark)),
+    )
+    assert world.reject(staff, replace(mark, blob=AttachedBlob(seed("a"), 11))) is Outcome.QUOTA_EXCEEDED
+    world.accept(staff, replace(mark, blob=AttachedBlob(seed("a"), 10)))
 
 
 def test_each_recipient_is_rewrapped_separately(classroom: Classroom) -> None:

@@ -5,16 +5,20 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.audit.audit import Purge
-from lms_desktop.school.courses.assignments import AssignmentClose
+from lms_desktop.school.courses.assignments import AssignmentArchive, AssignmentClose
+from lms_desktop.school.courses.courses import CourseUnenrol
 from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.courses.materials import material_manifests
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.people import Role
 from lms_desktop.school.quizzes.quizzes import (
     LOST_START_WINDOW_MS,
+    AttemptExtend,
     AttemptGrant,
     AttemptReopen,
     AttemptStart,
+    QuizItemWithdraw,
     QuizSettingsEdit,
     SittingEnd,
     SittingStart,
@@ -77,6 +81,62 @@ def test_student_cannot_replace_or_withdraw_a_submitted_attempt(classroom: Class
     assert [row.submission for row in list_attempts(world.db, exam)] == [first]
     assert world.reject(ann, SubmissionWithdraw(first)) is Outcome.NOT_FOR_QUIZZES
     assert world.reject(ann, world.make_submission(exam, first)) is Outcome.NOT_FOR_QUIZZES
+
+
+def test_attempts_are_limited(classroom: Classroom) -> None:
+    world, ann = classroom.world, classroom.ann
+    quiz = world.add_quiz(classroom.instructor, classroom.course, QuizSettings(attempts=2))
+    for number in (1, 2):
+        world.accept(ann, finish(classroom, quiz, world.accept(ann, start(quiz, number))))
+    assert world.reject(ann, start(quiz, 3)) is Outcome.NO_ATTEMPTS_LEFT
+
+
+def test_attempt_needs_a_visible_quiz_and_keys_for_student_and_staff(classroom: Classroom, exam: int) -> None:
+    world, ann = classroom.world, classroom.ann
+    assert world.reject(ann, AttemptStart(exam, 1, fake_encrypted_item())) is Outcome.WRONG_KEY
+    assert (
+        world.reject(ann, AttemptStart(exam, 1, fake_encrypted_item(student=1, generation=2)))
+        is Outcome.WRONG_GENERATION
+    )
+    world.accept(classroom.instructor, AssignmentArchive(exam, True))
+    assert world.reject(ann, start(exam)) is Outcome.ASSIGNMENT_ARCHIVED
+
+
+def test_student_who_has_left_cannot_submit_an_attempt(classroom: Classroom, exam: int) -> None:
+    world, ann = classroom.world, classroom.ann
+    attempt = world.accept(ann, start(exam))
+    world.accept(classroom.instructor, CourseUnenrol(classroom.course, (ann,)))
+    assert world.reject(ann, finish(classroom, exam, attempt)) is Outcome.NOT_ENROLLED
+
+
+def test_assistant_must_teach_every_student_that_they_proctor(classroom: Classroom, exam: int) -> None:
+    world, ann, bo = classroom.world, classroom.ann, classroom.bo
+    assistant = world.add_person("tom", Role.INSTRUCTOR)
+    world.add_group(classroom.instructor, classroom.course, [assistant], bo)
+    collected = finish(classroom, exam, world.accept(ann, start(exam)), collected_from=ann)
+    for command in (SittingStart(exam, (ann, bo)), SittingEnd(exam, (bo, ann)), collected):
+        assert world.reject(assistant, command) is Outcome.NOT_STAFF
+
+
+def test_proctoring_needs_a_quiz_distinct_students_and_an_attempt_to_extend(
+    classroom: Classroom, exam: int
+) -> None:
+    world, ann, staff, essay = classroom.world, classroom.ann, classroom.instructor, classroom.assignment
+    assert world.reject(staff, AttemptExtend(exam, (ann,), 5)) is Outcome.NO_OPEN_ATTEMPT
+    world.accept(ann, start(exam))
+    assert world.reject(staff, AttemptExtend(exam, (ann, ann), 5)) is Outcome.DUPLICATE
+    for command in (SittingStart(essay, (ann,)), QuizItemWithdraw(essay, 0, True)):
+        assert world.reject(staff, command) is Outcome.NOT_A_QUIZ
+
+
+def test_collecting_replaces_only_a_submission_that_staff_have_seen(classroom: Classroom, exam: int) -> None:
+    world, ann, staff = classroom.world, classroom.ann, classroom.instructor
+    attempt = world.accept(ann, start(exam))
+    own = world.accept(ann, finish(classroom, exam, attempt))
+    world.accept(staff, finish(classroom, exam, attempt, collected_from=ann))
+    assert [row.submission for row in list_attempts(world.db, exam)] == [own]
+    collected = world.accept(staff, finish(classroom, exam, attempt, collected_from=ann, replaces=own))
+    assert [row.submission for row in list_attempts(world.db, exam)] == [collected]
 
 
 def test_only_the_students_staff_can_collect(classroom: Classroom, exam: int) -> None:

@@ -33,6 +33,7 @@ from lms_desktop.school.tutor.tutor import (
     TutorExchange,
     TutorHelpLevel,
     TutorMode,
+    TutorSettingRow,
 )
 from lms_desktop.trust import item_encryption, tutor_messages
 from tests.school.world import (
@@ -518,3 +519,13 @@ def test_gpu_hosts_are_the_tagged_machines_that_are_not_retired(world: World) ->
     world.accept(ADMIN, MachineUpdate(tagged[0], None, None, False, False))
     world.accept(ADMIN, MachineUpdate(tagged[1], None, None, None, True))
     assert machines.gpu_host_ids(world.db) == []
+
+
+def test_timed_setting_applies_from_its_start_through_its_last_minute() -> None:
+    setting = TutorSettingRow(1, 0, "", 1, TutorMode.OFF, 60_000, 120_000, None, "An exam.")
+    assert [setting.is_active_at(now) for now in (59_999, 60_000, 179_999, 180_000)] == [
+        False,
+        True,
+        True,
+        False,
+    ]
