@@ -140,3 +140,8 @@ def test_correction_leaves_the_other_questions_in_place() -> None:
     first, second, third = key.items
     corrected = replace(second, feedback="Sorry")
     assert key.corrected(1, corrected).items == (first, corrected, third)
+
+
+def test_shuffled_options_keep_their_ids() -> None:
+    field = replace(CHOICE.fields()[0], order=(2, 0, 3, 1))
+    assert field.displayed_options == [(2, "wrong"), (0, "right"), (3, "penalised"), (1, "half")]

@@ -177,3 +177,40 @@ def test_the_reading_shows_the_grouping_or_the_fault(text: str, reading: str) ->
 def test_an_unusable_algebraic_key_is_refused(body: Algebraic, message: str) -> None:
     with pytest.raises(InvalidItemError, match=message):
         body.validate("")
+
+
+@pytest.mark.parametrize(
+    ("pattern", "right", "wrong"),
+    [("*sun*", "sun;the sun rises", "moon"), ("a*b*b", "abb;a b c b", "ab;acb;bb"), ("ab*ba", "abba", "aba")],
+)
+def test_text_between_wildcards_must_occur_in_order_without_overlap(
+    pattern: str, right: str, wrong: str
+) -> None:
+    check(ShortAnswer((WeightedAnswer(pattern, FULL_CREDIT),), wildcards=True), right, wrong)
+
+
+def test_first_matching_number_counts_and_the_best_is_the_solution() -> None:
+    answers = (
+        NumericAnswer("2", credit=0),
+        NumericAnswer("3", "1"),
+        NumericAnswer("*", credit=FULL_CREDIT // 4),
+    )
+    body = Numeric(answers, (NumericUnit("cm", "100"), NumericUnit("m")), unit_penalty=FULL_CREDIT // 2)
+    fractions = {"2 m": 0, "400 cm": 1, "4": 0.5, "9 m": 0.25, "many": 0}
+    assert {text: body.evaluate(Response(0, (text,))).fraction for text in fractions} == fractions
+    assert body.solution() == ("3 m",)
+
+
+def test_whole_key_allows_a_calculators_rounding_error() -> None:
+    check(Numeric((NumericAnswer("3"),)), "3.0000000000000004", "3.0000001")
+
+
+@pytest.mark.parametrize("key", ["three", "3 kg"])
+def test_key_must_be_a_plain_number(key: str) -> None:
+    with pytest.raises(InvalidItemError, match="is not a number"):
+        Numeric((NumericAnswer(key),)).validate("")
+
+
+@pytest.mark.parametrize(("key", "text"), [("1500.5", "1,500.5"), ("1500000", "1,500,000")])
+def test_unambiguous_thousands_separators_work_in_every_language(key: str, text: str) -> None:
+    assert Numeric((NumericAnswer(key),)).evaluate(Response(0, (text,), decimal_comma=True)).fraction == 1

@@ -7,9 +7,19 @@ from typing import Any, cast
 import pytest
 
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
-from lms_desktop.client.gradebook.book import GradebookLine
+from lms_desktop.assessment.scaling import UNSCALED
+from lms_desktop.client.gradebook.book import (
+    Gradebook,
+    GradebookCell,
+    GradebookLine,
+    GradeMark,
+    calculate_line,
+)
 from lms_desktop.client.gradebook.loading import GradebookLoader, load_gradebook
+from lms_desktop.client.submissions.scores import Score
+from lms_desktop.school.courses.courses import CourseArchive
 from lms_desktop.school.deadlines import DAY, MINUTE
+from lms_desktop.school.people.people import Role
 from tests.client.fake_session import FakeSession, plaintext_override
 from tests.school.world import START, Classroom
 
@@ -144,8 +154,44 @@ def test_exemption_takes_a_released_grade_out_of_the_total() -> None:
     assert (line.percent, line.cells[0].late) == (None, False)
 
 
-def test_override_of_zero_counts_and_an_unreadable_grade_hides_the_total() -> None:
+def load_book(room: Classroom, viewer: int) -> Gradebook:
+    return asyncio.run(load_gradebook(cast(Any, FakeSession(room.world, viewer)), course=room.course))
+
+
+ZERO, FULL = (GradeMark(score=Score(points, UNSCALED)) for points in (0, 10_000))
+
+
+@pytest.mark.parametrize(
+    ("second", "archived", "override", "percent"),
+    [
+        (ZERO, False, GradeMark(), 5_000),
+        (FULL, False, ZERO, 0),
+        (ZERO, True, GradeMark(), 10_000),
+        (GradeMark(), True, GradeMark(), 10_000),
+        (GradeMark(unreadable=True), False, GradeMark(), None),
+        (GradeMark(unreadable=True, exempt=True), False, GradeMark(), 10_000),
+        (FULL, False, GradeMark(unreadable=True), None),
+    ],
+)
+def test_total_with_overrides_archived_items_and_unreadable_grades(
+    second: GradeMark, archived: bool, override: GradeMark, percent: int | None
+) -> None:
     room = Classroom()
-    release_grade(room, submit_at(room, DUE))
-    line = anns_line(room)
-    assert (line._replace(override=0).percent, line._replace(unreadable=True).percent) == (0, None)
+    book = load_book(room, room.instructor)
+    essay, final = book.columns
+    book = replace(book, scheme=STRICT, columns=(essay, replace(essay, archived=archived), final))
+    cells = tuple(GradebookCell(mark, mark) for mark in (FULL, second, override))
+    assert calculate_line(book, book.lines[0]._replace(cells=cells), DUE + DAY).percent == percent
+
+
+def test_assistant_cannot_edit_overrides_and_nobody_edits_an_archived_course() -> None:
+    def editable(viewer: int) -> list[bool]:
+        book = load_book(room, viewer)
+        return [book.can_edit(column) for column in book.columns]
+
+    room = Classroom()
+    assistant = room.world.add_person("tom", Role.INSTRUCTOR)
+    room.world.add_group(room.instructor, room.course, [assistant], room.ann)
+    assert (editable(room.instructor), editable(assistant)) == ([True, True], [True, False])
+    room.world.accept(room.instructor, CourseArchive(room.course, True))
+    assert editable(room.instructor) == [False, False]

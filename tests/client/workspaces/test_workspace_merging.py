@@ -67,3 +67,10 @@ def test_merge_in_any_order_and_repeatedly(
 
 def test_first_save_of_an_unknown_computer_is_new() -> None:
     assert [BASE.has_seen(dot) for dot in ((1, 9), (1, 10), (1, 11), (2, 1))] == [True, True, False, False]
+
+
+def test_empty_folders_are_added_and_deleted_like_files() -> None:
+    ours = BASE.with_folders({"kept": BASE.dot, "deleted": BASE.dot})
+    theirs = EDITED.with_folders({"kept": BASE.dot, "a/b/new": EDITED.dot})
+    for states in ([ours, theirs], [theirs, ours]):
+        assert merge_all(states).all_folders == {"kept", "a", "a/b", "a/b/new"}
