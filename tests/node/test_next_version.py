@@ -75,7 +75,7 @@ def test_rules_upgrade_automatically_once_all_nodes_are_updated(three_nodes: Pro
     a, b, c = three_nodes.machines
     update(c)
     update(b)
-    edit = NewSchoolEdit("Hill College", "Europe/Oslo", False, "", "by the lake")
+    edit = NewSchoolEdit("Hill College", "Europe/Oslo", motto="by the lake")
     assert three_nodes.write(c, Note("Too early")) == Outcome.UNKNOWN_KIND
     assert three_nodes.write(c, edit) == Outcome.UNKNOWN_FIELD
     three_nodes.wait_for_convergence()

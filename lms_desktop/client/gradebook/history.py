@@ -32,6 +32,7 @@ from lms_desktop.school.gradebook.gradebook import (
     list_manual_grades,
     manual_grade_type,
 )
+from lms_desktop.school.gradebook.transfers import OfferClosed
 from lms_desktop.school.grading.grades import list_released_grade_history
 from lms_desktop.school.quizzes.quizzes import list_quiz_changes
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
@@ -76,7 +77,11 @@ async def load_change_history(session: Session, *, course: int, student: int) ->
     if [line.student for line in book.lines] != [student]:
         return []
     events, since = await _scheme_events(session, course)
-    events += await _column_events(session, course) + await _manual_grade_events(session, course, student)
+    offers = await load_records(session, OfferClosed, course=course, student=student)
+    transferred = {grade for offer in offers for grade in offer.content.grades}
+    events += await _column_events(session, course) + await _manual_grade_events(
+        session, course, student, transferred
+    )
     overrides, archivals = await load_overrides(session), await session.query(list_archivals, course)
     for row in (item.assignment for item in book.items if item.assignment):
         number = row.assignment
@@ -88,7 +93,7 @@ async def load_change_history(session: Session, *, course: int, student: int) ->
         own = [
             *await _revision_events(session, row),
             *_submission_events(submissions),
-            *await _grade_events(session, number, student, submissions),
+            *await _grade_events(session, number, student, submissions, transferred),
             *_override_events([past for past in overrides.history if past.target == (number, student)]),
             *(
                 _Event(time, _("Archived") if new else _("Unarchived"), [changes.set_archived(number, old)])
@@ -144,12 +149,16 @@ async def _column_events(session: Session, course: int) -> list[_Event]:
     return events
 
 
-async def _manual_grade_events(session: Session, course: int, student: int) -> list[_Event]:
+async def _manual_grade_events(
+    session: Session, course: int, student: int, transferred: set[int]
+) -> list[_Event]:
     events = []
     previous: dict[int, GradeMark] = {}
     for row in await session.query(list_manual_grades, course, (student,)):
         if row.released_at is not None:
             reason = _("Grade updated by {name}") if row.slot in previous else _("Graded by {name}")
+            if row.item in transferred:
+                reason = _("Transferred from another course by {name}")
             undo = changes.set_mark(row.slot, student, previous.get(row.slot, GradeMark()))
             events.append(_Event(row.released_at, reason.format(name=row.author_name), [undo]))
             (grade,) = await decrypt_records(session, [row], manual_grade_type(row.slot))
@@ -190,7 +199,11 @@ def _submission_events(submissions: Sequence[SubmissionRow]) -> Iterator[_Event]
 
 
 async def _grade_events(
-    session: Session, assignment: int, student: int, submissions: Sequence[SubmissionRow]
+    session: Session,
+    assignment: int,
+    student: int,
+    submissions: Sequence[SubmissionRow],
+    transferred: set[int],
 ) -> list[_Event]:
     rows = (await session.query(list_released_grade_history, assignment, student))[::-1]
     if student == session.person.number:
@@ -200,7 +213,9 @@ async def _grade_events(
     times = {row.submission: row.penalty_time for row in submissions}
     events, mark = [], GradeMark()
     for number, (row, grade) in enumerate(zip(rows, grades, strict=True)):
-        if not number:
+        if row.grade in transferred:
+            reason = _("Transferred from another course by {name}")
+        elif not number:
             reason = _("Graded by {name}")
         elif row.submission != rows[number - 1].submission:
             reason = _("New submission graded by {name}")

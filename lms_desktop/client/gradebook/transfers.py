@@ -36,7 +36,7 @@ ItemMapping = Mapping[int, int]
 
 
 @dataclass(frozen=True, slots=True)
-class Transfer:
+class GradeTransfer:
     """A decrypted offer.
 
     Attributes:
@@ -100,7 +100,7 @@ async def list_offers(session: Session, *, course: int | None = None) -> list[Of
     return [row for row in rows if course in (None, row.course)]
 
 
-async def open_offer(session: Session, row: OfferRow) -> Transfer:
+async def open_offer(session: Session, row: OfferRow) -> GradeTransfer:
     """Decrypt an offer and suggest where its grades go.
 
     Raises:
@@ -119,10 +119,10 @@ async def open_offer(session: Session, row: OfferRow) -> Transfer:
         mapping = {pair.source: pair.target for pair in saved.content.items if pair.target in columns}
     else:
         mapping = _match_titles(offer.grades, book)
-    return Transfer(row, offer.grades, book, mapping)
+    return GradeTransfer(row, offer.grades, book, mapping)
 
 
-def _match_titles(offered: Collection[OfferedGrade], book: Gradebook) -> ItemMapping:
+def _match_titles(offered: Collection[OfferedGrade], book: Gradebook) -> dict[int, int]:
     cells = zip(book.items, book.lines[0].cells, strict=False)
     empty = [item for item, cell in cells if not (cell.record or cell.submitted or cell.latest.exempt)]
     mapping = {}
@@ -133,7 +133,7 @@ def _match_titles(offered: Collection[OfferedGrade], book: Gradebook) -> ItemMap
     return mapping
 
 
-def plan_transfer(transfer: Transfer, mapping: ItemMapping) -> dict[OfferedGrade, CellEdit]:
+def plan_transfer(transfer: GradeTransfer, mapping: ItemMapping) -> dict[OfferedGrade, CellEdit]:
     """Return what each mapped grade becomes: the same share of the new maximum, rounded half up.
 
     Raises:
@@ -166,7 +166,7 @@ def _convert(grade: OfferedGrade, item: GradeItem) -> GradeMark:
     return GradeMark(points)
 
 
-def transfer_edits(transfer: Transfer, mapping: ItemMapping) -> list[changes.Edit]:
+def transfer_edits(transfer: GradeTransfer, mapping: ItemMapping) -> list[changes.Edit]:
     """Describe `accept_offer` for `changes.preview_changes`. Raises like `plan_transfer`."""
     edits = []
     for edit in plan_transfer(transfer, mapping).values():
@@ -179,7 +179,7 @@ def transfer_edits(transfer: Transfer, mapping: ItemMapping) -> list[changes.Edi
 
 async def accept_offer(
     session: Session,
-    transfer: Transfer,
+    transfer: GradeTransfer,
     mapping: ItemMapping,
     *,
     on_progress: Callable[[int], None] = lambda done: None,
@@ -199,21 +199,22 @@ async def accept_offer(
         raise _interrupted()
     saved = TransferMapping(tuple(MappedItem(*pair) for pair in mapping.items()))
     await save_record(session, saved, course=row.course, student=row.student, slot=row.source)
+    released = []
     for done, (grade, edit) in enumerate(edits.items()):
         on_progress(done)
         if edit.item.assignment and not edit.mark.exempt:
             note = _("Transferred from “{course}”: {title}, {grade}.").format(
                 course=row.source_title, title=grade.title, grade=format_offered(grade)
             )
-            await _release_grade(session, edit.item.assignment.assignment, edit, note)
+            released.append(await _release_grade(session, edit.item.assignment.assignment, edit, note))
         elif edit.is_change and (failed := await save_edits(session, course=row.course, edits=[edit])):
             raise InvalidInputError(failed[0].error, location=edit.item.title)
         elif edit.item.assignment is None:
-            await _release_manual_grade(session, row, edit)
-    await close_offer(session, row)
+            released.append(await _release_manual_grade(session, row, edit))
+    await close_offer(session, row, released)
 
 
-async def _release_manual_grade(session: Session, row: OfferRow, edit: CellEdit) -> None:
+async def _release_manual_grade(session: Session, row: OfferRow, edit: CellEdit) -> int:
     book = await load_gradebook(session, course=row.course, student=row.student)
     record = await load_record(
         session, ManualGrade, course=row.course, student=row.student, slot=edit.item.id
@@ -223,9 +224,10 @@ async def _release_manual_grade(session: Session, row: OfferRow, edit: CellEdit)
         raise _interrupted()
     if not record.row.is_released:
         await release_records(session, [record.row])
+    return record.row.item
 
 
-async def _release_grade(session: Session, assignment: int, edit: CellEdit, note: str) -> None:
+async def _release_grade(session: Session, assignment: int, edit: CellEdit, note: str) -> int:
     """Release a grade that belongs to no submission, so that no second late penalty applies."""
 
     async def load() -> grades.GradingRow:
@@ -246,7 +248,7 @@ async def _release_grade(session: Session, assignment: int, edit: CellEdit, note
         returned=old.returned,
     )
     expected, row = sent.record_id if sent else row.grade, await load()
-    if row.grade != expected:
+    if expected is None or row.grade != expected:
         raise _interrupted()
     if row.has_draft_grade:
         preview = grades.ReleasePreview(assignment, (grades.ReleaseLine(row, True, ""),))
@@ -257,11 +259,19 @@ async def _release_grade(session: Session, assignment: int, edit: CellEdit, note
         )
         if batch.rejected:
             raise _interrupted()
+    return expected
 
 
-async def close_offer(session: Session, row: OfferRow) -> None:
-    """Remove an offer from the open ones. Grades that have not been accepted are thereby declined."""
-    await save_record(session, OfferClosed(), course=row.course, student=row.student, slot=row.offer)
+async def close_offer(session: Session, row: OfferRow, released: Collection[int] = ()) -> None:
+    """Remove an offer from the open ones. Without the IDs of `released` grades, this declines it."""
+    await save_record(
+        session,
+        OfferClosed(tuple(released)),
+        course=row.course,
+        student=row.student,
+        slot=row.offer,
+        release=bool(released),
+    )
 
 
 async def _require_open(session: Session, row: OfferRow) -> None:

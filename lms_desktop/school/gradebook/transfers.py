@@ -12,7 +12,7 @@ from lms_desktop.school.people.names import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordSave
 from lms_desktop.school.rules import CommandContext, require
-from lms_desktop.school.schema import Database, Number, Points, Title, length_range
+from lms_desktop.school.schema import Database, Number, Numbers, Points, Title, length_range
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
 
 
@@ -71,10 +71,14 @@ class TransferMapping(RecordContent):
 
 
 class OfferClosed(RecordContent):
-    """The offer whose ID is the slot has been declined, or all its accepted grades have been released."""
+    """The offer whose ID is the slot is closed. The student's history shows ``grades`` as transferred."""
 
     TYPE = "offer-closed"
-    POLICY = RecordPolicy(N_("End of a grade transfer"), Changes.GRADES, per_student=True, versions=1)
+    POLICY = RecordPolicy(
+        N_("End of a grade transfer"), Changes.GRADES, per_student=True, readers=Readers.RELEASED, versions=1
+    )
+
+    grades: Numbers
 
 
 class OfferRow(Row):

@@ -8,16 +8,20 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
+from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.cohorts import year_end
 from lms_desktop.client.courses import copy, course, staff
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook import editing, settings, transfers
+from lms_desktop.client.gradebook.history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
+from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.records import save_record
 from lms_desktop.client.recovery import changes, restorer
 from lms_desktop.client.session import Role, Session
@@ -32,8 +36,10 @@ from tests.e2e.gradebook.test_gradebook import add_column, paste, percents, rele
 from tests.e2e.lab import HOUR_MS, Classroom, new_assignment, sign_in, submit_file
 from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.exams import open_exam
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
+from tests.support.quiz_items import sample_quiz
 
 
 async def move_mia(old: Classroom) -> Classroom:
@@ -57,12 +63,12 @@ async def offer(old: Classroom, new: Classroom, student: int = 0) -> None:
     await transfers.offer_grades(old.instructor, course=old.course, student=number, target=new.course)
 
 
-async def opened(session: Session) -> transfers.Transfer:
+async def opened(session: Session) -> transfers.GradeTransfer:
     (row,) = await transfers.list_offers(session)
     return await transfers.open_offer(session, row)
 
 
-def in_order(transfer: transfers.Transfer) -> dict[int, int]:
+def in_order(transfer: transfers.GradeTransfer) -> dict[int, int]:
     return {grade.item: item.id for grade, item in zip(transfer.grades, transfer.book.items, strict=True)}
 
 
@@ -90,7 +96,7 @@ def test_interrupted_transfer_resumes_and_the_originals_stay(classroom: Classroo
         (node,) = classroom.school.nodes
         node.kill()
         await node.restart()
-        await wait_for_voters([node])
+        await wait_for_voters((node,))
         ines = await sign_in(classroom.school, "ines")
         transfer = await opened(ines)
         await transfers.accept_offer(ines, transfer, transfer.mapping)
@@ -168,6 +174,8 @@ def test_transfer_follows_new_keys_and_erasure_and_is_not_copied(classroom: Clas
         mia = await school.first_sign_in(school.nodes[0], await people.reinvite(admin, person=account))
         await Rewrapper(tom).run()
         assert await percents(new, mia) == [7200]
+        history = await load_change_history(mia, course=new.course, student=account.person)
+        assert [past.reason for past in history] == 2 * ["Transferred from another course by Tom"]
 
         await offer(classroom, new)
         for session, number in ((classroom.instructor, classroom.course), (tom, new.course)):
@@ -198,6 +206,21 @@ def test_former_student_s_grade_can_still_be_entered_and_released(classroom: Cla
     asyncio.run(scenario())
 
 
+def test_former_student_s_quiz_can_be_scored(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        omar, mia = classroom.instructor, classroom.students[0]
+        quiz = await open_exam(omar, classroom.course, key=sample_quiz("short_answer"))
+        attempt = await start_attempt(mia, quiz.assignment)
+        attempt.answer(Response(attempt.prompts[0].item, ("Lisbon",)))
+        await mia.wait_for_outcome(await attempt.submit(), "")
+        await course.unenrol(omar, course=classroom.course, student=mia.person.number)
+        await QuizScorer(omar, quiz.assignment, (mia.person.number,)).score()
+        book = await load_gradebook(omar, course=classroom.course, include_drafts=True, former=True)
+        assert book.lines[-1].percent == 10_000
+
+    asyncio.run(scenario())
+
+
 @pytest.mark.slow
 def test_open_offer_and_year_end_survive_a_restore(classroom: Classroom, tmp_path: Path) -> None:
     (share := tmp_path / "share").mkdir()
@@ -220,7 +243,7 @@ def test_open_offer_and_year_end_survive_a_restore(classroom: Classroom, tmp_pat
             passphrase=classroom.passphrase("ines"),
             on_progress=lambda done, total: None,
         )
-        await wait_for_voters([machine])
+        await wait_for_voters((machine,))
         ines = await sign_in(classroom.school, "ines", machine)
         transfer = await opened(ines)
         await transfers.accept_offer(ines, transfer, in_order(transfer))
