@@ -46,7 +46,7 @@ from lms_desktop.school.machines import (
     lifecycle,
     machines,
 )
-from lms_desktop.school.machines.lifecycle import SchoolEdit, SchoolRecovery, get_school
+from lms_desktop.school.machines.lifecycle import SchoolRecovery
 from lms_desktop.school.machines.machines import MachineJoin, MachineRegistration, TokenAdd
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people import people
@@ -500,8 +500,6 @@ class Classroom:
     world: World = field(default_factory=lambda: initial_world().copy())
 
     def __post_init__(self) -> None:
-        (school,) = get_school(self.world.db)
-        self.world.accept(ADMIN, SchoolEdit(school.name, school.zone, sort_by_surname=False))  # Ann, then Bo
         self.instructor = self.world.add_person("tess", Role.INSTRUCTOR, "Tess Teacher")
         self.other_instructor = self.world.add_person("omar", Role.INSTRUCTOR, "Omar Other")
         self.ann = self.world.add_person("ann", name="Ann Lee")

@@ -10,6 +10,7 @@ from pathlib import Path
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError, file_read_error
 from lms_desktop.client.files import printouts
 from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.people.names import sort_name
 from lms_desktop.client.session import CommandRef, Person, Role, School, Session, sign_command
 from lms_desktop.config import ConfigError, Provisioning
 from lms_desktop.i18n import _
@@ -147,7 +148,10 @@ async def create_school(
         asyncio.to_thread(lambda: printouts.write_file(kit, printouts.render_recovery_kit(text))),
     )
     client_session = random_bytes(CLIENT_SESSION_BYTES)
-    commands = (PersonRename(FIRST_ADMINISTRATOR, name, username), WrappedKeysSet(wrapped))
+    commands = (
+        PersonRename(FIRST_ADMINISTRATOR, name, username, sort_name=sort_name(name)),
+        WrappedKeysSet(wrapped),
+    )
     envelopes = tuple(
         sign_command(cluster_id, keys, CommandRef(FIRST_ADMINISTRATOR, client_session, seq), command).raw
         for seq, command in enumerate(commands)

@@ -10,6 +10,7 @@ from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files import printouts
 from lms_desktop.client.files.printouts import PrintableInvitation
+from lms_desktop.client.people.names import sort_name
 from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.local import GetCommandResult
@@ -252,7 +253,8 @@ async def rename(
         ((row.id_hash, row.email_hash) for row in await list_accounts(session) if row.person == person),
         (b"", b""),
     )
-    command = PersonRename(person, " ".join(name.split()), username.strip().lower(), *hashes, surname.strip())
+    name, surname = " ".join(name.split()), surname.strip()
+    command = PersonRename(person, name, username.strip().lower(), *hashes, surname, sort_name(name, surname))
     await _check_username_available(session, command.username, person)
     return await session.send(command, label=_("Change name and username"))
 
@@ -297,7 +299,14 @@ def _prepare_new_account(session: Session, person: NewPerson) -> tuple[Printable
     name, username = person.name.strip(), person.username.strip().lower()
     key = derive_invitation_key(session.cluster_id, code)
     command = PersonAdd(
-        name, username, person.role, key.public, person.id_hash, person.email_hash, person.surname
+        name,
+        username,
+        person.role,
+        key.public,
+        person.id_hash,
+        person.email_hash,
+        person.surname,
+        sort_name(name, person.surname),
     )
     return PrintableInvitation(name, username, person.role, code, session.school), command
 

@@ -18,8 +18,7 @@ from lms_desktop.school.courses.courses import (
     require_staff_or_administrator,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.names import NAME_ORDER_SQL
-from lms_desktop.school.people.people import Role, require_administrator, role_of
+from lms_desktop.school.people.people import NAME_ORDER_SQL, Role, require_administrator, role_of
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.rules import (
     CommandContext,

@@ -10,8 +10,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import is_enrolled, is_staff_or_assistant, require_instructor
 from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publish_to_course
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.names import NAME_ORDER_SQL
-from lms_desktop.school.people.people import require_administrator
+from lms_desktop.school.people.people import NAME_ORDER_SQL, require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.revisions import ReaderRow, add_first_revision, add_revision, revision_eraser
 from lms_desktop.school.rules import (

@@ -12,8 +12,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.encrypted_items import WrappedKey, WrappedKeyBytes
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.names import NAME_ORDER_SQL
-from lms_desktop.school.people.people import Role, role_of
+from lms_desktop.school.people.people import NAME_ORDER_SQL, Role, role_of
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, query
 from lms_desktop.school.revisions import add_first_revision, add_revision, revision_eraser
 from lms_desktop.school.rules import (

@@ -9,7 +9,7 @@ from lms_desktop.school.courses.assignments import AssignmentArchive
 from lms_desktop.school.courses.courses import can_view_student_sql
 from lms_desktop.school.encrypted_items import ITEM_COLUMNS, join_item
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.names import NAME_ORDER_SQL
+from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordRow, RecordSave, Writers
 from lms_desktop.school.rules import CommandContext, require

@@ -8,7 +8,7 @@ from typing import Annotated
 from lms_desktop.i18n import N_
 from lms_desktop.school.courses.courses import is_enrolled
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.names import NAME_ORDER_SQL
+from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordSave
 from lms_desktop.school.rules import CommandContext, require

@@ -6,7 +6,6 @@ from typing import Annotated
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.names import NAME_ORDER_SQL, sort_name
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.rules import (
     CommandContext,
@@ -52,7 +51,13 @@ class Role(IntEnum):
 
 PersonName = Annotated[Name, Erasable(ERASED_TEXT)]
 Surname = Annotated[str, single_line(limits.MAX_NAME_LENGTH, allow_empty=True), Erasable("")]
-"""The part of a name by which it is sorted. If empty, `surname_of` guesses it."""
+"""The part of a name by which it is sorted. If empty, the app guesses it."""
+SortName = Annotated[bytes, length_range(0, limits.MAX_NAME_LENGTH), Erasable(b"")]
+"""A collation key. The app derives it, because nodes may have different Unicode versions."""
+NAME_ORDER_SQL = (
+    "iif((SELECT sort_by_surname FROM school_settings WHERE id = 1), p.sort_name, 0), p.name, p.person"
+)
+"""The ORDER BY terms for ``school_people p``, following the school's setting."""
 ROSTER_HASH_BYTES = 16
 RosterHash = Annotated[bytes, length_range(0, ROSTER_HASH_BYTES), Erasable(b"")]
 """A hash of an external ID or email address, by which later rosters are matched. Empty if unknown."""
@@ -75,6 +80,7 @@ class PersonAdd(Command):
     id_hash: RosterHash = b""
     email_hash: RosterHash = b""
     surname: Surname = ""
+    sort_name: SortName = b""
 
 
 class PersonInvite(Command):
@@ -123,6 +129,7 @@ class PersonRename(Command):
     id_hash: RosterHash = b""
     email_hash: RosterHash = b""
     surname: Surname = ""
+    sort_name: SortName = b""
 
 
 _ACCEPTANCE_TAG = b"LMS/v1/accept\0"
@@ -148,7 +155,7 @@ CREATE TABLE IF NOT EXISTS school_people (
     person INTEGER PRIMARY KEY,
     name TEXT NOT NULL,
     surname TEXT NOT NULL DEFAULT '',
-    sort_name TEXT NOT NULL DEFAULT '',
+    sort_name BLOB NOT NULL DEFAULT x'',
     username TEXT NOT NULL,
     id_hash BLOB NOT NULL DEFAULT x'',
     email_hash BLOB NOT NULL DEFAULT x'',
@@ -182,7 +189,7 @@ CREATE INDEX IF NOT EXISTS school_invitations_person ON school_invitations (pers
 _ERASED_VALUES: dict[str, str | bytes] = {
     "name": ERASED_TEXT,
     "surname": "",
-    "sort_name": sort_name(ERASED_TEXT),
+    "sort_name": b"",
     "username": ERASED_USERNAME,
     "id_hash": b"",
     "email_hash": b"",
@@ -262,7 +269,7 @@ def _apply_person_add(db: Database, command: PersonAdd, ctx: CommandContext) -> 
         person=person,
         name=command.name,
         surname=command.surname,
-        sort_name=sort_name(command.name, command.surname),
+        sort_name=command.sort_name,
         username=command.username,
         id_hash=command.id_hash,
         email_hash=command.email_hash,
@@ -439,7 +446,7 @@ def _apply_person_rename(db: Database, command: PersonRename, ctx: CommandContex
     )
     db.execute(
         "UPDATE school_people SET surname = ?, sort_name = ? WHERE person = ?",
-        (command.surname, sort_name(command.name, command.surname), command.person),
+        (command.surname, command.sort_name, command.person),
     )
     name, subject_index = row
     return RuleResult(

@@ -12,7 +12,7 @@ from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import AssignmentRow, GradingType
 from lms_desktop.school.courses.courses import CourseRow, can_view_student_sql, teaches_student_sql
 from lms_desktop.school.courses.overrides import ACCOMMODATIONS_CTE, Accommodations, encode_accommodations
-from lms_desktop.school.people.names import NAME_ORDER_SQL
+from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, id_list_sql, query
 from lms_desktop.school.rules import register_tables
 from lms_desktop.school.schema import Database, Numbers

@@ -79,7 +79,7 @@ def test_changing_time_zone_does_not_move_due_dates(classroom: Classroom) -> Non
     submission = world.accept(classroom.ann, world.make_submission(classroom.assignment))
     world.now = due - 6 * 60_000
     before = submission_status.list_student_statuses(world.db, classroom.ann)
-    world.accept(ADMIN, SchoolEdit("Hillside School", "Pacific/Pago_Pago", sort_by_surname=False))
+    world.accept(ADMIN, SchoolEdit("Hillside School", "Pacific/Pago_Pago"))
     assert submission_status.list_student_statuses(world.db, classroom.ann) == before
     assert assignments.get_assignment(world.db, classroom.assignment)[0].content.zone == "Europe/Oslo"
     (row,) = submission_status.list_outstanding_assignments(world.db, classroom.bo, world.now)
@@ -118,7 +118,7 @@ def test_unknown_time_zone_does_not_break_queries(classroom: Classroom) -> None:
     assert [
         status.name
         for status in submission_status.list_missing_submissions(world.db, classroom.instructor, START)
-    ] == ["Bo Chan", "Ann Lee"]
+    ] == ["Ann Lee", "Bo Chan"]
 
 
 def test_recovery_starts_an_epoch_with_one_machine() -> None:

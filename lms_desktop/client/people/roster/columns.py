@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping, Sequence
 from enum import StrEnum
 
-from lms_desktop.school.people.names import fold_name
+from lms_desktop.client.people.names import fold_name
 
 
 class RosterField(StrEnum):

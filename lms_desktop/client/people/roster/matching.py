@@ -5,9 +5,9 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Sequence
 from itertools import chain, count, product
 
+from lms_desktop.client.people.names import fold_name
 from lms_desktop.client.people.roster.rows import RosterEntry, strip_leading_zeros
 from lms_desktop.i18n import _
-from lms_desktop.school.people.names import fold_name
 from lms_desktop.school.people.people import ROSTER_HASH_BYTES, AccountRow, Role
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 

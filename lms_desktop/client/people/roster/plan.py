@@ -3,8 +3,11 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from msgspec import structs
+
 from lms_desktop.client.cohorts.cohorts import titles_by_member
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.people.names import sort_name, surname_of
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, suggest_mapping
 from lms_desktop.client.people.roster.files import RosterTable
@@ -12,7 +15,6 @@ from lms_desktop.client.people.roster.matching import AccountMatcher, UsernameGe
 from lms_desktop.client.people.roster.rows import RosterEntry, read_entries
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.cohorts import CohortRow
-from lms_desktop.school.people.names import surname_of
 from lms_desktop.school.people.people import AccountRow, PersonRename, Role
 
 
@@ -247,7 +249,9 @@ def _compare(
     keeps_role = entry.role is account.role or Role.ADMINISTRATOR in (entry.role, account.role)
     change = AccountChange(
         account,
-        None if rename == current else rename,
+        None
+        if rename == current
+        else structs.replace(rename, sort_name=sort_name(rename.name, rename.surname)),
         None if keeps_role else entry.role,
         tuple(title for title in entry.classes if title not in classes),
         tuple(title for title in classes if title in imported and title not in entry.classes),

@@ -3,22 +3,17 @@
 import re
 import unicodedata
 
-NAME_ORDER_SQL = (
-    "iif((SELECT sort_by_surname FROM school_settings WHERE id = 1), p.sort_name, p.name), p.person"
-)
-"""The ORDER BY terms for ``school_people p``, following the school's setting."""
+from lms_desktop.school.limits import MAX_NAME_LENGTH
 
 _LETTERS = str.maketrans(
     {"ø": "o", "æ": "ae", "œ": "oe", "đ": "d", "ð": "d", "ł": "l", "þ": "th", "\u0131": "i"}
 )
-# Only Latin, Greek and Cyrillic, so that replicas with different Unicode versions store the same keys.
-_FOLDED = re.compile("[\u0000-\u052f\u1e00-\u1fff]+")
 _SUFFIX = re.compile(r",? (Jr\.?|Sr\.?|II|III|IV)$")
 
 
 def fold_name(text: str) -> str:
     """Remove differences of case, accents and apostrophes."""
-    folded = _FOLDED.sub(lambda run: unicodedata.normalize("NFKD", run[0].casefold()), text)
+    folded = unicodedata.normalize("NFKD", text.casefold())
     return re.sub("[\u0300-\u036f'\u2019]", "", folded.translate(_LETTERS))
 
 
@@ -30,6 +25,6 @@ def surname_of(name: str, surname: str = "") -> str:
     return before if comma else before.rpartition(" ")[2]
 
 
-def sort_name(name: str, surname: str = "") -> str:
+def sort_name(name: str, surname: str = "") -> bytes:
     """Return a key that orders people by surname, then by given names."""
-    return fold_name(f"{surname_of(name, surname)}\t{name}")
+    return fold_name(f"{surname_of(name, surname)}\t{name}").encode()[:MAX_NAME_LENGTH]
