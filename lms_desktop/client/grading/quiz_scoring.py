@@ -291,9 +291,10 @@ class QuizScorer:
                 known = last.histories[row.student] if last and seen.get(row.student) == row.versions else []
                 histories[row.student] = [] if any(history.error for history in known) else known
         stale = {student for student, known in histories.items() if not known}
-        for student in stale if len(stale) <= _MAX_SINGLE_READS else {0}:
+        for student in stale if len(stale) <= _MAX_SINGLE_READS else {0, *stale.intersection(self._former)}:
+            wanted = {student} if student else stale.difference(self._former)
             for history in await load_attempt_histories(self._session, quiz, student):
-                if history.row.student in stale and history.row.submission is not None:
+                if history.row.student in wanted and history.row.submission is not None:
                     _append_attempt(histories[history.row.student], history)
         return histories
 

@@ -100,7 +100,9 @@ async def load_taught_attempts(
     session: Session, quiz: QuizRow, student: int = 0, *, thorough: bool = True
 ) -> TaughtAttempts:
     """Return the attempts in the ledger, and those that a recovery lost and that were not started again."""
-    statuses = await session.query(list_assignment_statuses, quiz.assignment, session.person.number)
+    statuses = await session.query(
+        list_assignment_statuses, quiz.assignment, session.person.number, former=(student,) if student else ()
+    )
     taught = {status.student for status in statuses}
     rows = {row.attempt: row for row in await session.query(list_attempts, quiz.assignment, student)}
     starts = await session.query(list_attempt_secrets, quiz.assignment, student)
