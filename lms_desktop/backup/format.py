@@ -6,7 +6,7 @@
       hash         BLAKE2b("LMS/v1/backup-file\\0" + part), also its file name
       name         BLAKE2b("LMS/v1/backup-name\\0" + kind u8 + content hash), keyed with
                    BLAKE2b("LMS/v1/backup-names\\0" + genesis)
-    content      `BackedUpEntries`, or [manifest, ...], or a chunk's bytes
+    content      `BackedUpEntries`, or [manifest, ...], or a chunk's bytes, or [[autosave, times], ...]
 
 Each part key is wrapped for the school's recovery key in a libsodium sealed box. A machine therefore cannot
 decrypt its own backups, and needs no secret to extend another machine's: it skips parts whose names are in an
@@ -70,10 +70,11 @@ class PartKind(IntEnum):
     ENTRIES = 1
     MANIFESTS = 2
     CHUNK = 3
+    VALUES = 4
 
 
 class BackupCounts(Record):
-    """Totals for a backup. `missing` counts files that the backing-up machine did not have."""
+    """Totals for a backup. `missing` counts files and autosaves that the backing-up machine did not have."""
 
     people: Count
     courses: Count
@@ -216,7 +217,7 @@ def derive_names_key(genesis: bytes) -> bytes:
 
 
 def content_hash(content: bytes) -> bytes:
-    """Hash the content of an entries or manifests part. Chunks use `manifest.chunk_hash` instead."""
+    """Hash the content of a part. Chunks use `manifest.chunk_hash` instead."""
     return tagged_hash(_CONTENT_TAG, content)
 
 

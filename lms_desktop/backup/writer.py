@@ -53,6 +53,9 @@ class BackupSource(Protocol):
     def entries_bytes(self) -> int:
         """Estimate the total size of `entries`."""
 
+    def values(self) -> Iterator[bytes]:
+        """Yield the contents of the parts that hold autosaves."""
+
     def manifests(self) -> Iterator[bytes]:
         """Yield each referenced manifest that is stored locally, in a stable order."""
 
@@ -61,7 +64,7 @@ class BackupSource(Protocol):
 
     @property
     def missing(self) -> int:
-        """The number of referenced manifests that are not stored locally."""
+        """The number of referenced manifests and autosaves that are not stored locally."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,6 +128,8 @@ class _Writer:
         self._check_space()
         for content in self._source.entries():
             self._put(PartKind.ENTRIES, layout.content_hash(content), content)
+        for content in self._source.values():
+            self._put(PartKind.VALUES, layout.content_hash(content), content)
         for batch in _batches(self._source.manifests()):
             content = layout.encode_manifests(batch)
             self._put(PartKind.MANIFESTS, layout.content_hash(content), content)
@@ -157,7 +162,7 @@ class _Writer:
 
     def _check_space(self) -> None:
         """Estimate the work, and fail before writing anything if it will not fit."""
-        new = stored = 0
+        new = stored = sum(map(len, self._source.values()))
         for raw in self._source.manifests():
             manifest = Manifest.decode(raw)
             new += len(raw)

@@ -44,6 +44,7 @@ from lms_desktop.i18n import _, format_integer, set_language_from_environment
 from lms_desktop.node.backup import last_backup, plan
 from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.node.recovery.archive import permit_rejoin
+from lms_desktop.protocol.latest_values import REPAIR_WAIT_S, RepairValues
 from lms_desktop.protocol.local import BackupContents, BackupInfo, CompletedBackup, Rebuild
 from lms_desktop.protocol.peers import BackupRecord
 from lms_desktop.system.limited_process import lower_priority
@@ -184,7 +185,9 @@ def _backup(options: argparse.Namespace, progress: ProgressCallback) -> Complete
     os.umask(BACKUP_UMASK)
     data_dir, folder = options.data, options.folder.absolute()
     keep = options.keep or plan.load(data_dir).retention_for(folder)
+    missing_values = _repair_values(data_dir)
     source = LedgerSource(data_dir, time.time_ns() // 1_000_000)
+    source.missing += missing_values
     try:
         backup = write_backup(folder, source, data_dir / JOURNAL_FILE, progress, keep=keep)
         last_backup.save(data_dir, BackupRecord(backup.header.created, backup.header.machine))
@@ -200,6 +203,18 @@ def _backup(options: argparse.Namespace, progress: ProgressCallback) -> Complete
     return CompletedBackup(
         backup.header.created, backup.path.name, summarize_contents(backup.header), backup.new_bytes
     )
+
+
+def _repair_values(data_dir: Path) -> int:
+    """Let a running node fetch the autosaves that it lacks, and return how many it could not get."""
+    if not is_listening(data_dir):
+        return 0
+    with contextlib.closing(NodeClient(data_dir)) as link:
+        link.start()
+        try:
+            return asyncio.run(link.call(RepairValues(), timeout_s=REPAIR_WAIT_S + link.timeouts.call_s))
+        except ClientError:  # A node in trouble is no reason to go without a backup.
+            return 1
 
 
 def _list(options: argparse.Namespace, _progress: ProgressCallback) -> list[BackupInfo]:

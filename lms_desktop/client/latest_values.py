@@ -5,6 +5,7 @@ Both work without a quorum. Callers encrypt what they store, because any machine
 
 import asyncio
 import contextlib
+from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
@@ -14,7 +15,15 @@ from msgspec.structs import replace
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.protocol.latest_values import GetValues, ListValueReplicas, PutValue, ReadValues, ValueAck
+from lms_desktop.protocol.latest_values import (
+    ARRIVAL_TOLERANCE_MS,
+    GetValues,
+    ListValueReplicas,
+    PutValue,
+    ReadValues,
+    ValueAck,
+    ValueTimes,
+)
 from lms_desktop.school.people.people import list_signing_keys_of
 from lms_desktop.trust.latest_value import MAX_VALUE_BLOBS, MAX_VALUE_BYTES, LatestValue, ValueKey
 from lms_desktop.wire import WireError
@@ -92,11 +101,13 @@ class ReceivedValue:
         age_ms: The time since a storage node first received it, or any machine if no storage node has it. It
             does not depend on the clocks of different machines agreeing.
         witnessed: A storage node has it.
+        followed_age_ms: The time since another slot of its attempt was written after it, or None.
     """
 
     value: LatestValue
     age_ms: int
     witnessed: bool
+    followed_age_ms: int | None = None
 
 
 async def read_values(
@@ -107,36 +118,58 @@ async def read_values(
     Anyone with an account can write about any subject, so check that the authors are the expected ones.
 
     Args:
+        subject: 0 for all.
         author: Only this person's values, or everyone's if 0.
         thorough: Also wait up to two seconds for replicas that seem to be off. Pass False when polling.
     """
-    copies: dict[bytes, tuple[bool, int]] = {}
+    return (await read_replicas(session, GetValues(topic, subject, author), thorough=thorough))[0]
 
-    async def read_replica(machine: int, is_storage_node: bool) -> None:
-        request = GetValues(topic, subject, author)
+
+async def read_replicas(
+    session: Session, query: GetValues, *, thorough: bool
+) -> tuple[list[ReceivedValue], bool]:
+    """Like `read_values`, and also return whether a storage node answered. If none did, there may be more."""
+    copies: dict[bytes, list[tuple[bool, ValueTimes]]] = defaultdict(list)
+
+    async def read_replica(machine: int, is_storage_node: bool) -> bool:
+        request = query
         with contextlib.suppress(NodeRequestError, WireError):
             for _page in range(MAX_PAGES):
                 page = await session.link.call(ReadValues(machine, request))
-                for raw, age_ms in page.values:
-                    copies[raw] = max(copies.get(raw, (False, 0)), (is_storage_node, age_ms))
+                for raw, ages in page.values:
+                    copies[raw].append((is_storage_node, ages))
                 if not (page.has_more and page.values):
-                    break
+                    return is_storage_node
                 last = LatestValue.parse(page.values[-1][0])
-                request = replace(request, after=(last.author, last.slot))
+                request = replace(request, after=(last.subject, last.author, last.slot))
+        return False
 
     replicas = await session.link.call(ListValueReplicas(thorough))
-    await asyncio.gather(*(read_replica(*replica) for replica in replicas))
+    answered = await asyncio.gather(*(read_replica(*replica) for replica in replicas))
     candidates = []
     for raw in copies:
         with contextlib.suppress(WireError):
             value = LatestValue.parse(raw)
-            if (value.topic, value.subject) == (topic, subject) and author in (0, value.author):
+            if (
+                value.topic == query.topic
+                and query.subject in (0, value.subject)
+                and query.author in (0, value.author)
+            ):
                 candidates.append(value)
     newest: dict[ValueKey, ReceivedValue] = {}
     for value in sorted(await verified_values(session, candidates), key=lambda value: value.version):
-        witnessed, age_ms = copies[value.raw]
-        newest[value.key] = ReceivedValue(value, age_ms, witnessed)
-    return sorted(newest.values(), key=lambda received: received.value.version)
+        newest[value.key] = _combine_copies(value, copies[value.raw])
+    return sorted(newest.values(), key=lambda received: received.value.version), any(answered)
+
+
+def _combine_copies(value: LatestValue, copies: list[tuple[bool, ValueTimes]]) -> ReceivedValue:
+    witnessed, age_ms = max((is_storage_node, ages.received) for is_storage_node, ages in copies)
+    followed = (
+        ages.followed
+        for is_storage_node, ages in copies
+        if is_storage_node and ages.followed is not None and age_ms - ages.received <= ARRIVAL_TOLERANCE_MS
+    )
+    return ReceivedValue(value, age_ms, witnessed, max(followed, default=None))
 
 
 async def verified_values(session: Session, values: list[LatestValue]) -> list[LatestValue]:

@@ -273,6 +273,7 @@ class AppService:
         if changes & Changes.MACHINES and self._was_storage_node != self._policy.is_storage_node():
             self._was_storage_node = not self._was_storage_node
             self.reconciler.rescan()
+            self.latest_values.tick()  # A new storage node votes only once it has copied them.
         if changes & _BLOB_CHANGES:
             self.reconciler.wake()
 

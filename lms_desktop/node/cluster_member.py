@@ -360,7 +360,8 @@ class ClusterMember:
         return "voter" if self.host.is_voter else "learner"
 
     def _local_status(self) -> LocalStatus:
-        blobs_complete_index = self._app_service.reconciler.complete_index(self._ledger.applied)
+        stores = self._app_service.reconciler, self._app_service.latest_values
+        blobs_complete_index = min(store.complete_index(self._ledger.applied) for store in stores)
         latest = self._replication_server.latest
         announcement = latest.raw if latest is not None else None
         return LocalStatus(

@@ -13,8 +13,37 @@ MAX_BATCH_VALUES: Final = 512
 MAX_BATCH_BYTES: Final = 1 << 20
 """A batch or page ends with the value that reaches this size."""
 MAX_REPLICAS: Final = 9
+ARRIVAL_TOLERANCE_MS: Final = 1_000
+"""Machines whose times of arrival differ by less received a value together."""
+REPAIR_WAIT_S: Final = 60.0
 
 SignedValue = Annotated[bytes, Meta(max_length=LatestValue.MAX_BYTES)]
+WireKey = tuple[Topic, Count, Number, Slot]
+ChangeCursor = tuple[Count, Count]
+"""A position in a store's feed: (a random ID that changes when it is reopened, the number of changes)."""
+
+
+class ValueTimes(Record):
+    """A value's history in ms: Unix times on disk, and ages between machines, whose clocks may differ.
+
+    Attributes:
+        written: When its author's computer stored it. Its time to live counts from here.
+        received: When it reached this machine, or the storage node that it was copied from.
+        followed: When a value of the same topic and quiz attempt next arrived in another slot, or None.
+    """
+
+    written: Count
+    received: Count
+    followed: Count | None = None
+
+    def before(self, now_ms: int) -> "ValueTimes":
+        """Convert times to ages, or ages to times."""
+        followed = None if self.followed is None else max(0, now_ms - self.followed)
+        return ValueTimes(max(0, now_ms - self.written), max(0, now_ms - self.received), followed)
+
+
+TimedValue = tuple[SignedValue, ValueTimes]
+TimedValues = Annotated[tuple[TimedValue, ...], Meta(max_length=MAX_BATCH_VALUES)]
 
 
 class PutStatus(IntEnum):
@@ -32,25 +61,59 @@ class PutStatus(IntEnum):
 
 
 class ReplicateValues(Request[Annotated[tuple[PutStatus, ...], Meta(max_length=MAX_BATCH_VALUES)]]):
-    """Store values and their blobs on a peer. Responds with a status for each, after one fsync."""
+    """Store values and their blobs on a peer. Responds with a status for each, after one fsync.
 
-    values: Annotated[tuple[SignedValue, ...], Meta(max_length=MAX_BATCH_VALUES)]
+    Attributes:
+        values: Each with the milliseconds since it was written, so that a late copy does not live longer.
+    """
+
+    values: Annotated[tuple[tuple[SignedValue, Count], ...], Meta(max_length=MAX_BATCH_VALUES)]
 
 
 class ValuePage(Record):
-    """Values in (author, slot) order, each with the milliseconds since the responder received it."""
+    """Values in (subject, author, slot) order, with their ages."""
 
-    values: Annotated[tuple[tuple[SignedValue, Count], ...], Meta(max_length=MAX_BATCH_VALUES)]
+    values: TimedValues
     has_more: bool
 
 
 class GetValues(Request[ValuePage]):
-    """Get a peer's values by one author, or by all if `author` is 0, following (author, slot) `after`."""
+    """Get a peer's values following (subject, author, slot) `after`. A subject or author of 0 means all."""
 
     topic: Topic
     subject: Count
     author: Count
-    after: tuple[Count, Slot] = (0, b"")
+    after: tuple[Count, Count, Slot] = (0, 0, b"")
+
+
+class ValueChange(Record):
+    """A stored value without its content."""
+
+    key: WireKey
+    version: tuple[Count, Count]
+    ages: ValueTimes
+
+
+class ValueChanges(Record):
+    """A page of a store's feed, and the cursor that follows it."""
+
+    changes: Annotated[tuple[ValueChange, ...], Meta(max_length=MAX_BATCH_VALUES)]
+    cursor: ChangeCursor
+    has_more: bool
+
+
+class ListValueChanges(Request[ValueChanges]):
+    """List the values that a peer has stored since a cursor, or all of them if the cursor is unknown."""
+
+    after: ChangeCursor
+
+
+class FetchValues(
+    Request[Annotated[tuple[TimedValue | None, ...], Meta(min_length=1, max_length=MAX_BATCH_VALUES)]]
+):
+    """Get the values and ages of as many of the first keys as fit in a batch. A deleted one is None."""
+
+    keys: Annotated[tuple[WireKey, ...], Meta(min_length=1, max_length=MAX_BATCH_VALUES)]
 
 
 # --- From an app to its node ---
@@ -91,3 +154,11 @@ class ReadValues(Request[ValuePage]):
 
     machine: Number
     request: GetValues
+
+
+class RepairValues(Request[Count]):
+    """Copy missing values from the other replicas for up to a minute, before a backup.
+
+    Responds with how many are still missing: at least 1 if the storage nodes could not be asked. Only a
+    storage node copies values that have blobs.
+    """

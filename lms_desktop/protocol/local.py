@@ -311,7 +311,7 @@ class MachineInfo(Extensible):
         guest: It is reset at every boot.
         rules_version: The newest version of the school's rules that it supports.
         rolled_back: It is running from an earlier disk image, so its messages are ignored.
-        has_all_files: As a storage node, it stores every submission in its log.
+        has_all_files: As a storage node, it stores every submission in its log and every autosave.
     """
 
     machine: int
@@ -988,6 +988,12 @@ class RestoreManifest(Request[Chunks]):
     """Restore a manifest. Responds with the hashes of the missing chunks."""
 
     manifest: bytes
+
+
+class RestoreValues(Request[None]):
+    """Restore a backup part that holds autosaves, after the log. Responds once they are on the local disk."""
+
+    content: bytes
 
 
 class RestoreChunk(Request[None]):

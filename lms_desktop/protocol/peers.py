@@ -142,7 +142,8 @@ class MachineStatus(Record, tag=6):
     """A machine's periodic status report.
 
     Attributes:
-        blobs_complete_index: The sender stores every submission up to this log index.
+        blobs_complete_index: The sender stores every submission up to this log index. It stays below
+            `applied` while autosaves are missing.
         unsynced: The number of its local writes that are not yet durable elsewhere.
         attempts: The connections that it rejected.
         announcement: The latest commit announcement whose entries it has. Progress that it claims beyond this
@@ -285,7 +286,7 @@ class PeerObservation(Record):
         silent_ms: The time since its last message, or nil if there was none since the observer booted.
         ahead_ms: Its clock offset from the observer.
         diverged_at: The log index at which its state was seen to diverge, or 0.
-        has_all_files: As a storage node, it stores every submission in its log.
+        has_all_files: As a storage node, it stores every submission in its log and every autosave.
     """
 
     machine: Number

@@ -30,7 +30,7 @@ class LatestValue(SignedRecord):
         counter: Increases with each save within a takeover.
         log_time: The timestamp of a log entry that the author had seen. Any later erasure of the author's
             data covers this value.
-        ttl_s: How long a machine keeps the value after receiving it.
+        ttl_s: How long the value is kept after it was written.
         attempt: The value does not expire until this quiz attempt is submitted. 0 for none.
         blobs: The manifests of files that are replicated and retained with the value.
         blob_bytes: Their total stored size.

@@ -65,6 +65,9 @@ class FakeSource:
         for start in range(0, len(self.rows), 4):
             yield encode(BackedUpEntries(start + 1, tuple(self.rows[start : start + 4])))
 
+    def values(self) -> Iterator[bytes]:
+        yield from ()
+
     def manifests(self) -> Iterator[bytes]:
         yield from self.raw_manifests
 

@@ -7,11 +7,12 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
 from lms_desktop.client.latest_values import ValueWriter, put_value, read_values
 from lms_desktop.client.quizzes.attempt import start_attempt
-from lms_desktop.client.quizzes.autosaves import AttemptAnswers
-from lms_desktop.client.quizzes.collecting import choose_version, load_attempt_histories
+from lms_desktop.client.quizzes.autosaves import AttemptAnswers, SignedAnswers
+from lms_desktop.client.quizzes.collecting import choose_version, collect_attempts, load_attempt_histories
 from lms_desktop.client.quizzes.proctoring import (
     end_sitting,
     load_live_attempts,
@@ -19,7 +20,9 @@ from lms_desktop.client.quizzes.proctoring import (
     start_sitting,
 )
 from lms_desktop.client.quizzes.publishing import load_staff_paper, load_student_paper
+from lms_desktop.client.quizzes.submitting import submit_answers
 from lms_desktop.client.quizzes.timing import load_extra_time, set_extra_time
+from lms_desktop.client.records import save_record
 from lms_desktop.protocol.local import AskTutor
 from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint, ExtraTime
 from lms_desktop.school.quizzes.quizzes import AttemptStart
@@ -183,5 +186,68 @@ def test_a_checkpoint_cannot_backdate_answers(room: Classroom) -> None:
         (checkpoint,) = await student.query(list_records, AttemptCheckpoint.TYPE, 0, room.course)
         (version,) = history.versions
         assert version.received == checkpoint.timestamp > version.save.answers.time
+
+    asyncio.run(run())
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("trick", "expected"),
+    [
+        ("none", [("last", False)]),
+        ("choose", [("first", True), ("last", False)]),
+        ("overwrite", [("first", True)]),
+        ("collect", [("first", True)]),
+        ("checkpoint", [("first", True)]),
+    ],
+)
+def test_only_the_last_save_received_in_time_is_on_time(
+    room: Classroom, trick: str, expected: list[tuple[str, bool]]
+) -> None:
+    async def run() -> None:
+        staff, student = room.instructor, room.students[0]
+        quiz = await open_exam(staff, room.course, [student])
+        row = (await start_attempt(student, quiz.assignment)).row
+        key = (await load_taught_attempts(staff, quiz)).access[row.attempt].key
+
+        async def save(slot: bytes, text: str, counter: int = 0, attempt: int = row.attempt) -> SignedAnswers:
+            everything = ((b"1", 9, 9), (b"2", 9, 9))  # Each claims to continue the other, so no fork shows.
+            answers = AttemptAnswers(1, row.started, 0, 1, (Response(0, (text,)),), ancestors=everything)
+            writer = ValueWriter(session=student, topic=answers.TOPIC, subject=quiz.assignment, ttl_s=600)
+            value = await dataclasses.replace(writer, slot=slot, counter=counter, attempt=attempt).sign(
+                answers.encrypt(key)
+            )
+            await put_value(student, value)
+            return SignedAnswers(value, key, answers)
+
+        first = await save(b"1", "first", counter=1)
+        if trick == "checkpoint":
+            checkpoint = AttemptCheckpoint(first.value.raw)
+            await save_record(
+                student, checkpoint, course=row.course, assignment=row.assignment, student=row.student
+            )
+        last = await save(b"2", "last")
+        await end_sitting(staff, quiz, [row.student])
+        ended = await staff.now_ms()
+
+        async def is_well_past_the_end() -> bool:  # Arrival times are only as exact as a read is fast.
+            return await staff.now_ms() > ended + 1_500
+
+        await eventually(is_well_past_the_end)
+        if trick not in ("none", "choose"):
+            await save(b"2", "hidden", counter=5, attempt=0)
+        if trick == "checkpoint":
+            first = await save(b"1", "first", counter=5)
+        if trick == "collect":
+            await collect_attempts(staff, quiz, await load_attempt_histories(staff, quiz, grace_ms=100))
+        else:
+            await student.wait_for_outcome(
+                await submit_answers(student, quiz, last if trick == "none" else first), ""
+            )
+        (history,) = await load_attempt_histories(staff, quiz, grace_ms=100)
+        assert history.submitted is not None
+        assert [
+            (version.save.answers.responses[0].value(), version.is_late) for version in history.versions
+        ] == expected
 
     asyncio.run(run())

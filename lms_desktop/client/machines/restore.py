@@ -31,6 +31,7 @@ from lms_desktop.protocol.local import (
     RestoredState,
     RestoreEntries,
     RestoreManifest,
+    RestoreValues,
     StartRestore,
 )
 from lms_desktop.school.people.people import PersonKeysRow, Role
@@ -154,6 +155,7 @@ class _RestoreJob:
         row, proof = await _authenticate_administrator(state, username, passphrase)
         keys = await unwrap_keys(header.cluster_id, row, passphrase)
         await self._restore_blobs()
+        await self._restore_values()
         await self._start_epoch(row.person, keys, state, proof)
         return RestoreResult(header.school, state.epoch + 1, summarize_contents(header))
 
@@ -198,6 +200,14 @@ class _RestoreJob:
                 with _convert_backup_errors():
                     layout.verify_part_name(names, part, chunk)
                 await self._link.call(RestoreChunk(chunk_hash(chunk), chunk), timeout_s=STEP_TIMEOUT_S)
+            self._report_progress(part)
+
+    async def _restore_values(self) -> None:
+        for part in self._parts(PartKind.VALUES):
+            content = await self._decrypt(part)
+            with _convert_backup_errors():
+                layout.verify_part_name(layout.derive_names_key(self._genesis), part, content)
+            await self._link.call(RestoreValues(content), timeout_s=STEP_TIMEOUT_S)
             self._report_progress(part)
 
     async def _start_epoch(self, person: int, keys: PersonKeys, state: RestoredState, proof: bytes) -> None:

@@ -522,7 +522,7 @@ async def _reachable_blobs(session: Session, save: SignedAnswers | None) -> froz
         return frozenset()
     values = await read_values(session, autosaves.UPLOADS_TOPIC, save.value.subject, author=save.value.author)
     blobs = {blob for received in values for blob in received.value.blobs}
-    if save.is_only_in_log:  # A restored backup has the files, but no value that lists them.
+    if save.is_only_in_log:  # The checkpoint links the files, but no value lists them.
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(UPLOAD_FETCH_TIMEOUT_S):
                 for blob in uploaded_blobs(save.answers.responses).keys() - blobs:

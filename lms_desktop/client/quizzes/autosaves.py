@@ -109,6 +109,7 @@ class SignedAnswers:
         age_ms: The time since a storage node received it, or None if that is unknown.
         checkpointed: When the log received it, or None.
         is_only_in_log: No reachable computer has it as an autosave, so later ones may be missing too.
+        followed_age_ms: See `ReceivedValue`.
     """
 
     value: LatestValue
@@ -117,6 +118,7 @@ class SignedAnswers:
     age_ms: int | None = None
     checkpointed: int | None = None
     is_only_in_log: bool = False
+    followed_age_ms: int | None = None
 
     def covers(self, other: "SignedAnswers") -> bool:
         """Return whether `other` adds nothing: this continues it, or has every one of its answers."""
@@ -186,6 +188,7 @@ async def read_autosaves(
                 age_ms,
                 logged.get(value.raw),
                 value.raw not in autosaved,
+                received.followed_age_ms,
             )
         )
     return {attempt: saves[attempt] for attempt in attempts}

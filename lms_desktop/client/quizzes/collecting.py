@@ -9,7 +9,7 @@ from typing import Final
 
 from lms_desktop.assessment.prompts import ItemPrompt
 from lms_desktop.client.errors import CannotDecryptError, ClientError, NodeRequestError
-from lms_desktop.client.quizzes.autosaves import SignedAnswers, distinct_saves, read_autosaves
+from lms_desktop.client.quizzes.autosaves import RETENTION_S, SignedAnswers, distinct_saves, read_autosaves
 from lms_desktop.client.quizzes.proctoring import GRACE_MS, load_taught_attempts
 from lms_desktop.client.quizzes.publishing import QuizPaper
 from lms_desktop.client.quizzes.submitting import (
@@ -35,13 +35,15 @@ class AttemptVersion:
     Attributes:
         submission: None if it is only an autosave so far.
         received: When another computer is known to have had it, in cluster time.
-        is_late: That was after the deadline. Show both times.
+        is_late: That was after the deadline, or it `is_displaced`. Show both times.
+        is_displaced: It arrived in time, but was neither submitted in time nor the last save to arrive.
     """
 
     save: SignedAnswers
     submission: SubmissionRow | None
     received: int
     is_late: bool
+    is_displaced: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,11 +103,26 @@ async def load_attempt_histories(
         deadline, autosaved = row.deadline(extra.get(row.student, 0)), saves.get(row.attempt, [])
         versions: list[AttemptVersion] = []
         error = None
+        cutoff = None if deadline is None else deadline + grace_ms
+        # Unless the log had the result in time, a modified app could pick any of its saves afterwards.
+        is_undecided = cutoff is not None and cutoff < min(
+            [now, *(sent.timestamp for sent in submissions[row.attempt])]
+        )
+        last = _last_save(autosaved, cutoff, now) if cutoff is not None and is_undecided else None
+        has_evidence = now < row.started + RETENTION_S * 1000 or any(
+            save.age_ms is not None for save in autosaved
+        )
 
         def add(save: SignedAnswers, submission: SubmissionRow | None) -> None:
             received = _first_received(save, submission, autosaved, now)
-            is_late = deadline is not None and received > deadline + grace_ms
-            versions.append(AttemptVersion(save, submission, received, is_late))
+            is_late = cutoff is not None and received > cutoff
+            if submission is not None and submission.is_collected:  # Staff recorded their finding.
+                is_displaced = cutoff is not None and submission.queued_at > cutoff
+            else:
+                is_displaced = has_evidence
+            is_last = last is not None and last.answers.responses == save.answers.responses
+            is_displaced = is_displaced and is_undecided and not (is_late or is_last)
+            versions.append(AttemptVersion(save, submission, received, is_late or is_displaced, is_displaced))
 
         for submission in sorted(
             submissions[row.attempt], key=lambda other: other.submission != row.submission
@@ -119,12 +136,29 @@ async def load_attempt_histories(
                 add(save, submission)
         for save in distinct_saves(autosaved, [version.save for version in versions]):
             add(save, None)
+        if last and all(version.save.answers.responses != last.answers.responses for version in versions):
+            add(last, None)
         return AttemptHistory(row, deadline, tuple(versions), error, row.attempt not in taught.started)
 
     for start in range(0, len(rows), MAX_CONCURRENT_READS):
         on_progress(start, len(rows))
         histories += await asyncio.gather(*map(load, rows[start : start + MAX_CONCURRENT_READS]))
     return histories
+
+
+def _last_save(autosaved: Sequence[SignedAnswers], cutoff: int, now: int) -> SignedAnswers | None:
+    """Return the last save that arrived by `cutoff`, or None if there is none or it was overwritten since.
+
+    Only the storage nodes' observations count, because the student's app chooses versions and ancestors.
+    Checkpoints say nothing about later saves, so they stand in only if the storage nodes have no autosave.
+    """
+    arrivals = [(now - save.age_ms, save) for save in autosaved if save.age_ms is not None] or [
+        (save.checkpointed, save) for save in autosaved if save.checkpointed is not None
+    ]
+    for time, save in sorted(arrivals, key=lambda arrival: -arrival[0]):
+        if time <= cutoff and (save.followed_age_ms is None or now - save.followed_age_ms > cutoff):
+            return save
+    return None
 
 
 def _first_received(
@@ -159,7 +193,7 @@ async def collect_attempts(
             version for version in attempt.versions[:MAX_COLLECTED_VERSIONS] if not version.submission
         ]
         for version in versions:
-            items.append(await submit_answers(session, quiz, version.save, received=version.received))
+            items.append(await _collect(session, quiz, version))
             if len(versions) > 1 and not (await _wait(session, items[-1])).state.is_settled:
                 break  # The first to commit counts, so the others must not overtake it.
     for position, item in enumerate(items):
@@ -173,10 +207,15 @@ async def choose_version(
     session: Session, quiz: QuizRow, attempt: AttemptHistory, version: AttemptVersion
 ) -> OutboxItem:
     """Make another version of an attempt the one that counts. The previous one is kept."""
-    item = await submit_answers(
-        session, quiz, version.save, replaces=attempt.row.submission, received=version.received
-    )
-    return await _wait(session, item)
+    return await _wait(session, await _collect(session, quiz, version, attempt.row.submission))
+
+
+async def _collect(
+    session: Session, quiz: QuizRow, version: AttemptVersion, replaces: int | None = None
+) -> OutboxItem:
+    """The log preserves the time, so a displaced version gets one that stays late after autosaves expire."""
+    received = await cluster_time(session) if version.is_displaced else version.received
+    return await submit_answers(session, quiz, version.save, replaces=replaces, received=received)
 
 
 async def _wait(session: Session, item: OutboxItem) -> OutboxItem:

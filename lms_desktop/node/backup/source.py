@@ -16,6 +16,7 @@ from lms_desktop.backup import format as layout
 from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import BackedUpEntries, BackedUpEntry, BackupCounts, BackupHeader
 from lms_desktop.errors import as_text, translatable
+from lms_desktop.node.backup.values import ValueSnapshot
 from lms_desktop.node.blobs.reader import BlobReader
 from lms_desktop.node.machine import identity
 from lms_desktop.node.storage.log_storage import LEDGER_FILE
@@ -70,6 +71,7 @@ class LedgerSource:
             ) from error
         self._segments = SegmentDirectory(data / SEGMENTS_DIR)
         self._log = TieredLogReader(self._db, SegmentStore(self._db, self._segments, segment_size))
+        self._values = ValueSnapshot()
         try:
             self._read_state(data, now_ms)
         except BaseException:
@@ -106,8 +108,10 @@ class LedgerSource:
             db.execute(query).fetchone()[0] for query in _COUNT_QUERIES
         )
         db.execute("COMMIT")
+        self._values.read(data, genesis.cluster_id, db, now_ms)
+        files += sorted(self._values.blobs.difference(files))
         self._stored = [name for name in files if self._manifest(name) is not None]
-        self.missing = len(files) - len(self._stored)
+        self.missing = len(files) - len(self._stored) + self._values.unreadable
         size = sum(Manifest.decode(raw).total_size for raw in self.manifests())
         self.header = BackupHeader(
             cluster_id=genesis.cluster_id,
@@ -127,6 +131,7 @@ class LedgerSource:
         )
 
     def close(self) -> None:
+        self._values.close()
         self._db.close()
         self._blobs.close()
 
@@ -177,6 +182,10 @@ class LedgerSource:
             yield from (
                 BackedUpEntry(entry.term, entry.type, entry.timestamp, entry.payload) for entry in entries
             )
+
+    def values(self) -> Iterator[bytes]:
+        """Yield the contents of the parts that hold autosaves."""
+        return self._values.parts()
 
     def manifests(self) -> Iterator[bytes]:
         """Yield each referenced manifest that is stored locally."""

@@ -37,6 +37,7 @@ class ValueReplication:
     """The progress of one value.
 
     Attributes:
+        written_ms: When it was written, by the monotonic clock.
         statuses: The latest response of each machine.
         tried: The machines that it is not sent to before the next tick.
         use_fallbacks: The primary replicas did not make it durable in time.
@@ -44,6 +45,7 @@ class ValueReplication:
     """
 
     value: LatestValue
+    written_ms: int
     statuses: dict[int, PutStatus]
     tried: set[int] = field(default_factory=set)
     use_fallbacks: bool = False
@@ -79,11 +81,11 @@ class ValueReplicator:
             self._replicas = [record.number for record in active[:MAX_REPLICAS]]
         return self._replicas
 
-    def add(self, value: LatestValue) -> ValueReplication:
+    def add(self, value: LatestValue, age_ms: int = 0) -> ValueReplication:
         """Start replicating a value that is on the local disk, in place of any earlier version."""
         replication = self._pending.get(value.key)
         if replication is None or replication.value.version < value.version:
-            replication = ValueReplication(value, {})
+            replication = ValueReplication(value, self._host.clock.monotonic_ms() - age_ms, {})
             self._pending[value.key] = replication
             self._record(replication, self._host.machine, PutStatus.STORED)
             self._wake(self.replicas()[:PRIMARY_REPLICAS])
@@ -152,7 +154,8 @@ class ValueReplicator:
     async def _send(self, machine: int) -> None:
         try:
             while batch := self._next_batch(machine):
-                request = ReplicateValues(tuple(replication.value.raw for replication in batch))
+                now = self._host.clock.monotonic_ms()
+                request = ReplicateValues(tuple((sent.value.raw, now - sent.written_ms) for sent in batch))
                 with contextlib.suppress(PeerError):
                     statuses = await self._host.transport.request(machine, request, REQUEST_TIMEOUT_S)
                     for replication, status in zip(batch, statuses, strict=False):

@@ -13,24 +13,30 @@ from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import NodeError, RequestRejectedError
+from lms_desktop.node.latest_values.repair import ValueRepair
 from lms_desktop.node.latest_values.replicator import ValueReplicator
+from lms_desktop.node.latest_values.retention import has_expired, is_obsolete
 from lms_desktop.node.latest_values.store import ValueInfo, ValueQuota, ValueStore
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.latest_values import (
+    REPAIR_WAIT_S,
+    FetchValues,
     GetValues,
+    ListValueChanges,
     ListValueReplicas,
     PutStatus,
     PutValue,
     ReadValues,
+    RepairValues,
     ReplicateValues,
     ValueAck,
+    ValueTimes,
 )
 from lms_desktop.school.audit.audit import last_erasure_time
-from lms_desktop.school.people.people import active_signing_key
-from lms_desktop.school.quizzes.quizzes import is_attempt_submitted
+from lms_desktop.school.people.people import active_signing_key, list_signing_keys_of
 from lms_desktop.trust.latest_value import LatestValue
 from lms_desktop.trust.manifest import Manifest
 from lms_desktop.wire import InvalidDataError
@@ -38,6 +44,7 @@ from lms_desktop.wire import InvalidDataError
 READ_TIMEOUT_S: Final = 2.0
 BLOB_WAIT_S: Final = 1.0
 SWEEP_INTERVAL_S: Final = 600.0
+MAX_REPAIR_DOWNLOADS: Final = 4
 _QUOTA: Final = ValueQuota()
 _REFUSALS: Final = {
     PutStatus.SUPERSEDED: N_("A newer version was saved on another computer. Continue there, or reopen it."),
@@ -73,12 +80,17 @@ class LatestValueService:
         self._referenced = referenced
         self._store = ValueStore(me.folder, self._cluster_id, host.clock.utc_ms, _QUOTA)
         self._replicator = ValueReplicator(host)
+        self._repair = ValueRepair(host, self._store, self._replicator.replicas, self._copy)
+        self._repair_downloads = asyncio.Semaphore(MAX_REPAIR_DOWNLOADS)
         self._downloads: dict[int, tuple[tuple[bytes, ...], asyncio.Task[bool]]] = {}
         self._purged = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
         transport = host.transport
         transport.on_request(ReplicateValues, self._accept_batch)
         transport.on_request(GetValues, lambda _sender, request: self._store.read(request))
+        transport.on_request(ListValueChanges, lambda _sender, request: self._store.changes(request.after))
+        transport.on_request(FetchValues, lambda _sender, request: self._store.fetch(request.keys))
+        server.register(RepairValues, lambda _request: self._repair_now())
         server.register(PutValue, self._put)
         server.register(ListValueReplicas, self._list_replicas)
         server.register(
@@ -90,8 +102,17 @@ class LatestValueService:
         self._task = asyncio.create_task(self._maintain())
 
     def tick(self) -> None:
-        """Retry replication. Call once a second."""
+        """Retry replication and repair. Call once a second."""
         self._replicator.tick()
+        self._repair.tick()
+
+    def complete_index(self, applied: int) -> int:
+        """Return the highest log index up to which this machine may report that it stores everything.
+
+        A value that cannot be copied holds it back by only one entry. That shows on the Computers page, but
+        does not let one student's undeliverable file keep a storage node from ever voting.
+        """
+        return max(0, applied - bool(self._repair.missing)) if self._repair.is_compared else 0
 
     def on_purge(self) -> None:
         """Delete the values of anyone whose data has just been erased."""
@@ -106,6 +127,7 @@ class LatestValueService:
         """Stop all tasks and close the database."""
         for task in (self._task, *(task for _blobs, task in self._downloads.values())):
             await cancel_and_wait(task)
+        await self._repair.close()
         await self._store.close()
         await self._replicator.close()
 
@@ -129,22 +151,56 @@ class LatestValueService:
         return ack
 
     async def _accept_batch(self, sender: Sender, request: ReplicateValues) -> tuple[PutStatus, ...]:
-        values = [LatestValue.parse(raw) for raw in request.values]
-        return tuple(await asyncio.gather(*(self._accept(value, sender.machine) for value in values)))
+        values = [(LatestValue.parse(raw), age_ms) for raw, age_ms in request.values]
+        return tuple(
+            await asyncio.gather(*(self._accept(value, sender.machine, age) for value, age in values))
+        )
 
-    async def _accept(self, value: LatestValue, source: int) -> PutStatus:
+    async def _accept(self, value: LatestValue, source: int, age_ms: int = 0) -> PutStatus:
+        times = ValueTimes(age_ms, 0).before(self._host.clock.utc_ms())
         db, is_local = self._host.ledger.db, source == self._host.machine
         public_key = active_signing_key(db, value.author)
         if public_key is None:
             return PutStatus.BAD_SIGNATURE
-        if value.log_time < last_erasure_time(db, value.author):
+        if self._is_obsolete(value, times):
             return PutStatus.ERASED
         if value.blobs and not is_local:
             if not value.verify(self._cluster_id, public_key):
                 return PutStatus.BAD_SIGNATURE
             if not await self._has_blobs(value, source):
                 return PutStatus.MISSING_BLOBS  # The previous version stays until this one is complete.
-        return await self._store.put(value, public_key, is_local=is_local)
+        return await self._store.put(value, public_key, times=times, is_local=is_local)
+
+    async def _repair_now(self) -> int:
+        await self._repair.catch_up(REPAIR_WAIT_S)
+        return max(self._repair.missing, int(not self._repair.is_compared))
+
+    async def _copy(self, value: LatestValue, times: ValueTimes, source: int) -> bool:
+        """Store a value for `ValueRepair`. Only a storage node can vouch for its arrival or a former key."""
+        ledger = self._host.ledger
+        if self._is_obsolete(value, times):
+            return True
+        if is_witnessed := ledger.is_storage_node(source):
+            keys = [row.signing for row in list_signing_keys_of(ledger.db, (value.author,))]
+        else:
+            keys = list(filter(None, [active_signing_key(ledger.db, value.author)]))
+            times = ValueTimes(times.written, self._host.clock.utc_ms())
+        if value.blobs:
+            if not ledger.is_storage_node(self._host.machine):
+                return False
+            async with self._repair_downloads:
+                is_signed = await asyncio.to_thread(
+                    any, (value.verify(self._cluster_id, key) for key in keys)
+                )
+                if not (is_signed and await self._download(value, source)):
+                    return False
+        status = await self._store.put(value, *keys, times=times, is_witnessed=is_witnessed)
+        if self._is_obsolete(value, times):  # erased while it was being copied
+            self._purged.set()
+        return status in (PutStatus.STORED, PutStatus.SUPERSEDED)
+
+    def _is_obsolete(self, value: LatestValue, times: ValueTimes) -> bool:
+        return is_obsolete(self._host.ledger.db, ValueInfo.of(value, times), self._host.clock.utc_ms())
 
     async def _has_blobs(self, value: LatestValue, source: int) -> bool:
         """Wait briefly for a value's blobs. One download per author continues in the background."""
@@ -181,8 +237,8 @@ class LatestValueService:
             self._purged.clear()
             try:
                 if not has_resumed:
-                    for value in await self._store.local_values():
-                        self._replicator.add(value)
+                    for value, times in await self._store.local_values():
+                        self._replicator.add(value, times.before(self._host.clock.utc_ms()).written)
                     has_resumed = True
                 await self._sweep()
             except (NodeError, sqlite3.Error, OSError):
@@ -195,7 +251,8 @@ class LatestValueService:
         db, contents = self._host.ledger.db, self._store.contents() or []
         erased_at = {author: last_erasure_time(db, author) for author in {info.author for info in contents}}
         erased = [info for info in contents if info.log_time < erased_at[info.author]]
-        obsolete = [*erased, *filter(self._has_expired, contents)]
+        now = self._host.clock.utc_ms()
+        obsolete = [*erased, *(info for info in contents if has_expired(db, info, now))]
         for info in obsolete:
             self._replicator.discard(info.key, info.version)
         if obsolete:
@@ -203,11 +260,6 @@ class LatestValueService:
         blobs = {manifest for info in erased for manifest in info.blobs}
         if blobs and (referenced := self._referenced()) is not None:
             await asyncio.to_thread(self._blobs.delete, blobs - set(referenced), frozenset(referenced))
-
-    def _has_expired(self, info: ValueInfo) -> bool:
-        return info.expires_ms <= self._host.clock.utc_ms() and (
-            not info.attempt or is_attempt_submitted(self._host.ledger.db, info.attempt)
-        )
 
 
 def _refusal(status: PutStatus) -> RequestRejectedError:

@@ -2,22 +2,33 @@
 
 import asyncio
 import logging
+import secrets
 import sqlite3
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from dataclasses import dataclass
+from itertools import takewhile
 from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
+
+from msgspec.structs import astuple, replace
 
 from lms_desktop.node.machine.data_dir import quarantine_file
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.storage.database import corruption_error, is_corruption, truncate_wal
 from lms_desktop.protocol.latest_values import (
+    ARRIVAL_TOLERANCE_MS,
     MAX_BATCH_BYTES,
     MAX_BATCH_VALUES,
+    ChangeCursor,
     GetValues,
     PutStatus,
+    TimedValue,
+    ValueChange,
+    ValueChanges,
     ValuePage,
+    ValueTimes,
 )
 from lms_desktop.trust.latest_value import LatestValue, ValueKey
 from lms_desktop.wire import WireError
@@ -27,11 +38,13 @@ T = TypeVar("T")
 _SCHEMA: Final = """
 CREATE TABLE IF NOT EXISTS latest_values (
     topic TEXT NOT NULL, subject INTEGER NOT NULL, author INTEGER NOT NULL, slot BLOB NOT NULL,
-    received_ms INTEGER NOT NULL, is_local INTEGER NOT NULL, value BLOB NOT NULL,
+    written_ms INTEGER NOT NULL, received_ms INTEGER NOT NULL, followed_ms INTEGER,
+    is_local INTEGER NOT NULL, value BLOB NOT NULL,
     PRIMARY KEY (topic, subject, author, slot)
 ) STRICT;
 """
 _KEY: Final = "(topic, subject, author, slot) = (?, ?, ?, ?)"
+_SELECT: Final = "SELECT value, written_ms, received_ms, followed_ms FROM latest_values"
 _log = logging.getLogger(__name__)
 
 
@@ -57,20 +70,22 @@ class ValueInfo(NamedTuple):
     attempt: int
     blobs: tuple[bytes, ...]
     blob_bytes: int
+    times: ValueTimes
 
     @classmethod
-    def of(cls, value: LatestValue, received_ms: int) -> "ValueInfo":
-        """Describe a value that arrived at `received_ms` by the local clock."""
+    def of(cls, value: LatestValue, times: ValueTimes) -> "ValueInfo":
+        """Describe a value whose `times` are by the local clock."""
         return cls(
             value.key,
             value.version,
             value.signature,
             len(value.raw),
             value.log_time,
-            received_ms + value.ttl_s * 1000,
+            times.written + value.ttl_s * 1000,
             value.attempt,
             value.blobs,
             value.blob_bytes,
+            times,
         )
 
     @property
@@ -81,35 +96,77 @@ class ValueInfo(NamedTuple):
 
 class _QueuedPut(NamedTuple):
     value: LatestValue
-    public_key: bytes
+    public_keys: Sequence[bytes]
+    times: ValueTimes
     is_local: bool
+    is_witnessed: bool
     result: asyncio.Future[PutStatus]
 
 
+def _store_path(folder: Path, cluster_id: bytes) -> Path:
+    # Named after the cluster, so that it can stay in place through rebuilds, recoveries and rejoins.
+    return folder / f"values-{cluster_id.hex()[:16]}.db"
+
+
+def _select(db: sqlite3.Connection, clause: str = "", params: Sequence[object] = ()) -> Iterator[TimedValue]:
+    return ((raw, ValueTimes(*times)) for raw, *times in db.execute(f"{_SELECT} {clause}", params))
+
+
+def read_snapshot(folder: Path, cluster_id: bytes) -> Iterator[TimedValue]:
+    """Yield a data folder's values in one read-only transaction. Blocking. Raises `sqlite3.Error`."""
+    path = _store_path(folder, cluster_id)
+    if path.exists():
+        with closing(sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro", uri=True)) as db:
+            yield from _select(db)
+
+
+def _merge_times(ours: ValueTimes, theirs: ValueTimes) -> ValueTimes:
+    """Prefer the earlier witness: a machine that was off receives values late and in any order."""
+    if abs(ours.received - theirs.received) > ARRIVAL_TOLERANCE_MS:
+        return replace(theirs, written=ours.written) if theirs.received < ours.received else ours
+    return ours if ours.followed is not None else replace(ours, followed=theirs.followed)
+
+
 class ValueStore:
-    """Keeps the highest version of each key. Disk access and signature checks run on one worker thread."""
+    """Keeps the highest version of each key. Disk access and signature checks run on one worker thread.
+
+    Attributes:
+        run: A random ID that changes whenever the database is closed, and so may have lost values.
+    """
 
     def __init__(self, folder: Path, cluster_id: bytes, now_ms: Callable[[], int], quota: ValueQuota) -> None:
-        # Named after the cluster, so that it can stay in place through rebuilds, recoveries and rejoins.
-        self._path = folder / f"values-{cluster_id.hex()[:16]}.db"
+        self.run = secrets.randbits(62)
+        self._path = _store_path(folder, cluster_id)
         self._cluster_id = cluster_id
         self._now_ms = now_ms
         self._quota = quota
         self._worker = ThreadPoolExecutor(1, "latest-values")
         self._connection: sqlite3.Connection | None = None
         self._by_author: dict[int, dict[ValueKey, ValueInfo]] = {}
-        self._total_bytes = 0
+        self._total_bytes = self._change_count = 0
+        self._feed: dict[ValueKey, int] = {}  # the number of each value's last change, ascending
         self._queue: list[_QueuedPut] = []
         self._flusher: asyncio.Task[None] | None = None
 
-    def put(self, value: LatestValue, public_key: bytes, *, is_local: bool) -> asyncio.Future[PutStatus]:
+    def put(
+        self,
+        value: LatestValue,
+        *public_keys: bytes,
+        times: ValueTimes | None = None,
+        is_local: bool = False,
+        is_witnessed: bool = False,
+    ) -> asyncio.Future[PutStatus]:
         """Verify and store a value. Those that arrive during one fsync share the next.
 
         Args:
+            public_keys: One of them must have signed it.
+            times: By the local clock. By default it was written and received now.
             is_local: It was written on this machine, which is responsible for replicating it.
+            is_witnessed: It is no new arrival: `times` come from a storage node or a backup.
         """
+        times = times or ValueTimes(self._now_ms(), self._now_ms())
         result: asyncio.Future[PutStatus] = asyncio.get_running_loop().create_future()
-        self._queue.append(_QueuedPut(value, public_key, is_local, result))
+        self._queue.append(_QueuedPut(value, public_keys, times, is_local, is_witnessed, result))
         if self._flusher is None or self._flusher.done():
             self._flusher = asyncio.create_task(self._flush())
         return result
@@ -118,10 +175,35 @@ class ValueStore:
         """Return one page of values."""
         return await self._run(self._read, request)
 
-    async def local_values(self) -> list[LatestValue]:
+    async def changes(self, after: ChangeCursor) -> ValueChanges:
+        """Answer `ListValueChanges`."""
+        return await self._run(lambda _db: self._changes(after))
+
+    async def lacking(self, changes: Sequence[ValueChange], *, is_witness: bool) -> list[ValueKey]:
+        """Return the keys for which a peer has a higher version or, if it `is_witness`, better times."""
+        now = self._now_ms()
+
+        def is_lacking(change: ValueChange) -> bool:
+            info = self._info(change.key)
+            if info is None or info.version != change.version:
+                return info is None or info.version < change.version
+            return (
+                is_witness
+                and info.attempt > 0
+                and _merge_times(info.times, change.ages.before(now)) != info.times
+            )
+
+        return await self._run(lambda _db: [change.key for change in changes if is_lacking(change)])
+
+    async def fetch(self, keys: Sequence[ValueKey]) -> tuple[TimedValue | None, ...]:
+        """Answer `FetchValues`."""
+        return await self._run(self._fetch, keys)
+
+    async def local_values(self) -> list[tuple[LatestValue, ValueTimes]]:
         """Return the values that were written on this machine."""
-        sql = "SELECT value FROM latest_values WHERE is_local"
-        return await self._run(lambda db: [LatestValue.parse(raw) for (raw,) in db.execute(sql)])
+        return await self._run(
+            lambda db: [(LatestValue.parse(raw), times) for raw, times in _select(db, "WHERE is_local")]
+        )
 
     def contents(self) -> list[ValueInfo] | None:
         """Describe every stored value, or return None while the database is not open."""
@@ -174,15 +256,15 @@ class ValueStore:
         return self._connection
 
     def _load(self) -> sqlite3.Connection:
-        self._by_author, self._total_bytes = {}, 0
+        self._by_author, self._feed, self._total_bytes = {}, {}, 0
         self._path.touch(0o600)
         db = sqlite3.connect(self._path)
         try:
             db.executescript(
                 f"PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; PRAGMA secure_delete=ON; {_SCHEMA}"
             )
-            for raw, received_ms in db.execute("SELECT value, received_ms FROM latest_values"):
-                self._index(ValueInfo.of(LatestValue.parse(raw), received_ms))
+            for raw, times in _select(db):
+                self._index(ValueInfo.of(LatestValue.parse(raw), times))
         except BaseException as error:
             db.close()
             if isinstance(error, WireError):
@@ -193,25 +275,41 @@ class ValueStore:
     def _disconnect(self) -> None:
         if self._connection is not None:
             self._connection.close()
-            self._connection = None
+            self._connection, self.run = None, secrets.randbits(62)
+
+    def _info(self, key: ValueKey) -> ValueInfo | None:
+        return self._by_author.get(key[2], {}).get(key)
 
     def _index(self, info: ValueInfo) -> None:
         held = self._by_author.setdefault(info.author, {})
         self._total_bytes += info.size - (held[info.key].size if info.key in held else 0)
         held[info.key] = info
+        self._change_count += 1
+        self._feed.pop(info.key, None)
+        self._feed[info.key] = self._change_count
+
+    def _set_times(self, db: sqlite3.Connection, info: ValueInfo, times: ValueTimes) -> None:
+        if times != info.times:
+            sql = f"UPDATE latest_values SET received_ms = ?, followed_ms = ? WHERE {_KEY}"
+            db.execute(sql, (times.received, times.followed, *info.key))
+            self._index(info._replace(times=times))
 
     def _write(self, db: sqlite3.Connection, batch: Sequence[_QueuedPut]) -> list[PutStatus]:
         with db:
             return [self._write_one(db, put) for put in batch]
 
     def _write_one(self, db: sqlite3.Connection, put: _QueuedPut) -> PutStatus:
-        value, now = put.value, self._now_ms()
-        if not value.verify(self._cluster_id, put.public_key):
+        value = put.value
+        if not any(value.verify(self._cluster_id, key) for key in put.public_keys):
             return PutStatus.BAD_SIGNATURE
         held = self._by_author.get(value.author, {})
-        current, info = held.get(value.key), ValueInfo.of(value, now)
+        current, info = held.get(value.key), ValueInfo.of(value, put.times)
         if current is not None and current.version >= info.version:
-            return PutStatus.STORED if current.signature == info.signature else PutStatus.SUPERSEDED
+            if current.signature != info.signature:
+                return PutStatus.SUPERSEDED
+            if put.is_witnessed:
+                self._set_times(db, current, _merge_times(current.times, put.times))
+            return PutStatus.STORED
         after, quota = (held | {info.key: info}).values(), self._quota
         if (
             self._total_bytes + info.size - (current.size if current else 0) > quota.total_bytes
@@ -221,24 +319,53 @@ class ValueStore:
         ):
             return PutStatus.FULL
         db.execute(
-            "INSERT OR REPLACE INTO latest_values VALUES (?, ?, ?, ?, ?, ?, ?)",
-            (*value.key, now, put.is_local, value.raw),
+            "INSERT OR REPLACE INTO latest_values VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
+            (*value.key, *astuple(put.times), put.is_local, value.raw),
         )
         self._index(info)
+        if info.attempt and not put.is_witnessed:
+            # Noted on the earlier saves, because the author can overwrite this one after an exam has ended.
+            for other in after:
+                is_sibling = other.attempt == info.attempt and other.key[:2] == info.key[:2]
+                if is_sibling and other is not info and other.times.followed is None:
+                    self._set_times(db, other, replace(other.times, followed=put.times.received))
         return PutStatus.STORED
 
+    def _changes(self, after: ChangeCursor) -> ValueChanges:
+        seen, now = after[1] if after[0] == self.run else 0, self._now_ms()
+        keys = list(takewhile(lambda key: self._feed[key] > seen, reversed(self._feed)))[::-1]
+        page = [self._by_author[key[2]][key] for key in keys[:MAX_BATCH_VALUES]]
+        return ValueChanges(
+            tuple(ValueChange(info.key, info.version, info.times.before(now)) for info in page),
+            (self.run, self._feed[page[-1].key] if page else seen),
+            has_more=len(keys) > len(page),
+        )
+
+    def _fetch(self, db: sqlite3.Connection, keys: Sequence[ValueKey]) -> tuple[TimedValue | None, ...]:
+        values: list[TimedValue | None] = []
+        size, now = 0, self._now_ms()
+        for key in keys:
+            if size >= MAX_BATCH_BYTES:
+                break
+            values.append(None)
+            for raw, times in _select(db, f"WHERE {_KEY}", key):
+                values[-1] = raw, times.before(now)
+                size += len(raw)
+        return tuple(values)
+
     def _read(self, db: sqlite3.Connection, request: GetValues) -> ValuePage:
-        rows = db.execute(
-            "SELECT value, received_ms FROM latest_values WHERE topic = ? AND subject = ? "
-            "AND ? IN (0, author) AND (author, slot) > (?, ?) ORDER BY author, slot",
+        rows = _select(
+            db,
+            f"WHERE topic = ? AND subject {'=' if request.subject else '>='} ? AND ? IN (0, author) "
+            "AND (+subject, author, slot) > (?, ?, ?) ORDER BY subject, author, slot",
             (request.topic, request.subject, request.author, *request.after),
         )
-        values: list[tuple[bytes, int]] = []
+        values: list[TimedValue] = []
         size, now = 0, self._now_ms()
-        for raw, received_ms in rows:
+        for raw, times in rows:
             if size >= MAX_BATCH_BYTES or len(values) == MAX_BATCH_VALUES:
                 return ValuePage(tuple(values), has_more=True)
-            values.append((raw, max(0, now - received_ms)))
+            values.append((raw, times.before(now)))
             size += len(raw)
         return ValuePage(tuple(values), has_more=False)
 
@@ -246,7 +373,8 @@ class ValueStore:
         with db:
             for info in values:
                 held = self._by_author.get(info.author, {})
-                if held.get(info.key) == info:
+                if info.key in held and held[info.key].signature == info.signature:
                     db.execute(f"DELETE FROM latest_values WHERE {_KEY}", info.key)
                     self._total_bytes -= held.pop(info.key).size
+                    del self._feed[info.key]
         truncate_wal(db)

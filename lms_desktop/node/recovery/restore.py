@@ -17,10 +17,11 @@ from typing import Any
 from msgspec import Raw
 
 from lms_desktop.backup.errors import BackupError
-from lms_desktop.backup.format import decode_entries
+from lms_desktop.backup.format import MAX_CONTENT_BYTES, decode_entries
 from lms_desktop.errors import as_text, translatable
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.errors import NodeError
+from lms_desktop.node.latest_values.store import ValueQuota, ValueStore
 from lms_desktop.node.ledger import tables
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine.identity import MachineIdentity
@@ -33,12 +34,14 @@ from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.protocol import local
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, HardState, is_timestamp_in_order
+from lms_desktop.protocol.latest_values import PutStatus, TimedValues
 from lms_desktop.school.machines.lifecycle import parse_recovery_entry
-from lms_desktop.school.people.people import list_keys_by_username
+from lms_desktop.school.people.people import list_keys_by_username, list_signing_keys_of
 from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope, entry_head
+from lms_desktop.trust.latest_value import LatestValue
 from lms_desktop.trust.manifest import Manifest
-from lms_desktop.wire import encode
+from lms_desktop.wire import decode, encode
 
 MARKER_FILE = "restoring"
 APPLY_BATCH_SIZE = 128
@@ -85,18 +88,21 @@ class RestoreService:
         self._lifecycle = lifecycle
         self._on_restored = on_restored
         self._store: BlobStore | None = None
+        self._values: ValueStore | None = None
         self._lock = asyncio.Lock()
         server.register(local.StartRestore, lambda _: self._start())
         server.register(local.RestoreEntries, lambda request: self._restore_entries(request.content))
         server.register(local.GetRestoredState, self._restored_state)
         server.register(local.RestoreManifest, self._manifest)
         server.register(local.RestoreChunk, self._chunk)
+        server.register(local.RestoreValues, self._restore_values)
         server.register(local.FinishRestore, lambda request: self._finish(request.envelope))
         server.register(local.CancelRestore, lambda _: self._cancel())
 
     async def _start(self) -> None:
         async with self._lock:
             self._lifecycle.transition_to(MachineState.RESTORING)
+            await self._close_values()
             self._empty()
             filesystem.write_atomically(self._folder / MARKER_FILE, b"", 0o600)
             self._close_store()
@@ -105,6 +111,7 @@ class RestoreService:
     async def _cancel(self) -> None:
         async with self._lock:
             if self._lifecycle.state is MachineState.RESTORING:
+                await self._close_values()
                 self._empty()
                 self._close_store()
                 filesystem.remove(self._folder / MARKER_FILE, missing_ok=True)
@@ -193,6 +200,31 @@ class RestoreService:
     def _chunk(self, request: local.RestoreChunk) -> Coroutine[Any, Any, None]:
         return asyncio.to_thread(self._require_store().put_chunk, request.digest, request.data)
 
+    async def _restore_values(self, request: local.RestoreValues) -> None:
+        async with self._lock:
+            self._require_store()
+            if self._ledger.cluster_id is None:
+                raise RestoreFailedError(translatable("No data has been restored yet"))
+            if self._values is None:
+                self._values = ValueStore(
+                    self._folder, self._ledger.cluster_id, self._clock.utc_ms, ValueQuota()
+                )
+            puts = []
+            for raw, times in decode(TimedValues, request.content, limit=MAX_CONTENT_BYTES):
+                value = LatestValue.parse(raw)
+                keys = (row.signing for row in list_signing_keys_of(self._storage.db, (value.author,)))
+                puts.append(self._values.put(value, *keys, times=times, is_witnessed=True))
+            if PutStatus.FULL in await asyncio.gather(*puts):
+                raise RestoreFailedError(
+                    translatable("Students' saved work could not be written to this computer"),
+                    hint=translatable("Free some disk space and try again."),
+                )
+
+    async def _close_values(self) -> None:
+        if self._values is not None:
+            await self._values.close()
+            self._values = None
+
     async def _finish(self, raw: bytes) -> None:
         async with self._lock:
             envelope = Envelope.parse(raw)
@@ -200,6 +232,7 @@ class RestoreService:
             if self._store is None and outcome is not None and not outcome.code:
                 return  # a retry after a disconnect
             self._require_store()
+            await self._close_values()
             entry = build_recovery_entry(
                 self._storage, self._ledger, self._identity, envelope, self._clock.utc_ms()
             )

@@ -62,7 +62,7 @@ class ExtraTime(RecordContent):
 
 
 class AttemptCheckpoint(RecordContent):
-    """A signed autosave of the student's open attempt, copied into the log so that backups contain it.
+    """A signed autosave of the student's open attempt, copied into the log so that every computer has it.
 
     The command links the uploaded files, which are kept until the attempt is submitted.
     """

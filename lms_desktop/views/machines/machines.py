@@ -53,12 +53,12 @@ def format_role(machine: MachineInfo) -> str:
     """Return the translated name of a machine's role in the cluster."""
     if machine.role == "leader":
         return _("Storage (leader)")
+    if machine.storage_node and machine.online and not machine.has_all_files:
+        return _("Storage (copying)")
     if machine.role == "voter":
         return _("Storage")
     if machine.storage_node:
-        return (
-            _("Storage (copying)") if machine.online and not machine.has_all_files else _("Storage (standby)")
-        )
+        return _("Storage (standby)")
     if machine.guest:
         return _("Guest computer")
     return _("Workstation") if machine.active else _("Removed")

@@ -81,7 +81,7 @@ def test_backup_restores_submitted_and_open_attempts(
         await restore_latest(machine, share, key, classroom.passphrase("ines"))
         staff, student = [await sign_in(school, name, machine) for name in ("omar", "mia")]
         resumed = await resume_attempt(student, quiz.assignment)
-        assert (resumed.is_autosave_missing, resumed.has_unreachable_uploads) == (True, False)
+        assert (resumed.is_autosave_missing, resumed.has_unreachable_uploads) == (False, False)
         (restored,) = resumed.responses[resumed.prompts[-2].item].files
         assert await read_response_file(student, restored) == b"a cell"
         await student.wait_for_outcome(await resumed.submit(), "")

@@ -5,11 +5,12 @@ from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
 from lms_desktop.node.latest_values.replicator import BACKOFF_TICKS, ValueReplicator
+from lms_desktop.node.machine.runtime import SYSTEM_CLOCK
 from lms_desktop.protocol.latest_values import PutStatus
 
 
 def test_values_from_before_a_key_reset_are_retried_rarely() -> None:
-    host = Mock(machine=1, voters=(1, 2))
+    host = Mock(machine=1, voters=(1, 2), clock=SYSTEM_CLOCK)
     host.ledger.machines.return_value = [
         SimpleNamespace(number=number, active=True, guest_token=None, storage_node=True) for number in (1, 2)
     ]

@@ -304,7 +304,9 @@ def _describe(history: AttemptHistory, version: AttemptVersion, zone: str) -> st
         notes.append(_("This attempt has other versions. Compare them in the list above."))
     if version.submission is not None and version.submission.is_collected:
         notes.append(_("Collected from the student's autosave."))
-    if version.is_late and history.deadline is not None:
+    if version.is_displaced:
+        notes.append(_("Late: these were not the last answers received before the deadline."))
+    elif version.is_late and history.deadline is not None:
         notes.append(
             _("Arrived after the deadline of {time}.").format(time=format_exact_time(history.deadline, zone))
         )

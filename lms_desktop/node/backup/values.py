@@ -1,0 +1,69 @@
+"""The autosaves that go into a backup."""
+
+import sqlite3
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from lms_desktop.node.latest_values.retention import is_obsolete
+from lms_desktop.node.latest_values.store import ValueInfo, read_snapshot
+from lms_desktop.protocol.latest_values import MAX_BATCH_BYTES, MAX_BATCH_VALUES, TimedValue
+from lms_desktop.school.people.people import list_signing_keys_of
+from lms_desktop.trust.latest_value import LatestValue
+from lms_desktop.wire import WireError, encode
+
+MAX_MEMORY_BYTES: Final = 128 << 20
+
+
+class ValueSnapshot:
+    """A copy of the store, because values and the blobs that they need keep changing during a backup.
+
+    Attributes:
+        blobs: The manifests that the values refer to.
+        unreadable: How many values are damaged. The rest of a damaged database counts as one.
+    """
+
+    def __init__(self) -> None:
+        self.blobs: set[bytes] = set()
+        self.unreadable = 0
+        self._file = tempfile.SpooledTemporaryFile(MAX_MEMORY_BYTES)  # noqa: SIM115
+        self._sizes: list[int] = []
+
+    def read(self, data: Path, cluster_id: bytes, ledger: sqlite3.Connection, now_ms: int) -> None:
+        """Copy a data folder's values, without erased or expired ones that the node has yet to delete."""
+        batch: list[TimedValue] = []
+        size = 0
+        try:
+            for raw, times in read_snapshot(data, cluster_id):
+                if (value := _parse_verified(raw, cluster_id, ledger)) is None:
+                    self.unreadable += 1
+                elif not is_obsolete(ledger, ValueInfo.of(value, times), now_ms):
+                    self.blobs.update(value.blobs)
+                    batch.append((raw, times))
+                    size += len(raw)
+                if size >= MAX_BATCH_BYTES or len(batch) == MAX_BATCH_VALUES:
+                    self._sizes.append(self._file.write(encode(batch)))
+                    batch, size = [], 0
+        except sqlite3.Error:
+            self.unreadable += 1
+        if batch:
+            self._sizes.append(self._file.write(encode(batch)))
+
+    def parts(self) -> Iterator[bytes]:
+        """Yield encoded `TimedValues` with Unix times."""
+        self._file.seek(0)
+        yield from map(self._file.read, self._sizes)
+
+    def close(self) -> None:
+        """Delete the copy."""
+        self._file.close()
+
+
+def _parse_verified(raw: bytes, cluster_id: bytes, ledger: sqlite3.Connection) -> LatestValue | None:
+    try:
+        value = LatestValue.parse(raw)
+    except WireError:
+        return None
+    keys = list_signing_keys_of(ledger, (value.author,))
+    return value if any(value.verify(cluster_id, row.signing) for row in keys) else None
