@@ -4,7 +4,8 @@
 still decrypt them, and wrap the same item keys for the student's new key. Unreleased grades are never
 rewrapped: the query omits them and the rules reject them. This is automatic only if an administrator or the
 course's own staff issued the invitation. Any instructor can enrol and re-invite any student, and so could
-impersonate them; in that case the course's staff must approve first.
+impersonate them; in that case the course's staff must approve first. The keys of their workspaces and typed
+answers, which are not in the log, are handed over on the same conditions.
 
 **Teaching assistants.** A student's items are not encrypted to their group if the student joined it later, or
 if the author's machine had not seen the change yet.
@@ -16,18 +17,20 @@ Concurrent runs by several staff members are harmless. A rejected command does n
 """
 
 import logging
+import time
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
+from lms_desktop.client.autosaves import find_keys_to_restore
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.drafts import publish_overdue
 from lms_desktop.client.courses.extensions import reissue_override
 from lms_desktop.client.courses.overrides import DecryptedOverride, Overrides, load_overrides
 from lms_desktop.client.encryption import Recipient
 from lms_desktop.client.errors import CannotDecryptError, ClientError, CommandRejectedError, SignedOutError
-from lms_desktop.client.records import group_recipients
+from lms_desktop.client.records import group_recipients, prepare_save
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -48,9 +51,13 @@ from lms_desktop.school.grading.rewrap import (
     list_stale_items,
     list_stale_students,
 )
-from lms_desktop.school.records import RecordShare, SharedKey
+from lms_desktop.school.records import RecordAddress, RecordShare, SharedKey, record_label
 from lms_desktop.school.schema import Command
+from lms_desktop.school.workspaces.workspaces import RestoredKeys
+from lms_desktop.trust.latest_value import MAX_TTL_S
 
+AUTOSAVE_RECHECK_S = 600
+"""The computers that hold a re-invited student's autosaves may have been off at the last check."""
 log = logging.getLogger(__name__)
 
 
@@ -80,6 +87,7 @@ class Rewrapper:
         self._rewritten: dict[int, bool] = {}  # Override ID -> whether its rewrite was accepted.
         self._erased: set[int] = set()  # Override IDs.
         self._approved: set[tuple[int, int, int]] = set()  # (course, student, key)
+        self._autosave_checks: dict[tuple[int, int, int], float] = {}  # When the next is due, likewise.
         self._running = False
         self._needs_rerun = False
 
@@ -177,15 +185,28 @@ class Rewrapper:
     ) -> list[tuple[StaleStudentRow, list[DecryptedOverride]]]:
         """Return the students with items encrypted to old keys, each with their stale overrides."""
         by_student = _overrides_by_student(course, override_set)
-        rows = await self._session.query(list_stale_students, course, tuple(by_student))
+        # Autosaves from before an earlier reset have expired, even if its invitation was used late.
+        reset_since = await self._session.now_ms() - 2 * MAX_TTL_S * 1000
+        rows = await self._session.query(list_stale_students, course, tuple(by_student), reset_since)
         stale = []
         for row in rows:
             earlier = [
                 override for override in by_student.get(row.student, ()) if override.content.key < row.key
             ]
-            if row.items or earlier:
+            if row.items or earlier or await self._find_autosave_keys(course, row):
                 stale.append((row, earlier))
         return stale
+
+    async def _find_autosave_keys(self, course: int, row: StaleStudentRow) -> RestoredKeys | None:
+        if row.key == 1 or time.monotonic() < self._autosave_checks.get((course, row.student, row.key), 0):
+            return None
+        keys = await find_keys_to_restore(self._session, course, row.student, row.key)
+        if keys is None:
+            self._postpone_autosave_check(course, row)
+        return keys
+
+    def _postpone_autosave_check(self, course: int, row: StaleStudentRow) -> None:
+        self._autosave_checks[course, row.student, row.key] = time.monotonic() + AUTOSAVE_RECHECK_S
 
     def _is_approved(self, course: int, row: StaleStudentRow) -> bool:
         return row.is_inviter_trusted or (course, row.student, row.key) in self._approved
@@ -197,6 +218,14 @@ class Rewrapper:
             recipient = await self._session.decryptor.student_recipient(row.student)
             if recipient.key != row.key:
                 continue  # The key changed again and is not approved yet; that triggers another run.
+            if keys := await self._find_autosave_keys(course, row):
+                address = RecordAddress(course, 0, row.student, 0)
+                save = await prepare_save(self._session, keys, address, None, release=False)
+                if recipient != await self._session.decryptor.student_recipient(row.student):
+                    continue  # Likewise: `save` may be for the newer key.
+                with suppress(CommandRejectedError):
+                    await self._session.send(save, label=record_label(keys.TYPE))
+                self._postpone_autosave_check(course, row)
             for override in stale_overrides:
                 await self._rewrite_override(override, recipient)
             items = await self._session.query(list_stale_items, course, row.student)

@@ -15,14 +15,12 @@ from lms_desktop.client.files.generated_files import GeneratedKind
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit, working_copies
+from lms_desktop.client.submissions.answer_drafts import load_local_answers
 from lms_desktop.client.submissions.file_selection import ChosenFolder
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
 from lms_desktop.school.submissions.submissions import Submission, list_submission_versions
 from lms_desktop.wire import Record
 
-TEXT_KEY_PREFIX = "text/"
-"""Prefix of the draft that holds a typed answer; the assignment's number follows."""
-_TEXT_BASE_KEY_PREFIX = "text-base/"
 _SELECTION_KEY_PREFIX = "selection/"
 _MAX_EXCLUDED = 2_000
 _PackedExcluded = tuple[tuple[bytes, bytes, str], ...]
@@ -53,17 +51,6 @@ class SelectionDraft(Record):
             Excluded(os.fsdecode(name), Path(os.fsdecode(path)), GeneratedKind[reason])
             for name, path, reason in self.excluded
         )
-
-
-class _TextBase(Record):
-    """The latest submitted version when an answer was typed. A later one supersedes the answer."""
-
-    version: int
-
-
-async def mark_typed(session: Session, assignment: int, version: int) -> None:
-    """Record that the typed answer is newer than a submitted version. Raises FileWriteError."""
-    await session.drafts.save(f"{_TEXT_BASE_KEY_PREFIX}{assignment}", _TextBase(version))
 
 
 def pack_excluded(excluded: Sequence[Excluded]) -> _PackedExcluded:
@@ -109,15 +96,15 @@ async def load_selections(session: Session) -> dict[int, SelectionDraft]:
 async def assignment_titles(session: Session) -> dict[int, str]:
     """Return the titles, by number, of the current assignments that have unsubmitted work here."""
     assignments = set(await load_selections(session))
-    if typed := await _assignments_with_drafts(session, TEXT_KEY_PREFIX):
+    if typed := await load_local_answers(session):
         sending = {
             await get_outbox_assignment(session, item)
             for item in await session.pending()
             if item.kind == Submission.KIND
         }
-        for number in typed - sending:
-            base = await session.drafts.load(f"{_TEXT_BASE_KEY_PREFIX}{number}", _TextBase)
-            if await _latest_version(session, number) <= (base.version if base else 0):
+        for number in typed.keys() - sending:
+            answer = typed[number].answer
+            if answer.text.strip() and await _latest_version(session, number) <= answer.submitted:
                 assignments.add(number)
     result = {}
     for assignment in sorted(assignments):

@@ -1,21 +1,26 @@
-"""Staff turn students' last replicated workspaces into submissions that are labelled as collected."""
+"""Staff turn students' synced workspaces and typed answers into submissions, labelled as collected."""
 
 import asyncio
+import hashlib
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from lms_desktop.client.autosaves import read_saved
 from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.answer_drafts import TypedAnswer, merge_answers
 from lms_desktop.client.submissions.submit import submit_contents
+from lms_desktop.client.submissions.typed_answers import ANSWER_FILE_NAME
 from lms_desktop.client.workspaces import storage
-from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState, merge_all
+from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState, conflict_name, merge_all
 from lms_desktop.client.workspaces.transfer import files_to_submit
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.deadlines import has_passed
+from lms_desktop.trust.receipts import FileEntry
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,6 +31,7 @@ class CollectableWork:
         saved_at: When their app recorded the last change, in Unix ms, or 0.
         skip_reason: Why nothing will be collected, or "".
         note: Anything else that staff should know first.
+        typed: The typed answer in UTF-8. It is the content of the file whose key is empty.
     """
 
     row: GradingRow
@@ -33,23 +39,36 @@ class CollectableWork:
     saved_at: int
     skip_reason: str
     note: str
+    typed: bytes = b""
 
 
 async def preview_collection(
     session: Session, roster: GradingRoster, rows: Sequence[GradingRow], on_progress: Progress | None = None
 ) -> list[CollectableWork]:
-    """Fetch these students' workspaces, merging work from several computers."""
-    values = await storage.read_decrypted(session, roster.row, WorkspaceState, thorough=True)
+    """Fetch these students' workspaces and typed answers, merging work from several computers."""
+    workspaces, answers = await asyncio.gather(
+        read_saved(session, roster.row, WorkspaceState, thorough=True),
+        read_saved(session, roster.row, TypedAnswer, thorough=True),
+    )
     now, result = await session.now_ms(), []
     for row in rows:
-        autosaves = [state for received, state in values if received.value.author == row.student]
-        history = await storage.list_checkpoints(session, roster.row, row.student)
+        autosaves, answer = (
+            workspaces.of(row.student),
+            await asyncio.to_thread(merge_answers, answers.of(row.student)),
+        )
+        history, has_unreadable = await storage.list_checkpoints(session, roster.row, row.student)
+        has_unreadable |= row.student in workspaces.unreadable | answers.unreadable
         states, is_complete = await storage.find_new_states(session, autosaves, history, WorkspaceState())
-        state = await asyncio.to_thread(merge_all, states)
+        state = _with_answer(await asyncio.to_thread(merge_all, states), answer)
+        is_complete = is_complete and workspaces.is_complete
         files = files_to_submit(state.files, roster.row.content)
-        reason = _skip_reason(roster, row, files, state.time, now) if states else _("No saved work")
+        if states or state.files or row.current_version:
+            reason = _skip_reason(roster, row, files, state.time, now)
+        else:
+            reason = _("No saved work") if is_complete and not has_unreadable else _("Cannot be collected")
         notes = (
             (not reason and has_passed(row.due, now), _("Counts as late")),
+            (has_unreadable, _("You cannot open some of the saved work")),
             (not is_complete, _("Newer work is on a computer that is off")),
             (
                 any(not file.is_starter for file in set(state.files).difference(files)),
@@ -57,10 +76,22 @@ async def preview_collection(
             ),
         )
         note = " · ".join(text for applies, text in notes if applies)
-        result.append(CollectableWork(row, files, min(state.time, now), reason, note))
+        result.append(CollectableWork(row, files, min(state.time, now), reason, note, answer.text.encode()))
         if on_progress is not None:
             on_progress(len(result), len(rows))
     return result
+
+
+def _with_answer(state: WorkspaceState, answer: TypedAnswer) -> WorkspaceState:
+    """Add a typed answer as a file, beside any of the same name."""
+    if not answer.text.strip():
+        return state
+    data = answer.text.encode()
+    digest, name = hashlib.sha256(data).digest(), ANSWER_FILE_NAME
+    if any(other.casefold().partition("/")[0] == name for other in state.by_name):
+        name = conflict_name(name, digest)
+    file = WorkspaceFile(FileEntry(name, len(data), digest), state.dot, answer.time, manifest=None, key=b"")
+    return replace(state, files=(*state.files, file), time=max(state.time, answer.time))
 
 
 def _skip_reason(
@@ -83,7 +114,11 @@ async def collect_work(session: Session, work: CollectableWork) -> OutboxItem:
     """
     row = work.row
     contents = [
-        (replace(file.entry, executable=False), await storage.read_file(session, file)) for file in work.files
+        (
+            replace(file.entry, executable=False),
+            work.typed if file.key == b"" else await storage.read_file(session, file),
+        )
+        for file in work.files
     ]
     return await submit_contents(
         session, row.assignment, row.student, contents, saved_at=work.saved_at, replaces=row.submission

@@ -1,4 +1,4 @@
-"""Keeps the signed-in student's workspaces syncing, whichever page is shown."""
+"""Keeps the signed-in student's workspaces and typed answers syncing, whichever page is shown."""
 
 import asyncio
 import contextlib
@@ -10,6 +10,7 @@ from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import working_copies
+from lms_desktop.client.submissions.answer_drafts import AnswerDraft, load_local_answers
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.workspace import DRAFT_PREFIX, LocalWorkspace, Workspace, locate_workspace
 
@@ -28,6 +29,7 @@ class WorkspaceManager:
     def __init__(self, session: Session, on_change: Callable[[], None]) -> None:
         self._session, self._on_change = session, on_change
         self._workspaces: dict[int, Workspace] = {}
+        self._answers: dict[int, AnswerDraft] = {}
         self._reporters: dict[int, PresenceReporter] = {}
         self._loops: dict[int, tuple[asyncio.Task[None], asyncio.Event]] = {}
         self._current = 0
@@ -44,6 +46,12 @@ class WorkspaceManager:
         self.wake(assignment)
         return workspace, self._reporters[assignment]
 
+    def typed_answer(self, assignment: int) -> AnswerDraft:
+        """Return an assignment's typed answer, which may not be loaded yet."""
+        if assignment not in self._answers:
+            self._answers[assignment] = AnswerDraft(self._session, assignment)
+        return self._answers[assignment]
+
     def wake(self, assignment: int) -> None:
         """Sync and report soon. Call this after opening a workspace, so that it is watched at once."""
         if assignment in self._loops:
@@ -59,6 +67,10 @@ class WorkspaceManager:
                 with contextlib.suppress(ClientError):  # Its files stay listed as edited.
                     await (await self._get(assignment)).open()
                     self.wake(assignment)
+            for assignment, local in (await load_local_answers(self._session)).items():
+                if not local.is_synced:
+                    with contextlib.suppress(ClientError):
+                        await self.typed_answer(assignment).load()
 
     async def accept_late_saves(self, files: Sequence[working_copies.EditedFile]) -> None:
         """Put late saves where they were saved. A workspace is checkpointed first, so this can be undone."""
@@ -78,6 +90,7 @@ class WorkspaceManager:
         """Sync now. Whatever fails or takes too long stays on this computer and is listed as edited."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(FLUSH_TIMEOUT_S):
+                await asyncio.gather(*(answer.sync() for answer in self._answers.values()))
                 for workspace in self.opened:
                     with contextlib.suppress(ClientError):
                         await workspace.sync(checkpoint=checkpoint)
@@ -95,12 +108,16 @@ class WorkspaceManager:
     def resume(self) -> None:
         """Continue after `suspend`."""
         self._is_stopped = False
+        for answer in self._answers.values():
+            answer.resume()
         for assignment in self._workspaces:
             self.wake(assignment)
 
     def stop(self) -> None:
         """Cancel all background work."""
         self._is_stopped = True
+        for answer in self._answers.values():
+            answer.stop()
         while self._loops:
             self._loops.popitem()[1][0].cancel()
 
@@ -108,7 +125,9 @@ class WorkspaceManager:
         row = await get_assignment(self._session, assignment)
         if assignment not in self._workspaces:
             self._workspaces[assignment] = Workspace(self._session, row)
-            self._reporters[assignment] = PresenceReporter(self._workspaces[assignment])
+            self._reporters[assignment] = PresenceReporter(
+                self._workspaces[assignment], self.typed_answer(assignment)
+            )
         self._workspaces[assignment].row = row
         return self._workspaces[assignment]
 

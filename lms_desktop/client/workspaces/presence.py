@@ -8,10 +8,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from lms_desktop.client.autosaves import encrypt_value, read_saved
 from lms_desktop.client.latest_values import ValueWriter, put_value
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session, WriteResult
-from lms_desktop.client.workspaces.storage import encrypt_value, read_decrypted
+from lms_desktop.client.submissions.answer_drafts import AnswerDraft
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.encrypted_items import ItemPlaintext
@@ -54,9 +55,10 @@ class RaisedHand(ItemPlaintext):
 
 
 class PresenceReporter:
-    """Reports on one workspace. `hand` is the ID of the open request for help, or 0."""
+    """Reports on one workspace and typed answer. `hand` is the ID of the open request for help, or 0."""
 
-    def __init__(self, workspace: Workspace) -> None:
+    def __init__(self, workspace: Workspace, typed: AnswerDraft | None = None) -> None:
+        self._typed = typed
         self._workspace, self._session = workspace, workspace.session
         self._last: LessonPresence | None = None
         self._counter = 0
@@ -72,15 +74,19 @@ class PresenceReporter:
                 hands = await _read_hands(session, workspace.row, student)
                 self.hand = hands[student][0] if hands else 0
             if self._last is None:
-                earlier = await read_decrypted(session, workspace.row, LessonPresence, student)
+                earlier = (await read_saved(session, workspace.row, LessonPresence, student)).values
                 machine = (await session.link.hello()).machine or 0
                 self._last = replace(earlier[0][1] if earlier else LessonPresence(), machine=machine)
             last = self._last
+            typed_at = self._typed.synced_at if self._typed else 0
             self._last = LessonPresence(
                 last.machine,
                 is_present,
-                last.has_started or workspace.is_open,
-                workspace.state.time if workspace.is_open and workspace.is_durable else last.saved_at,
+                last.has_started or workspace.is_open or typed_at > 0,
+                max(
+                    typed_at,
+                    workspace.state.time if workspace.is_open and workspace.is_durable else last.saved_at,
+                ),
                 len(workspace.unsynced),
                 self.tests or last.tests,
             )
@@ -109,7 +115,9 @@ class PresenceReporter:
 
 async def _read_hands(session: Session, row: AssignmentRow, student: int = 0) -> dict[int, tuple[int, int]]:
     """Return (request, milliseconds waited) by student, the longest wait first."""
-    values = [value for value in await read_decrypted(session, row, RaisedHand, student) if value[1].request]
+    values = [
+        value for value in (await read_saved(session, row, RaisedHand, student)).values if value[1].request
+    ]
     if not values:
         return {}
     records = await load_records(
@@ -140,7 +148,7 @@ async def load_activity(
 ) -> dict[int, StudentActivity]:
     """Return what each of these students is doing, for their staff. It needs no quorum."""
     reports = dict.fromkeys(students, LessonPresence())
-    for received, presence in await read_decrypted(session, row, LessonPresence):
+    for received, presence in (await read_saved(session, row, LessonPresence)).values:
         if received.value.author in reports:
             is_present = presence.is_present and received.age_ms < ABSENT_AFTER_MS
             reports[received.value.author] = replace(presence, is_present=is_present)

@@ -14,6 +14,7 @@ from typing import Annotated, Final
 from msgspec import Meta
 from msgspec.structs import replace
 
+from lms_desktop.client.autosaves import WORKSPACE_TOPIC
 from lms_desktop.client.files.archives import PackedFile
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.school.courses.assignments import Assignment
@@ -61,7 +62,7 @@ class WorkspaceState(ItemPlaintext):
     `folders` are those that were empty when they were first seen, each with the dot of that save.
     """
 
-    TYPE = "workspace"
+    TYPE = WORKSPACE_TOPIC
 
     files: Annotated[tuple[WorkspaceFile, ...], Meta(max_length=MAX_SUBMISSION_FILES)] = ()
     clock: Annotated[tuple[Dot, ...], Meta(max_length=20_000)] = ()

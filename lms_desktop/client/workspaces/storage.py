@@ -1,74 +1,26 @@
-"""Reads and writes workspaces in the latest-value store, the blob store and the log.
-
-Each value carries its own key, wrapped for the student and their staff, so nothing here needs a quorum.
-"""
+"""Reads and writes the files of workspaces in the blob store, and their checkpoints in the log."""
 
 import asyncio
 import contextlib
 import hashlib
 import zlib
 from collections.abc import Iterable, Sequence
-from typing import Annotated, Final, TypeVar
+from typing import Final
 
-from msgspec import Meta
-from msgspec.structs import astuple
-
-from lms_desktop.client.encryption import encrypt_item
+from lms_desktop.client.autosaves import unreadable_work_text
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
 from lms_desktop.client.files.blobs import StoredFiles, fetch_blob, hash_mismatch_error
-from lms_desktop.client.latest_values import ReceivedValue, read_values
-from lms_desktop.client.records import load_records, read_blob, save_record, upload_blob
+from lms_desktop.client.records import decrypt_records, read_blob, save_record, upload_blob
 from lms_desktop.client.session import Session
 from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState
 from lms_desktop.school.courses.assignments import AssignmentRow
-from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
-from lms_desktop.school.records import blob_file_key
+from lms_desktop.school.records import RecordRow, blob_file_key, list_records
 from lms_desktop.school.workspaces.workspaces import Dot, WorkspaceCheckpoint
-from lms_desktop.trust.item_encryption import EncryptionContext, decrypt_item, unwrap_item_key
 from lms_desktop.trust.latest_value import MAX_VALUE_BYTES
-from lms_desktop.wire import InvalidDataError, WireError, decode, encode
+from lms_desktop.wire import WireError, decode, encode
 
 UNAVAILABLE: Final = (NodeRequestError, CannotDecryptError)
 """What reading a blob raises if no reachable computer has an intact copy."""
-
-V = TypeVar("V", bound=ItemPlaintext)
-
-
-def _context(kind: type[ItemPlaintext], row: AssignmentRow, student: int) -> EncryptionContext:
-    return EncryptionContext(kind.TYPE, row.course, row.assignment, student, b"", 0)
-
-
-async def encrypt_value(session: Session, row: AssignmentRow, content: ItemPlaintext) -> bytes:
-    """Encrypt a value of the topic `content.TYPE` for the signed-in student and their staff."""
-    student, decryptor = session.person.number, session.decryptor
-    staff = await decryptor.staff_recipient(row.course, student)
-    context = _context(type(content), row, student)
-    item = encrypt_item(content, context, staff=staff, student=decryptor.own_recipient())
-    return encode(_EncryptedValue(*astuple(item)))
-
-
-class _EncryptedValue(EncryptedItem):
-    ciphertext: Annotated[bytes, Meta(max_length=MAX_VALUE_BYTES)]
-
-
-async def read_decrypted(
-    session: Session, row: AssignmentRow, kind: type[V], student: int = 0, *, thorough: bool = False
-) -> list[tuple[ReceivedValue, V]]:
-    """Return the values of one student, or of all, that the user can decrypt. See `read_values`."""
-    values = []
-    for received in await read_values(session, kind.TYPE, row.assignment, author=student, thorough=thorough):
-        with contextlib.suppress(InvalidDataError, CannotDecryptError):
-            item = decode(_EncryptedValue, received.value.ciphertext, limit=MAX_VALUE_BYTES)
-            if received.value.author == session.person.number and item.student is not None:
-                wrapped, reader = item.student, session.keys.encryption
-            else:
-                wrapped = item.staff
-                reader = await session.decryptor.course_key(row.course, wrapped.key, item.group)
-            context = _context(kind, row, received.value.author)
-            key = unwrap_item_key(wrapped.ciphertext, reader, item.commitment, context)
-            plaintext = decrypt_item(key, item.ciphertext, context)
-            values.append((received, decode(kind, plaintext, limit=MAX_VALUE_BYTES)))
-    return values
 
 
 async def read_file(session: Session, file: WorkspaceFile) -> bytes:
@@ -98,7 +50,16 @@ async def fetch_files(session: Session, state: WorkspaceState) -> None:
 
 
 async def save_checkpoint(session: Session, row: AssignmentRow, state: WorkspaceState) -> None:
-    """Put a checkpoint in the outbox, without waiting for it to commit."""
+    """Put a checkpoint in the outbox, without waiting for it to commit.
+
+    Raises:
+        CannotDecryptError: It could push the work from before a passphrase reset out of the history.
+    """
+    if session.person.key > 1:
+        keys = [kept.student_key for kept in await _list_rows(session, row, session.person.number)]
+        # Half, because others may still be on their way to the log.
+        if len(keys) > keys.count(session.person.key) >= WorkspaceCheckpoint.POLICY.versions // 2:
+            raise CannotDecryptError(unreadable_work_text(session))
     size, file_list = sum(file.entry.size for file in state.files), await upload_blob(session, encode(state))
     await save_record(
         session,
@@ -111,19 +72,19 @@ async def save_checkpoint(session: Session, row: AssignmentRow, state: Workspace
     )
 
 
-async def list_checkpoints(session: Session, row: AssignmentRow, student: int) -> list[WorkspaceCheckpoint]:
-    """Return a student's readable checkpoints, newest first."""
-    records = await load_records(
-        session,
-        WorkspaceCheckpoint,
-        course=row.course,
-        assignment=row.assignment,
-        student=student,
-        history=True,
-    )
-    return sorted(
-        (record.content for record in records), key=lambda content: (-content.time, -content.dot[1])
-    )
+async def _list_rows(session: Session, row: AssignmentRow, student: int) -> list[RecordRow]:
+    kind, reader = WorkspaceCheckpoint.TYPE, session.person.number
+    return await session.query(list_records, kind, reader, row.course, row.assignment, student, None, True)
+
+
+async def list_checkpoints(
+    session: Session, row: AssignmentRow, student: int
+) -> tuple[list[WorkspaceCheckpoint], bool]:
+    """Return a student's readable checkpoints, newest first, and whether there are unreadable ones."""
+    contents = await decrypt_records(session, await _list_rows(session, row, student), WorkspaceCheckpoint)
+    readable = [content for content in contents if isinstance(content, WorkspaceCheckpoint)]
+    readable.sort(key=lambda content: (-content.time, -content.dot[1]))
+    return readable, len(readable) < len(contents)
 
 
 async def read_checkpoint(session: Session, checkpoint: WorkspaceCheckpoint) -> WorkspaceState:

@@ -16,13 +16,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from lms_desktop.client.autosaves import AutosaveSlot, SavedValues, read_saved
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.starter_files import StarterFiles, load_starter_files
-from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError, NodeRequestError
+from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError
 from lms_desktop.client.files.blobs import Progress, upload_files
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.preflight import CheckedFile
-from lms_desktop.client.latest_values import ValueWriter, put_value
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.workspaces import storage
@@ -40,13 +40,11 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.records import blob_file_key
 from lms_desktop.school.workspaces.workspaces import Dot, WorkspaceCheckpoint
 from lms_desktop.trust.item_encryption import generate_item_key
-from lms_desktop.trust.latest_value import MAX_TTL_S, LatestValue
 from lms_desktop.trust.receipts import FileEntry
 from lms_desktop.wire import Record
 
 CHECKPOINT_INTERVAL_S: Final = 600
 DRAFT_PREFIX: Final = "workspace/"
-_RELEASED_SLOT_TTL_S: Final = 86_400
 
 
 class LocalWorkspace(Record):
@@ -67,6 +65,7 @@ class Workspace:
     Attributes:
         is_durable: `state` is on enough computers to survive the loss of this one.
         is_complete: No newer work is known to be out of reach.
+        warning: Why earlier work may be missing from the folder, or "". That work is never overwritten.
         error: Why the last sync failed, or "".
         uploaded_bytes: How much has been uploaded so far.
     """
@@ -81,19 +80,18 @@ class Workspace:
         self._starter_source: Assignment | None = None
         self.is_open = False
         self.is_durable = self.is_complete = True
-        self.error = ""
+        self.error = self.warning = ""
         self.uploaded_bytes = 0
         self._clock = clock
         self._lock = asyncio.Lock()
         self._replica, self._counter = secrets.randbits(52) + 1, 0
         self._draft = f"{DRAFT_PREFIX}{row.assignment}"
-        self._value: LatestValue | None = None
+        self._slot = AutosaveSlot(session)
         self._stored: dict[str, bytes] = {}  # the SHA-256 of each file in the last durable state
         self._on_disk: set[str] = set()  # only files seen since sign-in can count as deleted
         self._folders_on_disk: set[str] = set()
         self._changes_noticed = self._changes_recorded = 0
         self._on_node: set[bytes | None] = set()
-        self._merged_slots: list[LatestValue] = []
         self._needs_checkpoint, self._checkpoint_due = False, 0.0
 
     @property
@@ -119,16 +117,14 @@ class Workspace:
 
     async def exists(self) -> bool:
         """Return whether the student has started on any computer."""
-        session, student = self.session, self.session.person.number
-        return bool(
-            self.is_open
-            or await self.history()
-            or await storage.read_decrypted(session, self.row, WorkspaceState, student)
-        )
+        if self.is_open:
+            return True
+        saved, history = await self._read_saved(thorough=False)
+        return bool(saved.values or saved.unreadable or history)
 
     async def history(self) -> list[WorkspaceCheckpoint]:
         """Return the versions that can be restored, newest first."""
-        return await storage.list_checkpoints(self.session, self.row, self.session.person.number)
+        return (await storage.list_checkpoints(self.session, self.row, self.session.person.number))[0]
 
     async def open(self, on_progress: Progress | None = None) -> None:
         """Create or update the folder from the student's work on all computers and the starter files."""
@@ -145,12 +141,9 @@ class Workspace:
                         self._needs_checkpoint = False
                 self.is_open = True
             await self._record_changes()
-            values = await storage.read_decrypted(
-                session, self.row, WorkspaceState, session.person.number, thorough=True
-            )
-            history = await self.history()
+            saved, history = await self._read_saved(thorough=True)
             states, self.is_complete = await storage.find_new_states(
-                session, (state for _received, state in values), history, self.state
+                session, saved.of(session.person.number), history, self.state
             )
             starter, merged = await self._load_starter(), self.state
             for state in (*states, starter):
@@ -165,11 +158,9 @@ class Workspace:
                 for state in states
             ):
                 self._needs_checkpoint = False  # Merely looking must not push older versions out.
-            self._merged_slots = [
-                received.value
-                for received, state in values
-                if state.dot[0] != self._replica and merged.has_seen(state.dot)
-            ]
+            self._slot.supersede(
+                received.value for received, state in saved.values if merged.has_seen(state.dot)
+            )
             await asyncio.to_thread(self.folder.make_folders, self.starter.folders)
         with contextlib.suppress(ClientError):  # `error` reports it, and the student can work meanwhile
             await self.sync()
@@ -222,6 +213,17 @@ class Workspace:
             await asyncio.to_thread(self.folder.write, FileEntry(name, len(data), digest), data, None)
         return path
 
+    async def _read_saved(
+        self, *, thorough: bool
+    ) -> tuple[SavedValues[WorkspaceState], list[WorkspaceCheckpoint]]:
+        session, student = self.session, self.session.person.number
+        saved = await read_saved(session, self.row, WorkspaceState, student, thorough=thorough)
+        history, has_unreadable = await storage.list_checkpoints(session, self.row, student)
+        if has_unreadable:
+            saved.unreadable.add(student)
+        self.warning = saved.warning(session)
+        return saved, history
+
     async def _load_starter(self) -> WorkspaceState:
         content = self.row.content
         if content != self._starter_source:
@@ -253,7 +255,7 @@ class Workspace:
         if state is not self.state:
             self._needs_checkpoint |= state.files != self.state.files or not self.state.clock
             self._needs_checkpoint |= state.folders != self.state.folders
-            self.state, self._value, self.is_durable = state, None, False
+            self.state, self.is_durable = state, False
             await self._save_locally(is_stored=False)
 
     async def _record_changes(self) -> None:
@@ -340,35 +342,10 @@ class Workspace:
         await asyncio.to_thread(self.folder.make_folders, dict(target.folders))
         await self._set_state(target)
 
-    def _writer(self, slot: bytes, counter: int, ttl_s: int) -> ValueWriter:
-        return ValueWriter(
-            session=self.session,
-            topic=WorkspaceState.TYPE,
-            subject=self.row.assignment,
-            ttl_s=ttl_s,
-            slot=slot,
-            counter=counter,
-        )
-
     async def _replicate(self, wait_s: float) -> None:
-        session, state = self.session, self.state
-        if self._value is None:
-            # Every other counter is left free, for a later replica to release exactly this version.
-            writer = self._writer(self._replica.to_bytes(8), 2 * state.dot[1], MAX_TTL_S)
-            self._value = await writer.sign(
-                await storage.encrypt_value(session, self.row, state), state.blobs
-            )
-        try:
-            if not (await put_value(session, self._value, wait_s=wait_s)).durable:
-                return
-        except NodeRequestError as error:
-            if error.code != "superseded":  # by a release, which means that a successor is durable
-                raise
+        state = self.state
+        if not await self._slot.save(self.row, state, wait_s, state.blobs):
+            return
         self._stored = {name: file.entry.sha256 for name, file in state.by_name.items()}
         await asyncio.to_thread(working_copies.mark_stored, self.folder.path, self._stored)
         self.is_durable = True
-        while self._merged_slots:
-            old = self._merged_slots.pop()
-            with contextlib.suppress(NodeRequestError):  # That computer has saved again.
-                release = await self._writer(old.slot, old.counter, _RELEASED_SLOT_TTL_S).sign(b"")
-                await put_value(session, release, wait_s=0)

@@ -66,14 +66,15 @@ class ValueRepair:
     ) -> None:
         self._host, self._store, self._replicas, self._copy = host, store, replicas, copy
         self._peers: dict[int, _Peer] = {}
+        self._has_compared = False
 
     @property
     def is_compared(self) -> bool:
-        """Whether the other storage nodes that are online, and at least one, have been gone through."""
+        """Whether every online storage node, and at least one since this boot, has been gone through."""
         others = self._other_storage_nodes()
         compared = {machine for machine, peer in self._peers.items() if peer.is_compared} & others
         return not others or (
-            bool(compared) and not any(map(self._host.transport.is_online, others - compared))
+            self._has_compared and not any(map(self._host.transport.is_online, others - compared))
         )
 
     @property
@@ -129,6 +130,7 @@ class ValueRepair:
     async def _run_round(self, machine: int, peer: _Peer) -> None:
         try:
             peer.is_compared = await self._follow_feed(machine, peer)
+            self._has_compared |= peer.is_compared and machine in self._other_storage_nodes()
             while retries := list(islice(peer.missing, RETRY_BATCH)):
                 await self._fetch(machine, peer, retries)
                 if all(key in peer.missing for key in retries):

@@ -280,14 +280,17 @@ WHERE p.key > 1 OR p.person IN (SELECT value FROM json_each(:others)) ORDER BY p
 
 
 @query
-def list_stale_students(db: Database, course: int, others: Numbers = ()) -> list[StaleStudentRow]:
+def list_stale_students(
+    db: Database, course: int, others: Numbers = (), reset_since: int = limits.MAX_TIMESTAMP
+) -> list[StaleStudentRow]:
     """Return current and former course members with items wrapped for old keys, sorted by name.
 
-    Members listed in `others` are included even without such items, provided that they have keys.
+    Members listed in `others` are included even without such items, provided that they have keys. So are
+    those who were reinvited after `reset_since`, in Unix ms.
     """
     params = {"course": course, "others": msgspec.json.encode(others).decode()}
     students = fetch_rows(StaleStudentRow, db.execute(_KEY_HOLDERS, params))
-    return [row for row in students if row.items or row.student in others]
+    return [row for row in students if row.items or row.student in others or row.invited > reset_since]
 
 
 _PENDING_REWRAPS = f"""

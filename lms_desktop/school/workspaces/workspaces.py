@@ -1,10 +1,16 @@
 """The records of students' workspaces and of the help queue."""
 
+from typing import Annotated, Final
+
+from msgspec import Meta
+
 from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
 from lms_desktop.school.schema import Timestamp
-from lms_desktop.wire import Count
+from lms_desktop.wire import Count, Hash
+
+MAX_RESTORED_KEYS: Final = 512
 
 Dot = tuple[Count, Count]
 """Identifies one save of a workspace: (replica, counter)."""
@@ -30,6 +36,21 @@ class WorkspaceCheckpoint(RecordContent):
     file_count: Count
     size: Count
     blob: RecordBlob
+
+
+class RestoredKeys(RecordContent):
+    """(commitment, key) of each autosave that a student made in a course before a passphrase reset."""
+
+    TYPE = "restored-keys"
+    POLICY = RecordPolicy(
+        label=N_("Access to saved work"),
+        changes=Changes.SUBMISSIONS,
+        per_student=True,
+        readers=Readers.STUDENT,
+        max_slots=1,
+    )
+
+    keys: Annotated[tuple[tuple[Hash, Hash], ...], Meta(max_length=MAX_RESTORED_KEYS)]
 
 
 class LoweredHand(RecordContent):

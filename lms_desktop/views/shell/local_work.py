@@ -75,7 +75,7 @@ class ReminderDialog(Dialog):
         relabel(self.cancel_button, _("Go &back"))
         for text, names in (
             (
-                _("Not submitted yet: {names}. Your instructor cannot see this work."),
+                _("Not submitted yet: {names}. Open the assignment to submit your work."),
                 list(pending.assignments.values()),
             ),
             (

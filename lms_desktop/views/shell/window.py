@@ -531,7 +531,7 @@ class AppWindow(QWidget):
             self._close_dialogs()
             if shell.context.workspaces.opened:
                 self.show_view(EmptyState("clock", _("Saving your workspace ...")))
-                await shell.context.workspaces.flush()
+            await shell.context.workspaces.flush()
             if pending := await load_reminders(shell.session, shell.context.workspaces.opened):
                 self.show_view(shell)
                 self._idle_timer.restart()

@@ -2,29 +2,84 @@
 
 from collections.abc import Callable
 
+from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QPlainTextEdit, QWidget
+from shiboken6 import isValid
 
-from lms_desktop.client.submissions import unsubmitted
+from lms_desktop.client.submissions.answer_drafts import DIVIDER
 from lms_desktop.client.submissions.typed_answers import load_typed_answer
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.submissions.submissions import SubmissionRow
-from lms_desktop.views.screen.autosave import TextAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import button, hbox, label, named, shortcut, vbox
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, shortcut, vbox
 
 MIN_EDITOR_HEIGHT = 400
+
+
+class AnswerSync(QWidget):
+    """Keeps a text field and an assignment's `AnswerDraft` equal, and says how far it is saved.
+
+    The owner places `banner` above the field.
+    """
+
+    def __init__(self, field: QPlainTextEdit, context: PageContext, assignment: int) -> None:
+        super().__init__()
+        self.draft = context.workspaces.typed_answer(assignment)
+        self.banner, self._status = Banner(), label("", "small", wrap=True)
+        self._field, self._submitted, self._shown = field, 0, ""
+        self._is_updating, self._refresh_status = False, context.refresh_status
+        self._reported: object = None
+        self.setLayout(vbox(self._status))
+        field.textChanged.connect(self._on_edit)
+
+    def attach(self, submitted: int) -> None:
+        """Show the draft and follow its changes. `submitted` is the number of the latest submission."""
+        self._submitted, self.draft.on_change = submitted, self._update
+        self._update()
+
+    def _on_edit(self) -> None:
+        if not self._is_updating:
+            self.draft.edit(self._field.toPlainText(), self._submitted)
+            self._shown = self.draft.answer.text
+            self._update()
+
+    def _update(self) -> None:
+        if not isValid(self._field):
+            return
+        draft, text = self.draft, self.draft.answer.text
+        if text != self._shown:
+            self._shown, self._is_updating = text, True
+            self._field.setPlainText(text)
+            self._field.moveCursor(QTextCursor.MoveOperation.End)
+            self._is_updating = False
+        warnings = [draft.warning, draft.error]
+        if DIVIDER in text:
+            warnings.append(
+                _("Your answer has several versions, one below the other. Delete what you do not need.")
+            )
+        if (message := "\n".join(filter(None, warnings))) != self.banner.text():
+            self.banner.set_message(message, "warning")
+        if draft.is_synced:
+            status = _("Saved. You can continue on any computer.") if text else ""
+        else:
+            status = _("Not synced yet. Keep this computer on.") if draft.is_delayed else _("Saving ...")
+        notice = _("Course staff can read and collect your draft.")
+        self._status.setText(f"{notice} {status}")
+        if self._reported != (state := (bool(text), draft.answer.submitted, draft.is_delayed)):
+            self._reported = state
+            self._refresh_status()
 
 
 class TypedAnswerEditor(QWidget):
     """An autosaved text box with a word count and a Submit button."""
 
-    def __init__(self, context: PageContext, on_submit: Callable[[], object]) -> None:
+    def __init__(self, context: PageContext, assignment: int, on_submit: Callable[[], object]) -> None:
         super().__init__()
-        self._session = context.session
+        self._context = context
         self.text = named(QPlainTextEdit(), "submission.answer", _("Your answer"))
         self.text.setPlaceholderText(_("Type your answer here"))
         self.setMinimumHeight(MIN_EDITOR_HEIGHT)
-        self.autosave = TextAutosave(self.text, context)
+        self._sync = AnswerSync(self.text, context, assignment)
         self._words = label("", "muted")
         self.text.textChanged.connect(self._count_words)
         self._count_words()
@@ -33,19 +88,26 @@ class TypedAnswerEditor(QWidget):
         )
         # Tab indents. If it moved to the button, the next space would submit an unfinished answer.
         shortcut(self.text, "Esc", self.submit_button.setFocus, inside=True)
-        hint = label(
-            _("Your draft is saved on this computer until you submit. Esc leaves the box."),
-            "small",
-            wrap=True,
-        )
-        self.setLayout(vbox(self.text, hint, hbox(self._words, None, self.submit_button), gap=8, stretch=0))
+        footer = hbox(self._words, label(_("Esc leaves the box."), "small"), None, self.submit_button)
+        self.setLayout(vbox(self._sync.banner, self.text, self._sync, footer, gap=8, stretch=1))
 
-    async def revise(self, version: SubmissionRow) -> None:
-        """Start from an earlier submission, unless there is a draft."""
-        await unsubmitted.mark_typed(self._session, version.assignment, version.number)
-        if not self.text.toPlainText():
-            previous = await load_typed_answer(self._session, version)
-            if not self.text.toPlainText():
+    def open(self, latest: SubmissionRow | None) -> None:
+        """Show the draft, or start from the `latest` submission if there is none."""
+        self._sync.attach(latest.number if latest else 0)
+        self._context.run_in_background(self._load(latest))
+
+    def refresh(self, latest: SubmissionRow | None) -> None:
+        """Follow a change: staff may have collected the answer, or restored access to it."""
+        self._sync.attach(latest.number if latest else 0)
+        if self._sync.draft.warning:
+            self._context.run_in_background(self._sync.draft.load())
+
+    async def _load(self, latest: SubmissionRow | None) -> None:
+        draft = self._sync.draft
+        await draft.load()
+        if latest and not (draft.answer.text or draft.warning):
+            previous = await load_typed_answer(self._context.session, latest)
+            if isValid(self) and not draft.answer.text:
                 self.text.setPlainText(previous)
 
     def _count_words(self) -> None:

@@ -15,8 +15,9 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.client.files import pdf_conversion as api
 from lms_desktop.client.files.preflight import check_count
 from lms_desktop.i18n import N_, _, format_integer, ngettext
-from lms_desktop.views.screen.autosave import FormAutosave, TextAutosave
+from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.submissions.answer_editor import AnswerSync
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, plain_tooltip, shortcut, vbox
 from lms_desktop.views.widgets.dialogs import Dialog, choose_files, form_field
 from lms_desktop.views.widgets.formatting import format_size
@@ -180,10 +181,16 @@ class CombineFilesDialog(_CreatePdfDialog):
 
 
 class TextEntryDialog(_CreatePdfDialog):
-    """Converts typed text to a PDF. The text is autosaved, encrypted, until it is submitted."""
+    """Converts typed text to a PDF. The text is synced until it is submitted."""
 
     def __init__(
-        self, parent: QWidget, context: PageContext, name: str, draft_key: str, on_created: PdfCallback
+        self,
+        parent: QWidget,
+        context: PageContext,
+        name: str,
+        assignment: int,
+        submitted: int,
+        on_created: PdfCallback,
     ) -> None:
         super().__init__(parent, context, "text_entry", _("Type or paste your work"), on_created)
         self._name = name
@@ -192,15 +199,10 @@ class TextEntryDialog(_CreatePdfDialog):
         self.text.setTabChangesFocus(False)
         self.text.textChanged.connect(self._update_character_count)
         self._characters = label("", "muted")
-        self.add(
-            form_field(
-                _("&Your work"), self.text, _("Your draft is saved on this computer until you submit.")
-            ),
-            self._characters,
-            self.busy,
-        )
-        self.autosave = TextAutosave(self.text, context)
-        self.autosave.open(draft_key)
+        sync = AnswerSync(self.text, context, assignment)
+        self.add(sync.banner, form_field(_("&Your work"), self.text), sync, self._characters, self.busy)
+        sync.attach(submitted)
+        context.run_in_background(sync.draft.load())
         self._update_character_count()
 
     def pdf_source(self) -> str:

@@ -120,7 +120,7 @@ class SubmitPanel(Card):
         )
         self._submitted_box = wrap_layout(hbox(self.resubmit_button, self.unsubmit_button, None))
         self._picker = self._build_picker()
-        self._editor = TypedAnswerEditor(context, self._on_submit_answer)
+        self._editor = TypedAnswerEditor(context, assignment, self._on_submit_answer)
         self._checks = vbox(gap=6)
         self._keep_button = button(
             "",
@@ -310,7 +310,9 @@ class SubmitPanel(Card):
             return
         self.receipt.show_version(details.current_version)
         is_resubmitting = self._picker.isVisible() and details.current_version is not None
-        if self._prepared is None and not is_resubmitting and self._editor.isHidden():
+        if not self._editor.isHidden():
+            self._editor.refresh(next(iter(details.versions), None))
+        elif self._prepared is None and not is_resubmitting:
             self._show_idle(details)
 
     def _show_required_files(self, content: Assignment) -> None:
@@ -349,9 +351,7 @@ class SubmitPanel(Card):
             self._show_only(self._picker)
             return self.drop_zone.choose
         self._show_only(self._editor)
-        self._editor.autosave.open(self._text_draft_key)
-        if details.versions:
-            self.tasks.start(self._editor.revise(details.versions[0]), key="revise")
+        self._editor.open(next(iter(details.versions), None))
         return self._editor.text
 
     def _on_submit_answer(self) -> None:
@@ -574,21 +574,13 @@ class SubmitPanel(Card):
             CombineFilesDialog(self, self.context, paths, self._pdf_title(), self._add_generated_pdf).open()
 
     def _open_text_entry(self) -> None:
-        if self._latest_version:
-            self.context.run_in_background(
-                unsubmitted.mark_typed(self.session, self._assignment, self._latest_version)
-            )
         TextEntryDialog(
-            self, self.context, self._pdf_title(), self._text_draft_key, self._add_typed_pdf
+            self, self.context, self._pdf_title(), self._assignment, self._latest_version, self._add_typed_pdf
         ).open()
 
     @property
     def _latest_version(self) -> int:
         return max((row.number for row in self._details.versions), default=0) if self._details else 0
-
-    @property
-    def _text_draft_key(self) -> str:
-        return f"{unsubmitted.TEXT_KEY_PREFIX}{self._assignment}"
 
     @property
     def _note_draft_key(self) -> str:
@@ -818,7 +810,7 @@ class SubmitPanel(Card):
             on_progress=self._on_progress,
         )
         if typed and item.state in (ItemState.ACCEPTED, ItemState.DURABLE):
-            await self.session.drafts.delete(self._text_draft_key)
+            await self.context.workspaces.typed_answer(self._assignment).clear()
         self._pending_item = None
         self._on_changed()
 

@@ -222,7 +222,7 @@ def global_warning_text(stale_warning: str, status: NodeStatus, role: Role = Rol
 async def _local_work_text(session: Session) -> str:
     lines = []
     if titles := await unsubmitted.assignment_titles(session):
-        text = _("Not submitted yet: {names}. Your instructor cannot see this work.")
+        text = _("Not submitted yet: {names}. Open the assignment to submit your work.")
         lines.append(text.format(names=summarize_names(list(titles.values()))))
     edited = await asyncio.to_thread(working_copies.list_edited_files, session)
     if names := [file.name for file in edited if file.needs_reminder]:

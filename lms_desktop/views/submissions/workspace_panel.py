@@ -155,7 +155,10 @@ class WorkspacePanel(Card):
         if workspace.is_open:
             action, status = _("Open folder"), _status_text(workspace)
         elif is_started:
-            action, status = _("Continue &working"), _("Your saved work is ready to open on this computer.")
+            action, status = (
+                _("Continue &working"),
+                "" if workspace.warning else _("Your saved work is ready to open on this computer."),
+            )
         else:
             action, status = _("Start &working"), self._status.text()
         relabel(self._open, action)
@@ -209,7 +212,7 @@ class WorkspacePanel(Card):
         workspace = self.workspace
         prepared = await transfer.prepare_workspace_submission(workspace)
         self._submit_panel.submit_selection(
-            prepared, needs_review=bool(workspace.conflicts) or not workspace.is_complete
+            prepared, needs_review=bool(workspace.conflicts or workspace.warning) or not workspace.is_complete
         )
 
     async def _toggle_hand(self) -> None:
@@ -276,7 +279,7 @@ def _unsubmitted_text(workspace: Workspace, submitted: PreparedSubmission | None
 
 
 def _warning_text(workspace: Workspace) -> str:
-    lines = [workspace.error]
+    lines = list(dict.fromkeys([workspace.warning, workspace.error]))
     if unsynced := workspace.unsynced:
         lines.append(_("Not synced: {names}.").format(names=summarize_names(list(unsynced))))
     if not workspace.is_complete:

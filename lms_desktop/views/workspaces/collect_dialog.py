@@ -51,8 +51,8 @@ class CollectDialog(Dialog):
         self.table.setMinimumHeight(280)
         self._progress = named(QProgressBar(textVisible=False), "collect.progress", _("Progress"))
         text = _(
-            "Each student's last synced workspace becomes their submission, labelled as collected. They can "
-            "keep working, and resubmit while the assignment is open."
+            "Each student's last synced workspace and typed answer become their submission, labelled as "
+            "collected. They can keep working, and resubmit while the assignment is open."
         )
         self.add(label(text, wrap=True), self.table)
         self.add_status(self._progress)

@@ -14,6 +14,7 @@ import pytest
 
 from lms_desktop.client import signin
 from lms_desktop.client.audit import erasure
+from lms_desktop.client.autosaves import read_saved
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grades import load_grading_roster, open_submission
@@ -109,8 +110,8 @@ def test_edits_and_deletions_follow_the_student_and_nobody_else(computers: Compu
         await save(second, {"main.py": "better"})
         await first.open()
         assert (contents(first)["main.py"], first.conflicts) == ("better", [])
-        assert len(await storage.read_decrypted(computers.room.instructor, first.row, WorkspaceState)) == 1
-        assert await storage.read_decrypted(computers.room.students[1], first.row, WorkspaceState) == []
+        assert len((await read_saved(computers.room.instructor, first.row, WorkspaceState)).values) == 1
+        assert (await read_saved(computers.room.students[1], first.row, WorkspaceState)).values == []
 
     asyncio.run(run())
     stored = [path for path in (computers.room.school.nodes[0].data / "blobs").rglob("*") if path.is_file()]

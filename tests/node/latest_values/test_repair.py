@@ -17,7 +17,7 @@ from tests.support.timeouts import WAIT_S
 
 
 class Pair:
-    """Two storage nodes whose clocks differ. `ours` repairs itself from `theirs`, except for `refused` slots."""
+    """Two storage nodes whose clocks differ. `ours` copies from `theirs`, except for `refused` slots."""
 
     def __init__(self, folder: Path) -> None:
         (folder / "theirs").mkdir(exist_ok=True)

@@ -126,7 +126,9 @@ def test_every_dialog_with_input_fields_autosaves() -> None:
         if isinstance(node, ast.ClassDef) and node.bases and ast.unparse(node.bases[0]).endswith("Dialog")
     }
     saving = {
-        name for name, (source, _base) in sources.items() if re.search(r"(Form|Text)Autosave\(", source)
+        name
+        for name, (source, _base) in sources.items()
+        if re.search(r"(FormAutosave|TextAutosave|AnswerSync)\(", source)
     }
     unsaved = {
         name

@@ -1,0 +1,287 @@
+"""Work that a student sees as saved survives the ordinary events of a school year."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import ExitStack, closing
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.client import signin
+from lms_desktop.client.audit import erasure
+from lms_desktop.client.autosaves import TYPED_ANSWER_TOPIC
+from lms_desktop.client.courses import course
+from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.latest_values import read_values
+from lms_desktop.client.machines import machines, setup
+from lms_desktop.client.people import people
+from lms_desktop.client.quizzes.attempt import resume_attempt
+from lms_desktop.client.records import load_copyable_records, load_records
+from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions.answer_drafts import DIVIDER, AnswerDraft
+from lms_desktop.client.workspaces.workspace import Workspace
+from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
+from lms_desktop.demo.school import wait_for_voters
+from lms_desktop.school.workspaces.workspaces import RestoredKeys, WorkspaceCheckpoint
+from tests.e2e.lab import COURSE, Classroom, sign_in
+from tests.e2e.machines.test_restore import back_up, restore_latest
+from tests.e2e.quizzes.test_exams import begin, essay, wait_for_quorum
+from tests.e2e.recovery_kit import read_recovery_key
+from tests.e2e.workspaces.test_workspaces import contents, save
+from tests.support.orphans import abandoned_history
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
+
+TEXT = "Because the axis is tilted."
+Reader = Callable[[Session], Awaitable[str]]
+
+
+async def open_answer(room: Classroom, student: Session, text: str | None = None) -> AnswerDraft:
+    draft = AnswerDraft(student, room.assignment)
+    await draft.load()
+    if text is not None:
+        draft.edit(text)
+        await draft.sync(10)
+        assert draft.is_synced
+    draft.stop()
+    await student.drafts.flush()
+    return draft
+
+
+async def open_workspace(room: Classroom, student: Session) -> Workspace:
+    workspace = Workspace(student, await course.get_assignment(student, room.assignment))
+    await workspace.open()
+    return workspace
+
+
+async def quiz_answer(room: Classroom) -> Reader:
+    quiz, _student, _attempt = await begin(room, TEXT)
+
+    async def read(student: Session) -> str:
+        return essay(await resume_attempt(student, quiz.assignment))
+
+    return read
+
+
+async def typed_answer(room: Classroom) -> Reader:
+    await open_answer(room, room.students[0], TEXT)
+
+    async def read(student: Session) -> str:
+        draft = await open_answer(room, student)
+        return draft.warning or draft.answer.text
+
+    return read
+
+
+async def workspace_file(room: Classroom) -> Reader:
+    workspace = await open_workspace(room, room.students[0])
+    await save(workspace, {"main.py": "the first ten minutes"}, checkpoint=True)
+    await save(workspace, {"main.py": TEXT})
+    assert not workspace.unsynced
+
+    async def read(student: Session) -> str:
+        reopened = await open_workspace(room, student)
+        return reopened.warning or contents(reopened)["main.py"]
+
+    return read
+
+
+@dataclass
+class Events:
+    """Each event returns the student's next session, which has none of their earlier local files."""
+
+    room: Classroom
+    folder: Path
+    cleanup: ExitStack
+
+    async def change_of_computer(self) -> Session:
+        return await sign_in(self.room.school, "mia", await self.join(self.room.admin, "B"))
+
+    async def passphrase_reset(self) -> Session:
+        student = await self.reinvite(self.room.admin)
+        await Rewrapper(self.room.instructor).run()
+        return student
+
+    async def restore_from_backup(self) -> Session:
+        school = self.room.school
+        completed, node = await asyncio.gather(back_up(self.room.admin, self.folder), self._start("R"))
+        assert completed.contents.missing == 0
+        school.nodes[0].kill()
+        key = read_recovery_key(school.folder / "recovery-kit.pdf")
+        await restore_latest(node, self.folder, key, self.room.passphrase("ines"))
+        return await sign_in(school, "mia", node)
+
+    async def replacement_of_storage(self) -> Session:
+        """Retire the only storage node as soon as its successor reports that it has everything."""
+        admin, old = self.room.admin, self.room.school.nodes[0]
+        new = await self.join(admin, "B")
+        number = (await new.link.hello()).machine or 0
+
+        async def has_everything() -> bool:
+            members = (await machines.load_overview(admin, include_tutors=False)).members
+            return any(row.machine == number and row.storage_node and row.has_all_files for row in members)
+
+        await eventually(has_everything)
+        old.kill()
+        return await sign_in(self.room.school, "mia", new)
+
+    async def reinvite(self, inviter: Session) -> Session:
+        room, node = self.room, self.room.school.nodes[0]
+        (account,) = [row for row in await people.list_accounts(room.admin) if row.username == "mia"]
+        key = (
+            await room.school.first_sign_in(node, await people.reinvite(inviter, person=account))
+        ).person.key
+        return await signin.sign_in(
+            node.link, username="mia", passphrase=room.passphrase("mia"), user_data=self.folder / f"app{key}"
+        )
+
+    async def _start(self, name: str) -> DemoNode:
+        (node,) = create_demo_nodes(self.folder, (name,))
+        await self.cleanup.enter_context(closing(node)).restart()
+        return node
+
+    async def join(self, admin: Session, name: str) -> DemoNode:
+        node = await self._start(name)
+        file = await machines.create_provisioning_file(admin, destination=self.folder / f"{name}.json")
+        await setup.join_school(node.link, provisioning=file, timeout_s=WAIT_S)
+        applied = (await admin.status()).applied
+
+        async def has_caught_up() -> bool:
+            return (await node.status()).applied >= applied
+
+        await eventually(has_caught_up)
+        return node
+
+
+@pytest.fixture
+def events(classroom: Classroom, tmp_path: Path) -> Iterator[Events]:
+    with ExitStack() as cleanup:
+        yield Events(classroom, tmp_path, cleanup)
+
+
+@pytest.mark.parametrize("work", [quiz_answer, typed_answer, workspace_file])
+@pytest.mark.parametrize(
+    "event",
+    [
+        Events.change_of_computer,
+        Events.passphrase_reset,
+        Events.restore_from_backup,
+        Events.replacement_of_storage,
+    ],
+)
+def test_saved_work_survives(
+    events: Events,
+    work: Callable[[Classroom], Awaitable[Reader]],
+    event: Callable[[Events], Awaitable[Session]],
+) -> None:
+    async def run() -> None:
+        read = await work(events.room)
+        events.room.students[0].sign_out()
+        assert await read(await event(events)) == TEXT
+
+    asyncio.run(run())
+
+
+def test_unreadable_work_is_reported_and_kept_while_the_student_works_on(events: Events) -> None:
+    async def run() -> None:
+        room = events.room
+        readers = await typed_answer(room), await workspace_file(room)
+        student = await events.reinvite(room.admin)
+        for read in readers:
+            assert "before your passphrase was reset" in await read(student)
+        await open_answer(room, student, "Meanwhile")
+        workspace = await open_workspace(room, student)
+        with pytest.raises(CannotDecryptError, match="restore your access"):  # noqa: PT012
+            for number in range(WorkspaceCheckpoint.POLICY.versions):
+                await save(workspace, {"new.py": "x" * number}, checkpoint=True)
+        assert not workspace.unsynced
+        student = await events.passphrase_reset()
+        assert [await read(student) for read in readers] == [f"Meanwhile{DIVIDER}{TEXT}", TEXT]
+
+    asyncio.run(run())
+
+
+def test_reset_by_an_outsider_opens_autosaves_only_after_approval(events: Events) -> None:
+    async def run() -> None:
+        room = events.room
+        read = await typed_answer(room)
+        invitation = await people.add_person(
+            room.admin, person=people.NewPerson("eve", "Eve", Role.INSTRUCTOR)
+        )
+        outsider = await room.school.first_sign_in(room.school.nodes[0], invitation)
+        other = (await course.create_course(outsider, COURSE)).record_id
+        await course.enrol(outsider, course=other, students=(room.students[0].person.number,))
+        student, rewrapper = await events.reinvite(outsider), Rewrapper(room.instructor)
+        await asyncio.gather(rewrapper.run(), Rewrapper(outsider).run())
+        assert "cannot be opened yet" in await read(student)
+        await rewrapper.approve(*await rewrapper.pending_approvals())
+        assert await Rewrapper(room.instructor).pending_approvals() == ()
+        assert await read(student) == TEXT
+
+    asyncio.run(run())
+
+
+def test_erasure_covers_a_typed_answer_with_its_local_copy_and_restored_key(events: Events) -> None:
+    async def run() -> None:
+        room = events.room
+        read, student = await typed_answer(room), await events.passphrase_reset()
+        assert await read(student) == TEXT
+        assert await load_copyable_records(room.instructor, course=room.course) == []
+        content = await erasure.find_personal_content(room.admin, person=student.person.number)
+        await erasure.erase(room.admin, entries=content.own, reason="Asked", person=student.person.number)
+
+        async def is_swept() -> bool:
+            return not await read_values(student, TYPED_ANSWER_TOPIC, room.assignment)
+
+        await eventually(is_swept)
+        assert await read(student) == ""
+        assert await load_records(room.instructor, RestoredKeys, course=room.course) == []
+
+    asyncio.run(run())
+
+
+@pytest.mark.slow
+def test_restored_access_survives_a_recovery_a_second_reset_and_a_restore(events: Events) -> None:
+    async def run() -> None:
+        room = events.room
+        read = await typed_answer(room)
+        await events.reinvite(room.admin)
+        async with abandoned_history(room):
+            await Rewrapper(room.instructor).run()
+        await wait_for_quorum(room.admin, True)
+        room.admin, room.instructor = [await sign_in(room.school, name) for name in ("ines", "omar")]
+        await Rewrapper(room.instructor).run()
+        await events.passphrase_reset()
+        assert await read(await events.restore_from_backup()) == TEXT
+
+    asyncio.run(run())
+
+
+@pytest.mark.slow
+def test_work_outlives_every_storage_node_that_received_it(lab: Classroom, tmp_path: Path) -> None:
+    async def run(events: Events) -> None:
+        a, b, c = lab.school.nodes
+        b.stop()
+        readers = [await work(lab) for work in (quiz_answer, typed_answer, workspace_file)]
+        await b.restart()
+        admin, voters = await sign_in(lab.school, "ines", b), [c, a, b]
+
+        async def is_storage_complete() -> bool:
+            members = (await machines.load_overview(admin, include_tutors=False)).members
+            return sum(row.online and row.has_all_files for row in members) == 3
+
+        for name in "DE":
+            old = voters.pop(0)
+            await eventually(is_storage_complete)
+            await machines.remove_machine(admin, machine=(await old.link.hello()).machine or 0)
+            voters.append(await events.join(admin, name))
+            await wait_for_voters(tuple(voters))
+            old.kill()
+        b.kill()
+        student = await sign_in(lab.school, "mia", voters[-1])
+        assert [await read(student) for read in readers] == [TEXT] * 3
+
+    with ExitStack() as cleanup:
+        asyncio.run(run(Events(lab, tmp_path, cleanup)))

@@ -1,0 +1,58 @@
+"""Typed answers are synced before they are submitted."""
+
+from msgspec.structs import replace
+
+from lms_desktop.client.courses import course
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.people import people
+from lms_desktop.client.submissions.typed_answers import load_typed_answer
+from lms_desktop.school.courses.assignments import SubmissionType
+from lms_desktop.school.submissions.submissions import list_assignment_submissions
+from tests.e2e.lab import sign_in
+from tests.views.actor import Actor
+from tests.views.screen.test_unsaved_work import OpenApp, navigate, publish, sign_out
+
+
+def start_typing(zofia: Actor) -> int:
+    omar = zofia.run(sign_in(zofia.school, "omar"))
+    row = zofia.run(course.get_assignment(omar, publish(zofia)))
+    content = replace(row.content, submission_type=SubmissionType.TEXT)
+    zofia.run(course.edit_assignment(omar, assignment=row.assignment, replaces=row.revision, content=content))
+    navigate(zofia, "assignment", row.assignment)
+    zofia.wait_for_text("Course staff can read and collect your draft")
+    zofia.type("submission.answer", "Mars and Venus")
+    return row.assignment
+
+
+def test_typed_answer_follows_the_student_and_is_collected(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = start_typing(zofia)
+    sign_out(zofia, "Not submitted yet: Planets")
+    zofia = open_app("B").sign_in("zofia")
+    navigate(zofia, "assignment", assignment)
+    zofia.wait_for_text("3 words")
+    omar = open_app("C").sign_in("omar")
+    navigate(omar, "live", assignment)
+    omar.wait_for_text("1 started")
+    omar.press("live.collect")
+    omar.wait_until(omar.dialog("collect").submit_button.isEnabled)
+    omar.press("collect.ok")
+    zofia.wait_for_text("Collected by staff")
+    (version,) = zofia.run(zofia.window.session.query(list_assignment_submissions, assignment))
+    assert zofia.run(load_typed_answer(zofia.window.session, version)) == "Mars and Venus"
+
+
+def test_typed_answer_reappears_when_access_is_restored(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment, school = start_typing(zofia), zofia.school
+    zofia.wait_for_text("Saved. You can continue on any computer.")
+    sign_out(zofia, "Not submitted yet")
+    ines = zofia.run(sign_in(school, "ines"))
+    (account,) = [row for row in zofia.run(people.list_accounts(ines)) if row.username == "zofia"]
+    school.people[:] = [person for person in school.people if person.username != "zofia"]
+    zofia.run(school.first_sign_in(school.nodes[0], zofia.run(people.reinvite(ines, person=account))))
+    navigate(zofia.sign_in("zofia"), "assignment", assignment)
+    zofia.wait_for_text("is kept, but cannot be opened yet")
+    zofia.run(Rewrapper(zofia.run(sign_in(school, "omar"))).run())
+    zofia.wait_for_text("3 words")
+    assert "cannot be opened yet" not in zofia.visible_text()
