@@ -36,10 +36,10 @@ async def submission_screens(camera: Camera, window: AppWindow) -> None:
     await camera.capture_dialog(
         "combine-files", window, CombineFilesDialog(panel, context, names, "Work", lambda _pdf: None)
     )
-    text = TextEntryDialog(panel, context, "Work", panel._text_draft_key, lambda _pdf: None)
+    text = TextEntryDialog(panel, context, "Work", panel._assignment, 0, lambda _pdf: None)
     text.text.setPlainText(TEXT)
     await camera.capture_dialog("text-entry", window, text)
-    await context.session.drafts.delete(panel._text_draft_key)  # Runs after the autosave.
+    await context.workspaces.typed_answer(panel._assignment).clear()
     context.refresh_status()
     sample = resource("courses", "sample-halving-1.pdf")
     await camera.capture_dialog("preview", window, PreviewDialog(panel, context, sample))
