@@ -6,6 +6,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
+from msgspec.structs import replace
+
 from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.encryption import Decryptor, Recipient, encrypt_item, encryption_context
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
@@ -68,6 +70,7 @@ async def save_record(  # noqa: PLR0913
     """Save a new version of a record.
 
     Saves commit in order, except that one with a blob waits for its replication and can be overtaken.
+    A staff member's last edit wins even then, and even if it was made on another computer.
 
     Args:
         replaces: The version that the user edited. If another has superseded it, this one is flagged.
@@ -85,7 +88,8 @@ async def save_record(  # noqa: PLR0913
         assignment = rows[0].stable_id if rows else assignment
     address, label = RecordAddress(course, assignment, student, slot), record_label(content.TYPE)
     links = linked_blobs or {}
-    build = await prepare_save(
+    edited_at = None if session.person.role is Role.STUDENT else await session.edit_time()
+    encrypt = await prepare_save(
         session,
         content,
         address,
@@ -94,6 +98,10 @@ async def save_record(  # noqa: PLR0913
         linked_blobs=tuple(links),
         linked_bytes=sum(links.values()),
     )
+
+    def build(command_id: CommandRef) -> RecordSave:
+        return replace(encrypt(command_id), edited_at=edited_at)
+
     blob = _attached_blob(content)
     if blob is None:
         return await session.send(build, label=label, wait_s=wait_s)

@@ -167,8 +167,6 @@ class Session:
         """ID of this session's latest write, committed or not, by (kind, assignment, student)."""
         self.grade_locks: defaultdict[tuple[int, int], asyncio.Lock] = defaultdict(asyncio.Lock)
         """Serialises grade writes per (assignment, student), since each must reference the previous one."""
-        self.last_overrides: dict[tuple[int, int], tuple[int, Any]] = {}
-        """(ID, content) of this session's latest override, by (assignment, student)."""
         self.last_schemes: dict[int, tuple[int, Any]] = {}
         """(ID, content) of this session's latest grading scheme, by course."""
         self.edits: dict[int, tuple[int, Any]] = {}
@@ -317,6 +315,15 @@ class Session:
         """Return cluster time in Unix milliseconds, never earlier than the latest log timestamp."""
         status = await self.status()
         return max(int(time.time() * 1000) + status.ahead_ms, status.timestamp_ms)
+
+    async def edit_time(self) -> int:
+        """Return the time that orders an edit among the user's others, in Unix milliseconds.
+
+        As with a hybrid logical clock (Kulkarni et al., 2014), it is not before anything in this computer's
+        ledger or outbox, even if the clock has been set back.
+        """
+        queued = [item.queued_ms for item in await self.outbox() if not item.state.is_settled]
+        return max(await self.now_ms(), max(queued, default=0) + len(queued))
 
     def subscribe(self, callback: Callable[[Event], None]) -> Callable[[], None]:
         """Subscribe to node events until sign-out, and return a function that unsubscribes.

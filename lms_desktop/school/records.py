@@ -63,6 +63,7 @@ from lms_desktop.school.schema import (
     Hash,
     Number,
     Numbers,
+    Timestamp,
     Trait,
     length_range,
     single_line,
@@ -201,6 +202,7 @@ class RecordSave(Command):
         disclosed_key: The item key, only for public types.
         linked_blobs: The manifests of further blobs that the record refers to. Versions can share them.
         linked_bytes: Their total size, for the quota. Rules cannot use the manifests, which are erasable.
+        edited_at: When it was edited. It is dropped if its author's later edit arrived first.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -217,6 +219,7 @@ class RecordSave(Command):
     disclosed_key: ContentHash | None = None
     linked_blobs: Annotated[tuple[Hash, ...], length_range(0, MAX_LINKED_BLOBS), Erasable(())] = ()
     linked_bytes: Annotated[int, Meta(ge=0, le=limits.STUDENT_QUOTA_BYTES)] = 0
+    edited_at: Timestamp | None = None
 
     @property
     def address(self) -> RecordAddress:
@@ -268,6 +271,7 @@ CREATE TABLE IF NOT EXISTS school_records (
     student INTEGER NOT NULL,
     slot INTEGER NOT NULL,
     position INTEGER NOT NULL,
+    edited_at INTEGER NOT NULL,
     conflicting INTEGER NOT NULL,
     is_released INTEGER NOT NULL,
     released_at INTEGER,
@@ -289,11 +293,14 @@ class _Version(NamedTuple):
     position: int
     is_released: bool
     client_session: bytes
+    author: int
+    edited_at: int
+    conflicting: bool
 
 
 def _list_versions(db: Database, record_type: str, address: RecordAddress) -> list[_Version]:
     sql = f"""
-        SELECT d.item, d.position, d.is_released, i.client_session
+        SELECT d.item, d.position, d.is_released, i.client_session, i.author, d.edited_at, d.conflicting
         FROM school_records d CROSS JOIN school_items i ON i.item = d.item
         WHERE {_IN_SCOPE} AND d.slot = ? ORDER BY d.position DESC"""
     return [_Version(*row) for row in db.execute(sql, (record_type, *address))]
@@ -442,9 +449,13 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
     if command.disclosed_key is not None:
         set_recipient(db, item, EVERYONE, WrappedKey(1, command.disclosed_key))
     is_released = command.content.student is not None
-    conflicting = any(
-        last.item != command.replaces and last.client_session != ctx.client_session for last in earlier[:1]
-    )
+    edited_at, conflicting = min(command.edited_at or ctx.timestamp, ctx.timestamp), False
+    if earlier and (last := earlier[0]).item != command.replaces:
+        is_own = last.author == ctx.author
+        if is_own and last.client_session != ctx.client_session and edited_at < last.edited_at:
+            discard_item(db, item)
+            return RuleResult((item, False), policy.changes, course=course, audited=False)
+        conflicting = not is_own or bool(last.conflicting)
     insert(
         db,
         "school_records",
@@ -452,6 +463,7 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
         type=command.type,
         **address._asdict(),
         position=ctx.index,
+        edited_at=edited_at,
         conflicting=conflicting,
         is_released=is_released,
         released_at=ctx.timestamp if is_released else None,
@@ -550,7 +562,7 @@ class RecordRow(EncryptedRow):
 
     Attributes:
         item: The version's ID.
-        conflicting: It replaced a version that its author had not seen.
+        conflicting: It replaced a colleague's version that its author had not seen.
         is_released: At least one student has its key.
         released_at: When the first one got it.
     """

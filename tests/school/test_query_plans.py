@@ -50,6 +50,8 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (gradebook.list_read_counts, (1, (1, 2))),
     (submission_status.list_gradebook_statuses, ((1, 2), (1, 2), (), False)),
     (grades.list_conflicting_grades, ((1, 2), (1, 2))),
+    (grades.list_grade_conflicts, (1,)),
+    (gradebook.list_manual_conflicts, (1,)),
     (grades.list_grades_by_id, ((1, 2),)),
     (grades.get_grade_file, (1,)),
     (assignments.list_unseen_assignments, (1,)),

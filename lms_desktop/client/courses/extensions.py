@@ -20,6 +20,28 @@ from lms_desktop.school.revisions import EditConflictRow
 from lms_desktop.school.schema import CommandError, Reason, validate_field
 from lms_desktop.trust.item_encryption import generate_item_key, permit_commitment, wrap_item_key
 from lms_desktop.trust.primitives import EncryptionKey, random_bytes
+from lms_desktop.wire import Record
+
+
+class QueuedOverride(Record):
+    """An override that is waiting in the outbox. The next one builds on it, even after a restart."""
+
+    override: int
+    content: OverrideContent
+
+
+async def find_queued_override(session: Session, assignment: int, student: int) -> QueuedOverride | None:
+    """Return the user's latest override for a student, if it has not committed yet."""
+    name = _queued_name(assignment, student)
+    queued = await session.drafts.load(name, QueuedOverride)
+    if queued is None or queued.override in await session.uncommitted_ids():
+        return queued
+    await session.drafts.delete(name)
+    return None
+
+
+def _queued_name(assignment: int, student: int) -> str:
+    return f"override/{assignment}/{student}"
 
 
 async def grant_extension(
@@ -105,16 +127,15 @@ async def _update_overrides(
             raise InvalidInputError(
                 f"{error}.".capitalize(), location=error.field, hint=_("Correct it and try again.")
             ) from error
-    uncommitted = await session.uncommitted_ids()
+    queued = {student: await find_queued_override(session, row.assignment, student) for student in students}
     effective = (await load_overrides(session)).effective
     contents, writes = [], []
     for student in students:
-        target = row.assignment, student
-        previous = session.last_overrides.get(target)
-        if previous is None or previous[0] not in uncommitted:
-            override = effective.get(target)
-            previous = (override.row.override, override.content) if override else None
-        number, content = previous or (None, OverrideContent(student, 0, None, b""))
+        number, content = None, OverrideContent(student, 0, None, b"")
+        if previous := queued[student]:
+            number, content = previous.override, previous.content
+        elif override := effective.get((row.assignment, student)):
+            number, content = override.row.override, override.content
         (keys,) = await session.query(get_person_keys, student)
         recipient = None if keys.encryption is None else Recipient(keys.key, keys.encryption)
         contents.append(_build_successor(replace(content, **changes), number, recipient))
@@ -123,7 +144,9 @@ async def _update_overrides(
         )
     batch = await send_all(session, writes)
     for content, sent in zip(contents, batch.sent, strict=True):
-        session.last_overrides[row.assignment, content.student] = sent.record_id, content
+        if sent.is_pending:
+            name = _queued_name(row.assignment, content.student)
+            await session.drafts.save(name, QueuedOverride(sent.record_id, content))
     committed = {sent.record_id for sent in batch.sent if not sent.is_pending}
     conflicts = [
         override

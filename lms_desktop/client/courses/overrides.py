@@ -86,7 +86,7 @@ def resolve_effective(history: Iterable[DecryptedOverride]) -> dict[tuple[int, i
     stale: set[int] = set()  # superseded or ignored
     for override in history:
         replaces = override.content.replaces
-        if replaces in stale or (replaces is None and override.target in effective):
+        if stale & {replaces, override.row.override} or (replaces is None and override.target in effective):
             stale.add(override.row.override)
             continue
         effective[override.target] = override

@@ -21,7 +21,9 @@ from lms_desktop.client.grading.rubric_scores import (
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_grade
 from lms_desktop.school.grading.grades import (
+    GradeConflictRow,
     GradeRow,
+    list_grade_conflicts,
     list_grade_history,
     list_released_grade_history,
 )
@@ -78,19 +80,38 @@ async def find_grade_conflict(session: Session, *, assignment: int, student: int
     if current is None:
         return None
     own = [grade for grade in history if grade.author == session.person.number]
-    mine = await _superseded_local_draft(session, current, own)
-    base = None
-    conflicting = own[:1] if own and own[0].conflicting else []
-    # A colleague's later draft leaves the conflict open; a later release resolves it.
-    if (
-        mine is None
-        and conflicting
-        and (conflicting[0].position > current.position or current.released is None)
-    ):
-        (mine,) = await decrypt_grades(session, conflicting)
-        base = manual_part(await _load_base(session, history, conflicting[0]))
+    if (unsent := await _superseded_local_draft(session, current, own)) is not None:
+        return await _compare(session, current, unsent, None)
+    if any(grade.conflicting for grade in own):
+        for row in reversed(await session.query(list_grade_conflicts, session.person.number, assignment)):
+            if (row.student, row.author) == (student, session.person.number):
+                return await _load_conflict(session, row)
+    return None
+
+
+async def load_grade_conflicts(
+    session: Session, assignment: int = 0
+) -> list[tuple[GradeConflictRow, GradeConflict]]:
+    """Return all graders' open conflicts, in one assignment or in all. `mine` is the grade that lost."""
+    rows = await session.query(list_grade_conflicts, session.person.number, assignment)
+    if rows:
+        await session.wait_for_keys()
+    return [(row, conflict) for row in rows if (conflict := await _load_conflict(session, row))]
+
+
+async def _load_conflict(session: Session, row: GradeConflictRow) -> GradeConflict | None:
+    history = await session.query(list_grade_history, row.assignment, row.student)
+    current = next(grade for grade in history if not grade.conflicting)
+    losing = next(grade for grade in history if grade.grade == row.grade)
+    (content,) = await decrypt_grades(session, [losing])
+    return await _compare(session, current, content, manual_part(await _load_base(session, history, losing)))
+
+
+async def _compare(
+    session: Session, current: GradeRow, mine: GradeContent, base: tuple[GradeContent, int] | None
+) -> GradeConflict | None:
     (theirs,) = await decrypt_grades(session, [current])
-    if mine is None or mine == theirs:
+    if mine == theirs:
         return None
     assessment = mine.rubric or theirs.rubric
     if assessment is None:
@@ -98,7 +119,7 @@ async def find_grade_conflict(session: Session, *, assignment: int, student: int
     if base is not None and manual_part(mine) in (base, manual_part(theirs)):
         return None  # only scores differ, and every roster merges those
     maximum, is_trivial = (
-        (await get_assignment(session, assignment)).content.points,
+        (await get_assignment(session, current.assignment)).content.points,
         manual_part(theirs) == base,
     )
     theirs = rescore_grade(theirs, maximum, assessment.rubric, mine.scores)

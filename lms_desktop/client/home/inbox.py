@@ -14,6 +14,7 @@ from lms_desktop.client.courses.extensions import list_override_conflicts
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.discussions.discussions import list_unanswered_threads
 from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.grading.grade_history import load_grade_conflicts
 from lms_desktop.client.home.dashboard import StudentOverview, load_student_overview
 from lms_desktop.client.machines import backup as backup_api
 from lms_desktop.client.machines.machines import DAY_MS, load_overview
@@ -25,6 +26,7 @@ from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.assignments import list_unseen_assignments
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.courses.year_end import list_copy_invitations
+from lms_desktop.school.gradebook.gradebook import list_manual_conflicts
 from lms_desktop.school.gradebook.transfers import list_open_offers
 from lms_desktop.school.grading.regrade_requests import list_open_regrade_requests, list_regrade_replies
 from lms_desktop.school.outcomes import Changes, outcome_message
@@ -70,6 +72,7 @@ class InboxKind(StrEnum):
     UNSYNCED = "unsynced"
     PENDING_REWRAP = "pending_rewrap"
     CONFLICT = "conflict"
+    GRADE_CONFLICT = "grade_conflict"
     QUESTION = "question"
     LATE = "late"
     REGRADE = "regrade"
@@ -128,6 +131,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
             *await _claim_items(session, accommodations),
         ]
         items += await _edit_conflict_items(session)
+        items += await _grade_conflict_items(session)
         announcements = await list_recent_announcements(session)
     if role == Role.ADMINISTRATOR:
         items += await _administrator_items(session)
@@ -385,6 +389,35 @@ async def _edit_conflict_items(session: Session) -> list[InboxItem]:
             row.course,
         )
     return list(items.values())
+
+
+async def _grade_conflict_items(session: Session) -> list[InboxItem]:
+    """Tell a grader whose grade was not applied until they resolve it, and their colleague for a week."""
+    person, kind = session.person.number, InboxKind.GRADE_CONFLICT
+    since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS
+    items = [
+        InboxItem(
+            kind,
+            (kind, row.item),
+            _("You and a colleague edited the same gradebook cell"),
+            row.course_title,
+            row.timestamp,
+            course=row.course,
+        )
+        for row in await session.query(list_manual_conflicts, person)
+    ]
+    for row, _conflict in await load_grade_conflicts(session):
+        if row.author == person:
+            title = _("Your grade was not applied: “{title}”").format(title=row.title)
+        elif row.current_author == person and row.timestamp >= since:
+            title = _("{name} entered a different grade: “{title}”").format(
+                name=row.author_name, title=row.title
+            )
+        else:
+            continue
+        where = row.assignment, row.course, row.student
+        items.append(InboxItem(kind, (kind, row.grade), title, row.course_title, row.timestamp, *where))
+    return items
 
 
 async def _administrator_items(session: Session) -> list[InboxItem]:

@@ -273,7 +273,7 @@ class OutboxDispatcher:
         dirty, self._dirty = self._dirty, set()
         batch: list[tuple[Envelope, bytes]] = []
         now = self._loop.time()
-        queues = [self._queues[key] for key in dirty if key in self._queues]
+        queues = [queue for key, queue in self._queues.items() if key in dirty]  # oldest session first
         for queue in queues:
             while (item := queue.items.get(queue.next_seq)) is not None:
                 attestations: Sequence[bytes] | None = ()

@@ -193,3 +193,32 @@ def list_archivals(db: Database, course: int) -> list[ArchivalRow]:
         WHERE u.course = ? AND u.kind = ? ORDER BY u.position
         """
     return fetch_rows(ArchivalRow, db.execute(sql, (course, AssignmentArchive.KIND)))
+
+
+class ManualConflictRow(Row):
+    """The newest draft in a course that replaced a colleague's grade unseen."""
+
+    item: int
+    course: int
+    course_title: str
+    timestamp: int
+
+
+@query
+def list_manual_conflicts(db: Database, person: int) -> list[ManualConflictRow]:
+    """Return the courses in which a manual grade that `person` edited has an unreleased conflict."""
+    same_cell = """(o.course, o.type, o.assignment, o.student, o.slot)
+        = (d.course, d.type, d.assignment, d.student, d.slot)"""
+    sql = f"""
+        SELECT d.item, d.course, v.title AS course_title, max(i.timestamp) AS timestamp
+        FROM school_staff f
+        CROSS JOIN school_courses k ON k.course = f.course AND NOT k.archived
+        CROSS JOIN school_records d ON d.course = f.course AND d.type IN (?, ?)
+        JOIN school_items i ON i.item = d.item
+        JOIN school_revisions v ON v.revision = k.revision
+        WHERE f.person = ? AND d.conflicting AND NOT d.is_released
+            AND NOT EXISTS (SELECT 1 FROM school_records o WHERE {same_cell} AND o.position > d.position)
+            AND EXISTS (SELECT 1 FROM school_records o CROSS JOIN school_items w ON w.item = o.item
+                WHERE {same_cell} AND w.author = f.person)
+        GROUP BY d.course"""
+    return fetch_rows(ManualConflictRow, db.execute(sql, (ManualGrade.TYPE, FinalOverride.TYPE, person)))

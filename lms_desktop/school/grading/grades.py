@@ -11,7 +11,7 @@ from lms_desktop.school.courses.assignments import (
     require_active_assignment,
     require_assignment_staff,
 )
-from lms_desktop.school.courses.courses import require_staff_for_student
+from lms_desktop.school.courses.courses import require_staff_for_student, teaches_student_sql
 from lms_desktop.school.encrypted_items import (
     ITEM_COLUMNS,
     EncryptedItem,
@@ -50,6 +50,7 @@ from lms_desktop.school.schema import (
     FileSize,
     Number,
     Numbers,
+    Timestamp,
     Trait,
     length_range,
 )
@@ -63,6 +64,8 @@ class GradeDraft(Command):
     Attributes:
         replaces: The draft or released grade that this one is based on.
         submission: The version being graded, or None if the student submitted nothing.
+        edited_at: When the grader made the edit. Of one grader's concurrent edits, the last wins. None for
+            automatic rescoring, which must not win silently over a person's decision.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -72,6 +75,7 @@ class GradeDraft(Command):
     replaces: Number | None
     submission: Number | None
     content: EncryptedItem
+    edited_at: Timestamp | None = None
 
 
 class GradeWrappedKey(Record):
@@ -100,6 +104,7 @@ class GradeCorrect(Command):
     replaces: Number
     submission: Number | None
     content: EncryptedItem
+    edited_at: Timestamp | None = None
 
 
 class GradeFile(Command):
@@ -138,8 +143,11 @@ CREATE TABLE IF NOT EXISTS school_grades (
     {ORIGIN_COLUMNS},
     released INTEGER,
     seen INTEGER,
-    conflicting INTEGER NOT NULL
+    edited_at INTEGER,
+    conflicting INTEGER NOT NULL,
+    superseded INTEGER NOT NULL
 );
+CREATE INDEX IF NOT EXISTS school_grades_conflicts ON school_grades (assignment) WHERE conflicting;
 CREATE INDEX IF NOT EXISTS school_grades_student ON school_grades (assignment, student);
 CREATE TABLE IF NOT EXISTS school_grade_files (
     file INTEGER PRIMARY KEY,
@@ -175,9 +183,18 @@ def _insert_grade(
     ctx: CommandContext,
     *,
     course: int,
-    released: bool,
-    conflicting: bool,
-) -> None:
+    is_concurrent: bool,
+) -> bool:
+    """Store a grade, and return whether it lost to the current one, which its author had not seen."""
+    conflicting, superseded = is_concurrent, False
+    if is_concurrent and command.edited_at is not None:
+        own = db.execute(
+            "SELECT edited_at FROM school_grades WHERE grade = ? AND author = ? AND edited_at IS NOT NULL",
+            (get_current_records(db, command.assignment, command.student).grade, ctx.author),
+        ).fetchone()
+        if own is not None:
+            conflicting = superseded = command.edited_at < own[0]
+    released = isinstance(command, GradeCorrect) and not conflicting
     content = command.content if released else replace(command.content, student=None)
     store_item(
         db,
@@ -200,8 +217,11 @@ def _insert_grade(
         correction=isinstance(command, GradeCorrect),
         **ctx.origin,
         released=ctx.timestamp if released else None,
+        edited_at=command.edited_at and min(command.edited_at, ctx.timestamp),  # its clock may be fast
         conflicting=conflicting,
+        superseded=superseded,
     )
+    return conflicting
 
 
 @rule(
@@ -214,7 +234,7 @@ def _insert_grade(
 def _apply_grade_draft(db: Database, command: GradeDraft, ctx: CommandContext) -> RuleResult:
     assignment = _validate_grade(db, command, ctx)
     require(command.content.student is None, Outcome.DRAFT_FOR_STUDENT)
-    conflicting = is_conflicting_edit(
+    is_concurrent = is_conflicting_edit(
         db,
         "school_grades",
         command.replaces,
@@ -223,7 +243,9 @@ def _apply_grade_draft(db: Database, command: GradeDraft, ctx: CommandContext) -
         Outcome.UNKNOWN_GRADE,
     )
     grade = require_new_item(db, ctx)
-    _insert_grade(db, grade, command, ctx, course=assignment.course, released=False, conflicting=conflicting)
+    conflicting = _insert_grade(
+        db, grade, command, ctx, course=assignment.course, is_concurrent=is_concurrent
+    )
     if not conflicting:
         set_current_record(db, assignment.number, command.student, "grade", grade)
     return assignment.rule_result(
@@ -281,10 +303,10 @@ def _apply_grade_correct(db: Database, command: GradeCorrect, ctx: CommandContex
         (command.replaces, assignment.number, command.student),
     )
     require(replaced[0] is not None, Outcome.NOT_RELEASED)
-    conflicting = command.replaces != get_current_records(db, assignment.number, command.student).grade
+    is_concurrent = command.replaces != get_current_records(db, assignment.number, command.student).grade
     grade = require_new_item(db, ctx)
-    _insert_grade(
-        db, grade, command, ctx, course=assignment.course, released=not conflicting, conflicting=conflicting
+    conflicting = _insert_grade(
+        db, grade, command, ctx, course=assignment.course, is_concurrent=is_concurrent
     )
     if not conflicting:
         set_current_record(db, assignment.number, command.student, "grade", grade)
@@ -358,7 +380,12 @@ def _apply_grade_file(db: Database, command: GradeFile, ctx: CommandContext) -> 
 
 
 class GradeRow(EncryptedRow):
-    """An encrypted grade. It has no wrapped key for the student until the time in ``released``."""
+    """An encrypted grade. It has no wrapped key for the student until the time in ``released``.
+
+    Attributes:
+        conflicting: It never became current, because its author had not seen the current grade.
+        superseded: That grade was a later edit by the same author, so there is nothing to resolve.
+    """
 
     grade: int
     student: int
@@ -367,6 +394,7 @@ class GradeRow(EncryptedRow):
     correction: bool
     released: int | None
     conflicting: bool
+    superseded: bool
     position: int
     author_name: str
 
@@ -428,8 +456,50 @@ def list_assignment_grades(db: Database, assignment: int) -> list[GradeRow]:
 def list_conflicting_grades(db: Database, assignments: Numbers, students: Numbers) -> list[GradeRow]:
     """Return the grades that never became current, because another was saved at the same time."""
     where = f"""WHERE g.assignment IN {id_list_sql(assignments)} AND g.student IN {id_list_sql(students)}
-        AND g.conflicting ORDER BY g.position"""
+        AND g.conflicting AND NOT g.superseded ORDER BY g.position"""
     return fetch_rows(GradeRow, db.execute(_GRADES + where))
+
+
+class GradeConflictRow(Row):
+    """A grade by ``author`` that lost to the current grade, which is by ``current_author``."""
+
+    grade: int
+    author: int
+    author_name: str
+    current_author: int
+    course: int
+    course_title: str
+    assignment: int
+    title: str
+    student: int
+    timestamp: int
+
+
+@query
+def list_grade_conflicts(db: Database, person: int, assignment: int = 0) -> list[GradeConflictRow]:
+    """Return the open conflicts about the students whom `person` teaches, in one assignment or in all.
+
+    A conflict ends when its author saves again, or when a grade that was saved after it is released.
+    """
+    sql = f"""
+        SELECT g.grade, g.author, p.name AS author_name, c.author AS current_author, a.course,
+            v.title AS course_title, g.assignment, r.title, g.student, g.timestamp
+        FROM school_staff f
+        CROSS JOIN school_courses k ON k.course = f.course AND NOT k.archived
+        CROSS JOIN school_assignments a ON a.course = f.course AND NOT a.archived AND ? IN (0, a.assignment)
+        CROSS JOIN school_grades g ON g.assignment = a.assignment AND g.conflicting AND NOT g.superseded
+        JOIN school_enrolments e ON e.course = a.course AND e.student = g.student AND e.active
+        JOIN school_submission_status t ON t.student = g.student AND t.assignment = g.assignment
+        JOIN school_grades c ON c.grade = t.grade
+        JOIN school_people p ON p.person = g.author
+        JOIN school_revisions r ON r.revision = a.revision
+        JOIN school_revisions v ON v.revision = k.revision
+        WHERE f.person = ? AND {teaches_student_sql("g.student")} AND NOT EXISTS (
+            SELECT 1 FROM school_grades l
+            WHERE l.assignment = g.assignment AND l.student = g.student AND l.position > g.position
+                AND (l.released IS NOT NULL OR l.author = g.author AND l.edited_at IS NOT NULL))
+        GROUP BY g.grade ORDER BY g.position"""
+    return fetch_rows(GradeConflictRow, db.execute(sql, (assignment, person)))
 
 
 @query

@@ -403,6 +403,7 @@ _CLOCK_COLUMNS = frozenset(
         "queued_at",
         "earliest_attestation",
         "asked_at",
+        "edited_at",
     )
 )
 """Columns that hold clock readings, as opposed to user-chosen times such as due dates.

@@ -19,7 +19,9 @@ def history_card(history: tuple[HistoryEntry, ...], zone: str) -> Card:
             card.body.addWidget(divider())
         grade, feedback = entry.row, entry.value.feedback
         kind = _("regraded") if grade.correction else _("released") if grade.released else _("draft")
-        if grade.conflicting:
+        if grade.superseded:
+            kind = _("replaced by a later edit")
+        elif grade.conflicting:
             kind = _("conflicting edit, not applied")
         card.body.addLayout(
             vbox(

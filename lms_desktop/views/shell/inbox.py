@@ -37,6 +37,7 @@ KIND_LABELS = {
     InboxKind.UNSYNCED: (N_("Pending"), "warning"),
     InboxKind.PENDING_REWRAP: (N_("Locked"), ""),
     InboxKind.CONFLICT: (N_("Conflict"), "warning"),
+    InboxKind.GRADE_CONFLICT: (N_("Conflict"), "warning"),
     InboxKind.QUESTION: (N_("Question"), "accent"),
     InboxKind.REGRADE: (N_("Regrade"), "accent"),
     InboxKind.LATE: (N_("Late"), "warning"),
@@ -64,7 +65,9 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
             return Route("material", item.number, item.subtitle, item.course)
         case InboxKind.QUESTION:
             return Route("staff_questions", 0, _("Discussions"), item.number)
-        case InboxKind.LATE | InboxKind.CLAIM | InboxKind.REGRADE:
+        case InboxKind.GRADE_CONFLICT if not item.number:
+            return Route("gradebook", item.course, item.subtitle)
+        case InboxKind.LATE | InboxKind.CLAIM | InboxKind.REGRADE | InboxKind.GRADE_CONFLICT:
             return Route("grading", item.number, item.subtitle, item.student)
         case InboxKind.ANNOUNCEMENT if item.course:
             return Route("course", item.course, item.subtitle, "announcements")

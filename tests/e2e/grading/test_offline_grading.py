@@ -1,0 +1,136 @@
+"""Grading on a laptop that cannot reach the school, and what the student gets once it has synced."""
+
+import asyncio
+import time
+from collections.abc import Iterator
+
+import pytest
+
+from lms_desktop.client.courses import staff
+from lms_desktop.client.gradebook import editing
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_history import find_grade_conflict
+from lms_desktop.client.home.inbox import InboxItem, load_inbox
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from tests.e2e.gradebook.test_gradebook import add_column, release
+from tests.e2e.lab import Classroom, new_assignment
+from tests.e2e.laptop import Laptop, add_laptop
+
+WEEKENDS = [
+    ({"saturday": 7}, 7),
+    ({"saturday": 0, "sunday": 16}, 16),
+    ({"draft": 2, "saturday": 3, "sunday": 7}, 7),
+    ({"draft": 5, "saturday": 0, "sunday": 5}, 5),
+    ({"released": 5, "saturday": 1, "sunday": 10}, 10),
+    ({"friday": 3, "saturday": 9}, 9),
+    ({"saturday": 4, "sunday": 5, "monday": 17}, 17),
+    ({"released": 5, "saturday": 1, "monday": 12}, 12),
+    ({"colleague": 9, "saturday": 9}, 9),
+    ({"colleague": 3, "saturday": 9}, "conflict"),
+    ({"draft": 5, "colleague": 4, "saturday": 1, "sunday": 6}, "conflict"),
+]
+"""The points entered at each step, and the outcome. Only Saturday's and Sunday's are entered offline."""
+
+
+@pytest.fixture
+def laptop(classroom: Classroom) -> Iterator[Laptop]:
+    graders = [session.person.number for session in (classroom.instructor, classroom.admin)]
+    asyncio.run(staff.set_staff(classroom.instructor, course=classroom.course, people=graders))
+    with add_laptop(classroom) as laptop:
+        yield laptop
+
+
+async def conflict_notices(session: Session) -> list[InboxItem]:
+    return [item for item in await load_inbox(session) if "conflict" in item.kind or item.kind == "rejected"]
+
+
+def test_last_edit_wins_and_conflicts_with_colleagues_are_reported(
+    classroom: Classroom, laptop: Laptop
+) -> None:
+    async def run() -> None:
+        instructor, mia = classroom.instructor, classroom.students[0]
+        cases = {await new_assignment(classroom): case for case in WEEKENDS}
+
+        async def enter(session: Session, step: str) -> None:
+            for assignment, (steps, _expected) in cases.items():
+                if step in steps:
+                    row = (await grades.load_grading_roster(session, assignment=assignment)).rows[0]
+                    save = grades.regrade if row.released else grades.save_grade_draft
+                    await save(session, assignment=assignment, row=row, points=steps[step], feedback="")
+                    if step == "released":
+                        await release(classroom, assignment)
+
+        await enter(instructor, "released")
+        await enter(instructor, "draft")
+        await laptop.leave()
+        await enter(instructor, "friday")
+        await enter(classroom.admin, "colleague")
+        await enter(await laptop.restart_offline(), "saturday")
+        await enter(at_home := await laptop.restart_offline(), "sunday")
+        outdated = [await grades.preview_release(at_home, assignment=assignment) for assignment in cases]
+        await laptop.leave()
+        await enter(instructor, "monday")
+        await laptop.sync()
+
+        outcomes, conflicts = [], {}
+        for assignment in cases:
+            line = (await grades.preview_release(instructor, assignment=assignment)).lines[0]
+            if conflict := await find_grade_conflict(
+                instructor, assignment=assignment, student=line.row.student
+            ):
+                conflicts[assignment] = line, conflict
+            elif line.will_release:
+                await release(classroom, assignment)
+            grade = (await load_assignment_details(mia, assignment=assignment)).grade
+            outcomes.append("conflict" if conflict else grade.content.points)
+        assert outcomes == [expected for _steps, expected in WEEKENDS]
+        assert not any(preview.release_count for preview in outdated)
+        for grader in (instructor, classroom.admin):
+            assert sorted(item.number for item in await conflict_notices(grader)) == sorted(conflicts)
+        for assignment, (line, conflict) in conflicts.items():
+            assert "conflict" in line.reason
+            assert (await grades.preview_release(classroom.admin, assignment=assignment)).lines[
+                0
+            ].reason == line.reason
+            await grades.resolve_grade_conflict(
+                instructor, assignment=assignment, row=line.row, conflict=conflict, keep_mine=True
+            )
+        assert [conflict.mine.points for _line, conflict in conflicts.values()] == [9, 6]
+        assert await conflict_notices(instructor) == await conflict_notices(classroom.admin) == []
+
+    asyncio.run(run())
+
+
+def test_last_edit_of_gradebook_cells_wins(
+    classroom: Classroom, laptop: Laptop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def enter(session: Session, cells: str) -> None:
+        edits = editing.parse_paste(
+            await load_gradebook(session, course=classroom.course), cells, row=0, column=0
+        )
+        assert await editing.save_edits(session, course=classroom.course, edits=edits) == []
+
+    async def run() -> None:
+        instructor = classroom.instructor
+        *_others, shared = [await add_column(classroom, title) for title in "ABC"]
+        await laptop.leave()
+        await enter(classroom.admin, "\t\t\t9")
+        await enter(await laptop.restart_offline(), "EX\t1\t1\t1\n0")
+        at_home = await laptop.restart_offline()
+        with monkeypatch.context() as flat_battery:
+            flat_battery.setattr(time, "time", lambda: 1e9)
+            await enter(at_home, "2\t2\t2\t2\n16")
+        await laptop.leave()
+        await enter(instructor, "\t\t3")
+        await laptop.sync()
+        book = await load_gradebook(instructor, course=classroom.course)
+        cells = [[editing.mark_text(cell.latest) for cell in line.cells[:4]] for line in book.lines]
+        assert cells == [["2", "2", "3", "2"], ["16", "", "", ""]]
+        assert [cell.has_conflict for cell in book.lines[0].cells[1:4]] == [False, False, True]
+        assert [len(await conflict_notices(grader)) for grader in (instructor, classroom.admin)] == [1, 1]
+        await editing.release_manual_grades(instructor, course=classroom.course, item=shared)
+        assert await conflict_notices(instructor) == []
+
+    asyncio.run(run())
