@@ -1,10 +1,16 @@
 """Finds identical files in different students' submissions."""
 
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass
 
+from lms_desktop.client.courses.starter_files import load_starter_files
+from lms_desktop.client.courses.versions import list_revisions
+from lms_desktop.client.errors import ClientError
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow
+from lms_desktop.client.session import Session
+from lms_desktop.school.courses.assignments import Assignment
 
 
 @dataclass(frozen=True, slots=True)
@@ -15,17 +21,30 @@ class DuplicateFile:
     others: tuple[tuple[GradingRow, FileEntry], ...]
 
 
+async def load_distributed_files(session: Session, assignment: int) -> list[FileEntry]:
+    """Return the starter files of every revision, with the members of the ZIP files that can be fetched."""
+    revisions = [row.content for row in await list_revisions(session, Assignment, assignment)]
+    files: list[FileEntry] = []
+    for (attached, _required), content in {
+        (content.files, content.required_files): content for content in revisions
+    }.items():
+        files += attached.files if attached else ()
+        with suppress(ClientError):
+            files += [file.entry for file in (await load_starter_files(session, content)).files.values()]
+    return files
+
+
 class DuplicateIndex:
     """Finds identical files in current submissions, ignoring empty, starter and generated files."""
 
-    def __init__(self, roster: GradingRoster, unpacked: Iterable[FileEntry] = ()) -> None:
-        """`unpacked` adds the members of starter ZIP files, which the roster does not list."""
+    def __init__(self, roster: GradingRoster, distributed: Iterable[FileEntry] = ()) -> None:
+        """`distributed` adds the starter files that the roster does not list: see `load_distributed_files`."""
         self._files = roster.files
         self._generated = roster.generated
         self._by_hash: dict[bytes, list[tuple[GradingRow, FileEntry]]] = {}
         starter_files = roster.row.content.files
         starter_hashes = {file.sha256 for file in starter_files.files} if starter_files is not None else set()
-        starter_hashes.update(file.sha256 for file in unpacked)
+        starter_hashes.update(file.sha256 for file in distributed)
         for student in roster.rows:
             for file in {file.sha256: file for file in self._files_of(student)}.values():
                 if file.size and file.sha256 not in starter_hashes:

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Callable, Sequence
 from functools import partial
 
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.courses.starter_files import StarterFiles, load_starter_files
-from lms_desktop.client.errors import ClientError
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.grading.duplicates import DuplicateFile, DuplicateIndex
+from lms_desktop.client.grading.duplicates import DuplicateFile, DuplicateIndex, load_distributed_files
 from lms_desktop.client.grading.grades import (
     GradingRoster,
     GradingRow,
@@ -20,7 +17,7 @@ from lms_desktop.client.grading.grades import (
 )
 from lms_desktop.client.grading.rubrics import redact_file_name
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.file_view import FileView
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, vbox
@@ -40,22 +37,21 @@ class DuplicateFilesBanner(Banner):
         super().__init__("", "accent", compare)
         self._context = context
         self._format_name: Callable[[str], str] = str
-        self._starter = StarterFiles()
-        self._starter_source: Assignment | None = None
+        self._starter: list[FileEntry] = []
+        self._revision = 0
         self._index: DuplicateIndex | None = None
         self._student: GradingRow | None = None
         self._duplicates: tuple[DuplicateFile, ...] = ()
 
-    async def load_starter(self, assignment: Assignment) -> None:
+    async def load_starter(self, row: AssignmentRow) -> None:
         """Find out which files `set_roster` should ignore. If they are unavailable, grading continues."""
-        if assignment != self._starter_source:
-            with contextlib.suppress(ClientError):
-                self._starter = await load_starter_files(self._context.session, assignment)
-            self._starter_source = assignment
+        if row.revision != self._revision:
+            self._starter = await load_distributed_files(self._context.session, row.assignment)
+            self._revision = row.revision
 
     def set_roster(self, roster: GradingRoster, student: GradingRow | None) -> None:
         """Rebuild the duplicate index and show the result for `student`."""
-        self._index = DuplicateIndex(roster, (file.entry for file in self._starter.files.values()))
+        self._index = DuplicateIndex(roster, self._starter)
         self._format_name = partial(redact_file_name, roster.hidden_names)
         self.show_student(student)
 

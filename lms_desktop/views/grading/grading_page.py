@@ -249,7 +249,7 @@ class GradingPage(Page):
             self._score_quiz()
         roster = await self._rubric_actions.prepare(roster)
         self.show_roster(roster, is_stale=saves_before != self.autosaver.completed_saves)
-        await self._duplicates_banner.load_starter(roster.row.content)
+        await self._duplicates_banner.load_starter(roster.row)
         self._duplicates_banner.set_roster(roster, self._row)
         claims = await claims_api.list_claims(self.session, assignment=self._assignment)
         header = _("Submissions lost during a system recovery (verified by receipt):")

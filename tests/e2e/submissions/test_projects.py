@@ -2,13 +2,15 @@
 
 import asyncio
 import os
+import zipfile
 from pathlib import Path
 
 from lms_desktop.cli import verify
+from lms_desktop.client.courses import course
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading import bulk_download, grades, returned_files
-from lms_desktop.client.grading.duplicates import DuplicateIndex
+from lms_desktop.client.grading.duplicates import DuplicateIndex, load_distributed_files
 from lms_desktop.client.submissions import claims, history, receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.workspaces.workspace import Workspace
@@ -143,3 +145,29 @@ def test_starter_files_keep_empty_folders_and_executable_bits(classroom: Classro
     assert (copy / "results" / "plots").is_dir()
     if os.name == "posix":
         assert [os.access(copy / name, os.X_OK) for name in ("check.sh", "main.py")] == [True, False]
+
+
+def test_starter_files_of_earlier_revisions_are_not_duplicates(classroom: Classroom, tmp_path: Path) -> None:
+    async def run() -> None:
+        staff, project = classroom.instructor, tmp_path / "p"
+        project.mkdir()
+        for name in ("plain.py", "zipped.py", "latest.py", "copied.py"):
+            (project / name).write_text(f"# {name}")
+        with zipfile.ZipFile(tmp_path / "starter.zip", "w") as archive:
+            archive.write(project / "zipped.py", "zipped.py")
+        assignment = await new_assignment(classroom, paths=[project / "plain.py", tmp_path / "starter.zip"])
+        row = await course.get_assignment(staff, assignment)
+        await course.edit_assignment(
+            staff,
+            assignment=assignment,
+            replaces=row.revision,
+            content=row.content,
+            paths=[project / "latest.py"],
+        )
+        for student in classroom.students:
+            await submit_file(student, assignment, project)
+        roster = await grades.load_grading_roster(staff, assignment=assignment)
+        index = DuplicateIndex(roster, await load_distributed_files(staff, assignment))
+        assert [duplicate.own.name for duplicate in index.find_duplicates(roster.rows[0])] == ["p/copied.py"]
+
+    asyncio.run(run())
