@@ -22,7 +22,7 @@ MAX_TEXT_LENGTH = 500
 MAX_RUBRIC_BYTES = 16_000
 """Every grade embeds its rubric, and must leave room for feedback."""
 MAX_ID = (1 << 32) - 1
-_SCORE_BYTES = 40 + 5 * MAX_ITEMS
+_SCORE_BYTES = 41 + 5 * MAX_ITEMS
 _CLOCK_ENTRY_BYTES = 16
 _TOTALS_BYTES = 32
 _ATTEMPT_BYTES = 19
@@ -53,7 +53,10 @@ class RubricItem(Record):
 
 
 class Criterion(Record):
-    """One aspect of the work, worth at most ``points``. Its ID survives edits."""
+    """One aspect of the work, worth at most ``points``. Its ID survives edits.
+
+    Deductions or additions out of 0 are a penalty or a bonus: they apply to the total.
+    """
 
     id: RubricId
     title: RubricText
@@ -90,18 +93,22 @@ class Rubric(Record):
 
 
 class RubricSelection(Record):
-    """What a grader chose for a criterion. ``points``, if set, takes precedence over the items."""
+    """What a grader chose for a criterion. ``points``, if set, takes precedence over the items.
+
+    ``automatic`` marks an autograder's score that nobody has edited.
+    """
 
     items: Annotated[tuple[RubricId, ...], Meta(max_length=MAX_ITEMS)] = ()
     points: int | None = None
     comment: RubricText = ""
+    automatic: bool = False
 
     def chosen_items(self, criterion: Criterion) -> list[RubricItem]:
         """Return the chosen items that still exist."""
         return [item for item in criterion.items if item.id in self.items]
 
     def score(self, criterion: Criterion) -> int | None:
-        """Return the points, from 0 to the criterion's maximum, or None if it must be graded (again)."""
+        """Return the points, which only a penalty takes below 0, or None if it must be graded (again)."""
         chosen = [item.points for item in self.chosen_items(criterion)]
         if self.points is not None:
             return _clamp(self.points, criterion.points)
@@ -109,6 +116,8 @@ class RubricSelection(Record):
             criterion.kind is CriterionKind.LEVELS and len(chosen) != 1
         ):
             return None
+        if not criterion.points and criterion.kind is not CriterionKind.LEVELS:
+            return sum(chosen)
         start = criterion.points if criterion.kind is CriterionKind.DEDUCTIONS else 0
         return _clamp(start + sum(chosen), criterion.points)
 

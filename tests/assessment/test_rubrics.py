@@ -68,7 +68,9 @@ def test_score_is_bounded_and_never_falls_when_items_gain_points(
         items = tuple(RubricItem(number, "", value + extra) for number, value in enumerate(values, 1))
         return selection.score(Criterion(1, "", kind, maximum, items)) or 0
 
-    assert 0 <= score(0) <= score(gain) <= maximum
+    assert score(0) <= score(gain)
+    if maximum or kind not in (CriterionKind.DEDUCTIONS, CriterionKind.ADDITIONS):
+        assert 0 <= score(0) <= score(gain) <= maximum
 
 
 @given(EDITS, st.none() | POINTS)

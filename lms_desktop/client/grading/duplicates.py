@@ -38,7 +38,7 @@ class DuplicateIndex:
     """Finds identical files in current submissions, ignoring empty, starter and generated files."""
 
     def __init__(self, roster: GradingRoster, distributed: Iterable[FileEntry] = ()) -> None:
-        """`distributed` adds the starter files that the roster does not list: see `load_distributed_files`."""
+        """`distributed` adds starter files that the roster does not list: see `load_distributed_files`."""
         self._files = roster.files
         self._generated = roster.generated
         self._by_hash: dict[bytes, list[tuple[GradingRow, FileEntry]]] = {}

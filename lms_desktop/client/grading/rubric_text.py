@@ -46,6 +46,11 @@ def format_item_points(criterion: Criterion, item: RubricItem) -> str:
     return ("+" if is_addition else "") + format_points(item.points)
 
 
+def format_criterion_score(criterion: Criterion, score: int | None) -> str:
+    """Format a score as "3 / 5", or a penalty as "-2"."""
+    return format_points(score) + (f" / {format_points(criterion.points)}" if criterion.points else "")
+
+
 def format_rubric(rubric: Rubric) -> list[CriterionText]:
     """The inverse of `parse_rubric`."""
     return [
@@ -97,6 +102,10 @@ def _parse_criterion(typed: CriterionText, title: str) -> Criterion:
     points = parse_points(typed.points, maximum=MAX_POINTS)
     if points is None:
         raise InvalidInputError(_("Enter the maximum points."))
+    if not points and typed.kind is CriterionKind.POINTS:
+        raise InvalidInputError(
+            _("Typed points need a maximum above 0."), hint=_("For a penalty, choose Deductions out of 0.")
+        )
     return Criterion(typed.id, title, typed.kind, points, items)
 
 

@@ -104,7 +104,7 @@ async def save_criterion_scores(
     grade = row.latest_grade or GradeContent()
     merged = grade.scores
     for criterion, (points, comment) in scores.items():
-        selection = RubricSelection((), points, comment[:MAX_TEXT_LENGTH])
+        selection = RubricSelection((), points, comment[:MAX_TEXT_LENGTH], automatic=True)
         if {score.selection for score in merged if score.criterion == criterion} != {selection}:
             merged = set_score(merged, criterion, session.person.number, selection)
     grade = rescore_grade(grade, row.points, rubric, merged)

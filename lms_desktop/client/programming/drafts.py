@@ -26,7 +26,9 @@ class AutogradeState(Enum):
     SAVED = auto()
     MANUAL = auto()
     KEPT = auto()
-    """This submission already has a different score, or an earlier version was graded by hand."""
+    """This submission already has another automatic score, or an earlier version was graded by hand."""
+    EDITED = auto()
+    """A grader entered a different score for this submission. It is never replaced."""
     NOT_SAVED = auto()
 
 
@@ -81,25 +83,32 @@ async def _save(session: Session, line: AutogradeLine, rubric: Rubric, overwrite
     grade, scores, has_conflict = row.latest_grade or GradeContent(), {}, False
     if row.is_outdated:  # saving would pass the whole grade off as one for the new version
         grade, has_conflict = GradeContent(), row.has_local_draft or _has_manual_grading(grade)
+    has_typed_total, is_edited = manual_part(grade)[0].points is not None, False
     for criterion, results in _by_criterion(line.results, rubric).items():
         points = score(results, criterion.points)
         selections = grade.rubric.selections(criterion) if grade.rubric else []
         existing = {selection.score(criterion) for selection in selections} - {None}
         is_graded = bool(existing) or grade.points is not None
-        if points is not None or not is_graded:
+        if has_typed_total or any(
+            not chosen.automatic and chosen.score(criterion) is not None for chosen in selections
+        ):
+            is_edited |= existing != {points}
+        elif points is not None or not is_graded:
             has_conflict |= is_graded and existing != {points}
             scores[criterion.id] = points, format_pass_count(results).ljust(_COMMENT_CHARS)
     if scores and has_conflict and not overwrite:
         return AutogradeState.KEPT
     if scores:
         await save_criterion_scores(session, assignment=assignment, row=row, rubric=rubric, scores=scores)
+    if is_edited:
+        return AutogradeState.EDITED
     return AutogradeState.MANUAL if total_points(line.results, rubric) is None else AutogradeState.SAVED
 
 
 def _has_manual_grading(grade: GradeContent) -> bool:
     manual, adjustment = manual_part(grade)
-    scored = {entry.criterion for entry in grade.scores if entry.selection}
-    return bool(adjustment or not manual.is_blank or scored.difference(CRITERION_IDS.values()))
+    is_scored = any(entry.selection and not entry.selection.automatic for entry in grade.scores)
+    return bool(adjustment or not manual.is_blank or is_scored)
 
 
 def _by_criterion(results: Sequence[CaseResult], rubric: Rubric) -> dict[Criterion, list[CaseResult]]:

@@ -19,7 +19,7 @@ from lms_desktop.assessment.rubrics import (
 )
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
-from lms_desktop.client.grading.rubric_text import format_item_points
+from lms_desktop.client.grading.rubric_text import format_criterion_score, format_item_points
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -126,7 +126,7 @@ class _CriterionSection(QWidget):
         if selection != self._selection or not self._points.hasFocus():
             self._points.setText("" if score is None else format_points(score))
         self._selection = selection
-        self._score.setText(f"{format_points(score)} / {format_points(criterion.points)}")
+        self._score.setText(format_criterion_score(criterion, score))
         self.heading.setAccessibleDescription(self._score.text())
         chosen = selection.chosen_items(criterion) if selection else []
         for number, item_button in self._buttons.items():

@@ -21,6 +21,7 @@ _STATES = {
     AutogradeState.SAVED: (N_("Scored"), "success"),
     AutogradeState.MANUAL: (N_("Grade manually"), "warning"),
     AutogradeState.KEPT: (N_("Earlier score kept"), "accent"),
+    AutogradeState.EDITED: (N_("Manual score kept"), "accent"),
     AutogradeState.NOT_SAVED: (N_("Not saved"), "danger"),
 }
 

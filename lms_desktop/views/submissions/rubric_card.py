@@ -14,7 +14,7 @@ from lms_desktop.client.grading.regrade_requests import (
     request_regrade,
 )
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.grading.rubric_text import format_item_points
+from lms_desktop.client.grading.rubric_text import format_criterion_score, format_item_points
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, ReleasedGrade
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import has_passed
@@ -48,10 +48,10 @@ def rubric_card(assessment: RubricAssessment) -> Card:
     """Build a card with every criterion and item, in which the applied items are ticked."""
     card = Card(label(_("Rubric"), "section"), gap=6)
     for criterion in assessment.rubric.criteria:
-        selection, maximum = assessment.selection(criterion), format_points(criterion.points)
-        score = format_points_with_unit(criterion.points)
+        selection = assessment.selection(criterion)
+        score = format_points_with_unit(criterion.points) if criterion.points else ""
         if assessment.scores:
-            score = f"{format_points(assessment.score(criterion))} / {maximum}"
+            score = format_criterion_score(criterion, assessment.score(criterion))
         card.body.addWidget(divider())
         card.body.addLayout(
             hbox(label(criterion.title, "strong", wrap=True), label(score, "strong"), stretch=0)

@@ -6,8 +6,17 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
-from lms_desktop.client.errors import ClientError
+from lms_desktop.assessment.rubrics import (
+    Criterion,
+    CriterionKind,
+    Rubric,
+    RubricAssessment,
+    RubricItem,
+    RubricSelection,
+    rescore,
+    set_score,
+)
+from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.grading.rubric_text import export_rubric, format_rubric, import_rubric
 from tests.support.rubrics import ARGUMENT, STYLE
 
@@ -43,3 +52,25 @@ def test_invalid_file_is_explained(tmp_path: Path, text: str, message: str) -> N
     (tmp_path / "rubric.csv").write_text(text)
     with pytest.raises(ClientError, match=message):
         import_rubric(tmp_path / "rubric.csv")
+
+
+@pytest.mark.parametrize(
+    ("kind", "item", "expected"),
+    [("deductions", -10, 500), ("deductions", 30, 0), ("additions", 2, 1700), ("additions", 9, 2000)],
+)
+def test_criterion_out_of_zero_applies_to_the_total(
+    tmp_path: Path, kind: str, item: int, expected: int
+) -> None:
+    path = tmp_path / "rubric.csv"
+    path.write_text(f"criterion,type,maximum,item,points\nWork,levels,,Good,15\nOther,{kind},0,Item,{item}\n")
+    rubric, scores = import_rubric(path), ()
+    for criterion in rubric.criteria:
+        scores = set_score(scores, criterion.id, 1, RubricSelection((criterion.items[0].id,)))
+    assert rescore(RubricAssessment(rubric), None, rubric, scores, 2000)[1] == expected
+
+
+def test_typed_points_out_of_zero_are_refused(tmp_path: Path) -> None:
+    path = tmp_path / "rubric.csv"
+    path.write_text("criterion,type,maximum\nPenalty,points,0\n")
+    with pytest.raises(InvalidInputError, match="above 0"):
+        import_rubric(path)

@@ -181,6 +181,29 @@ def test_autograding_fills_drafts_and_keeps_manual_scores(grader: Actor, assignm
     assert not any(row.released for row in roster().rows)
 
 
+def test_replacing_earlier_scores_keeps_those_edited_by_hand(grader: Actor, assignment: int) -> None:
+    session = grader.page.session
+    roster = grader.run(load_grading_roster(session, assignment=assignment))
+    scores = dict.fromkeys(CRITERION_IDS.values(), (50, ""))
+    grader.run(
+        save_criterion_scores(
+            session, assignment=assignment, row=roster.rows[0], rubric=roster.rubric, scores=scores
+        )
+    )
+    open_page(grader, Route("grading", assignment, "", roster.rows[0].student))
+    grader.type("grading.criterion.1.points", "1.25")
+    grader.choose_menu_item("grading.more", "grading.more.autograde")
+    grader.wait_for_text("Submissions scored: 1 of 3")
+    replace_button = grader.find("autograde.replace")
+    grader.press("autograde.replace")
+    grader.wait_until(replace_button.isHidden)
+    grader.settle()
+    assessment = grader.run(load_grading_roster(session, assignment=assignment)).rows[0].latest_grade.rubric
+    visible, hidden = map(assessment.score, roster.rubric.criteria)
+    assert visible == 125
+    assert hidden != 50
+
+
 def test_autograding_keeps_a_score_that_two_graders_dispute(grader: Actor, scenario, assignment) -> None:
     session = grader.page.session
     roster = grader.run(load_grading_roster(session, assignment=assignment))
