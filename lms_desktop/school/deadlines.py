@@ -53,6 +53,15 @@ def effective_deadline(assignment_due: int, extension_due: int | None) -> Deadli
     return Deadline(assignment_due, DeadlineSource.ASSIGNMENT)
 
 
+Absences = tuple[tuple[int, int], ...]
+"""The (start, end) of the periods in which a student was not enrolled in a course."""
+
+
+def enforced_due(due: int, absences: Absences) -> int:
+    """Return the due date after which work is missing or loses points: none, if it fell in an absence."""
+    return NO_DUE_DATE if absences and any(start <= due < end for start, end in absences) else due
+
+
 def has_passed(due: int, now: int) -> bool:
     """Return whether a due date is over. It includes its whole minute, so 23:59 lasts until midnight."""
     return now >= end_of_minute(due)

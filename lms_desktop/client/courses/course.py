@@ -425,6 +425,8 @@ def format_assignment_status(
         return _("graded")
     if status.submission is not None:
         return _("submitted")
+    if status.is_waived:
+        return _("not required")
     if status.due == deadlines.NO_DUE_DATE:
         return _("not submitted")
     return deadlines.format_time_left(status.due, now, zone)

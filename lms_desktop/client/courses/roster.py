@@ -51,7 +51,7 @@ class AssignmentRoster:
         if status.timing is None:
             return (
                 SubmissionState.OVERDUE
-                if deadlines.has_passed(status.due, self.now_ms)
+                if deadlines.has_passed(status.enforced_due, self.now_ms)
                 else SubmissionState.NOT_SUBMITTED
             )
         return SubmissionState.LATE if status.timing == deadlines.Timing.LATE else SubmissionState.ON_TIME
@@ -207,7 +207,8 @@ def _find_effects(status: SubmissionStatusRow, new: deadlines.Deadline, now_ms: 
         extended = new.reason is deadlines.DeadlineSource.EXTENSION
         effects.append(_Effect.KEEPS_EXTENSION if extended else _Effect.LOSES_EXTENSION)
     if status.submitted is None or status.queued_at is None:
-        overdue, was_overdue = deadlines.has_passed(new.due, now_ms), deadlines.has_passed(status.due, now_ms)
+        overdue = deadlines.has_passed(deadlines.enforced_due(new.due, status.absences), now_ms)
+        was_overdue = deadlines.has_passed(status.enforced_due, now_ms)
         if overdue != was_overdue:
             effects.append(_Effect.BECOMES_OVERDUE if overdue else _Effect.NO_LONGER_OVERDUE)
     else:

@@ -66,6 +66,7 @@ class GradebookCell(NamedTuple):
         missing: Overdue and not submitted.
         missing_files: Required files that the submission lacks.
         extended: The end of the student's extension, in Unix ms.
+        has_conflict: It is a manual draft that replaced a colleague's grade unseen.
     """
 
     latest: GradeMark = GradeMark()
@@ -78,6 +79,8 @@ class GradebookCell(NamedTuple):
     missing: bool = False
     missing_files: tuple[RequiredFile, ...] = ()
     extended: int | None = None
+    absences: deadlines.Absences = ()
+    has_conflict: bool = False
 
 
 class GradebookLine(NamedTuple):
@@ -174,6 +177,7 @@ def _calculate_cell(scheme: GradingScheme, item: GradeItem, cell: GradebookCell,
     due = deadlines.NO_DUE_DATE
     if item.assignment is not None:
         due = deadlines.effective_deadline(item.assignment.content.due, cell.extended).due
+        due = deadlines.enforced_due(due, cell.absences)
 
     def calculate(mark: GradeMark) -> GradeMark:
         points, days = (

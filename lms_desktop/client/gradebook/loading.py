@@ -249,6 +249,7 @@ class GradebookLoader:
                 needs_grading=status.needs_grading,
                 late=status.is_late,
                 extended=status.extended,
+                absences=status.absences,
                 missing_files=files.get(status.submission or 0, ()),
             )
             for status in statuses
@@ -303,6 +304,7 @@ class GradebookLoader:
                 marks[released[key].item].stored if key in released else GradeMark(),
                 row.item,
                 not row.is_released,
+                has_conflict=row.conflicting and not row.is_released,
             )
             for key, row in latest.items()
         }

@@ -62,6 +62,8 @@ class StudentDeadline:
             return _("returned")
         if self.status.submission is not None:
             return _("submitted")
+        if self.status.is_waived:
+            return _("not required")
         if not self.accepts_submissions:
             return _("closed")
         if not self.has_due_date:
@@ -74,6 +76,8 @@ class StudentDeadline:
             return _("You can no longer submit: the assignment is archived, or you are no longer enrolled.")
         if self.status.exempt:
             return _("You are exempt from this assignment. It will not be marked missing or late.")
+        if self.status.is_waived:
+            return _("This was due before you joined the course. It is optional, with no late deduction.")
         if not self.accepts_submissions:
             return _("This assignment is closed. Ask your instructor for an extension.")
         if self.status.closed:

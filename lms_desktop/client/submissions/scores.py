@@ -63,4 +63,4 @@ async def load_own_grade(session: Session, row: GradeRow, status: SubmissionStat
     if score is None or not score.others:
         return grade
     late = (await load_scheme(session, status.course)).late
-    return replace(grade, points=score.counted(status.scale, status.points, status.due, late)[0])
+    return replace(grade, points=score.counted(status.scale, status.points, status.enforced_due, late)[0])

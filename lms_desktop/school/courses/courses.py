@@ -205,6 +205,13 @@ CREATE TABLE IF NOT EXISTS school_enrolments (
     PRIMARY KEY (course, student)
 ) WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS school_enrolments_student ON school_enrolments (student, active);
+CREATE TABLE IF NOT EXISTS school_absences ( -- when a student was not enrolled, starting with left_at = 0
+    course INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    left_at INTEGER NOT NULL,
+    joined_at INTEGER NOT NULL,
+    PRIMARY KEY (course, student, left_at) ON CONFLICT REPLACE
+) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS school_cohort_enrolments ( -- those that a cohort created and may end
     course INTEGER NOT NULL,
     student INTEGER NOT NULL,
@@ -270,6 +277,11 @@ def is_enrolled(db: Database, course: int, student: int) -> bool:
 
 def add_enrolments(db: Database, course: int, students: Collection[int], timestamp: int) -> None:
     """Enrol students who are not currently enrolled."""
+    db.executemany(
+        "INSERT INTO school_absences SELECT :course, :student, coalesce(max(timestamp), 0), :now "
+        "FROM school_enrolments WHERE course = :course AND student = :student",
+        [{"course": course, "student": student, "now": timestamp} for student in students],
+    )
     db.executemany(
         "INSERT INTO school_enrolments VALUES (?, ?, 1, ?, 0) "
         "ON CONFLICT DO UPDATE SET active = 1, timestamp = excluded.timestamp",

@@ -404,6 +404,8 @@ _CLOCK_COLUMNS = frozenset(
         "earliest_attestation",
         "asked_at",
         "edited_at",
+        "left_at",
+        "joined_at",
     )
 )
 """Columns that hold clock readings, as opposed to user-chosen times such as due dates.

@@ -4,6 +4,7 @@
 Extensions and exemptions are encrypted, so queries take the `Accommodations` that the caller has decrypted.
 """
 
+import json
 from dataclasses import dataclass
 from typing import Any
 
@@ -77,6 +78,7 @@ class SubmissionStatusRow(Row):
         released: The ID of the grade that the student can see.
         exempt: The student is never missing or late, and is left out of totals.
         needs_resubmission: The current submission was returned for the student to revise.
+        absences: When the student was not enrolled. A backdated assignment counts from its publication.
     """
 
     course: int
@@ -105,6 +107,17 @@ class SubmissionStatusRow(Row):
     exempt: bool
     grading: GradingType
     needs_resubmission: bool
+    absences: deadlines.Absences = ()
+
+    @property
+    def enforced_due(self) -> int:
+        """`due`, or `NO_DUE_DATE` if the student was not enrolled at that time."""
+        return deadlines.enforced_due(self.due, self.absences)
+
+    @property
+    def is_waived(self) -> bool:
+        """Whether the work is optional, because it was due while the student was not enrolled."""
+        return self.enforced_due != self.due
 
     @property
     def deadline(self) -> deadlines.Deadline:
@@ -124,8 +137,8 @@ class SubmissionStatusRow(Row):
 
     @property
     def is_outstanding(self) -> bool:
-        """Whether the student has not submitted and is not exempt, regardless of the due date."""
-        return self.submission is None and not self.exempt
+        """Whether the student still has to submit, whether or not the due date has passed."""
+        return self.submission is None and not self.exempt and not self.is_waived
 
     @property
     def needs_grading(self) -> bool:
@@ -191,7 +204,11 @@ SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.sca
     r.due, u.until AS extended, t.submission,
     {SUBMITTED_SQL} AS submitted, s.queued_at, {{grade}} AS graded_submission, t.released,
     h.released AS released_at, h.seen AS seen_at, a.closed, coalesce(u.exempt, 0) AS exempt,
-    coalesce(u.resubmit = t.submission AND NOT u.exempt, 0) AS needs_resubmission
+    coalesce(u.resubmit = t.submission AND NOT u.exempt, 0) AS needs_resubmission,
+    a.timestamp AS published, CASE WHEN NOT e.active THEN e.timestamp END AS left_at,
+    CASE WHEN e.timestamp > a.timestamp THEN (
+        SELECT json_group_array(json_array(b.left_at, b.joined_at)) FROM school_absences b
+        WHERE b.course = e.course AND b.student = e.student AND b.joined_at > a.timestamp) END AS absences
 FROM school_assignments a
 JOIN school_revisions r ON r.revision = a.revision
 JOIN school_courses k ON k.course = a.course
@@ -232,7 +249,11 @@ def _deadline_fields(row: dict[str, Any]) -> dict[str, Any]:
     timing = None
     if row["submitted"] is not None and not row["exempt"]:
         timing = deadlines.classify_timing(deadline, row["submitted"], row["queued_at"])
-    return {"due": deadline.due, "reason": deadline.reason, "timing": timing}
+    periods = json.loads(row["absences"]) if row["absences"] else []
+    if row["left_at"] is not None:
+        periods.append((row["left_at"], deadlines.NO_DUE_DATE))
+    absences = tuple((start if start > row["published"] else 0, end) for start, end in periods)
+    return {"due": deadline.due, "reason": deadline.reason, "absences": absences, "timing": timing}
 
 
 @query
@@ -344,7 +365,8 @@ def list_missing_submissions(
     this_week = [
         status
         for status in statuses
-        if deadlines.due_bucket(status.due, now, zone) < deadlines.DueBucket.UPCOMING
+        if status.is_outstanding
+        and deadlines.due_bucket(status.due, now, zone) < deadlines.DueBucket.UPCOMING
     ]
     return sorted(this_week, key=lambda status: status.due)
 

@@ -351,7 +351,7 @@ def _build_status_badges(
     if status is None:
         return closed if item.content.due == NO_DUE_DATE else (pill(state), *closed)
     done = status.released is not None or status.submission is not None
-    tone = "success" if done else "danger" if has_passed(status.due, now_ms()) else "accent"
+    tone = "success" if done else "danger" if has_passed(status.enforced_due, now_ms()) else "accent"
     return (pill(state, "warning" if status.needs_resubmission else tone), *closed)
 
 

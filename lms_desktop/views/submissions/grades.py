@@ -62,6 +62,8 @@ def status_badge(entry: api.StudentGradeEntry) -> tuple[str, str]:
         return _("Exempt"), ""
     if entry.submission is not None:
         return (_("Late"), "warning") if entry.is_late else (_("Submitted"), "")
+    if entry.is_waived:
+        return _("Not required"), ""
     return (_("Missing"), "danger") if has_passed(entry.due, now_ms()) else (_("Not submitted"), "")
 
 

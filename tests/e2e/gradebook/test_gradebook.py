@@ -24,6 +24,7 @@ from lms_desktop.client.gradebook.reports import create_report
 from lms_desktop.client.gradebook.restoring import preview_restore
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.home.dashboard import load_student_overview
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import changes, restorer
 from lms_desktop.client.session import Role, Session
@@ -276,3 +277,23 @@ def test_only_an_unchanged_report_from_a_current_instructor_verifies(
 def test_invalid_scale_is_rejected(text: str) -> None:
     with pytest.raises(InvalidInputError):
         settings.parse_scale(text)
+
+
+def test_work_due_before_a_student_joined_is_optional(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        (mia, yusuf), instructor = classroom.students, classroom.instructor
+        await set_scheme(classroom, GradingScheme(late=LatePolicy(5000), missing_as_zero=True))
+        await course.unenrol(instructor, course=classroom.course, student=yusuf.person.number)
+        overdue = await new_assignment(classroom, due_in_ms=-3 * DAY_MS)
+        await course.unenrol(instructor, course=classroom.course, student=mia.person.number)
+        await course.enrol(
+            instructor, course=classroom.course, students=(mia.person.number, yusuf.person.number)
+        )
+        assert await percents(classroom) == [0, None], "enrolling again does not excuse Mia"
+        assert [row.assignment for row in (await load_student_overview(yusuf)).due] == [classroom.assignment]
+        await submit_file(yusuf, overdue, pdfs.sample(tmp_path))
+        await paste(classroom, "\n18")
+        await release(classroom, overdue)
+        assert await percents(classroom, yusuf) == [9000]
+
+    asyncio.run(scenario())
