@@ -164,11 +164,9 @@ class Session:
         self._lock_callbacks: list[Callable[[], None]] = []
         self._signed_out = False
         self.last_writes: dict[tuple[str, int, int], int] = {}
-        """ID of this session's latest write, committed or not, by (kind, assignment, student)."""
+        """ID of the user's latest write on this computer, committed or not, by (kind, assignment, student)."""
         self.grade_locks: defaultdict[tuple[int, int], asyncio.Lock] = defaultdict(asyncio.Lock)
         """Serialises grade writes per (assignment, student), since each must reference the previous one."""
-        self.last_schemes: dict[int, tuple[int, Any]] = {}
-        """(ID, content) of this session's latest grading scheme, by course."""
         self.edits: dict[int, tuple[int, Any]] = {}
         """Maps a version that the user edited to the newest (version, content) known to this session."""
 
@@ -470,10 +468,16 @@ class Session:
             if item.state in (ItemState.SAVED, ItemState.SENDING, ItemState.ACCEPTED) and not item.finished
         )
 
-    async def uncommitted_ids(self) -> frozenset[int]:
-        """Return the record IDs of the user's commands that are still waiting to commit."""
+    async def uncommitted_ids(self, *, ordered: bool = False) -> frozenset[int]:
+        """Return the record IDs of the user's commands that are still waiting to commit.
+
+        Args:
+            ordered: Only those that are certain to commit before the next `send`.
+        """
         return frozenset(
-            derive_record_id(*item.key) for item in await self.outbox() if not item.state.is_settled
+            derive_record_id(*item.key)
+            for item in await self.outbox()
+            if not item.state.is_settled and (not ordered or item.client_session == self._client_session)
         )
 
     async def outbox(self) -> tuple[OutboxItem, ...]:

@@ -9,8 +9,10 @@ from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.session import Session
 from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
+from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.protocol.local import CatchUp, ListOutbox
-from tests.e2e.lab import Classroom, eventually, sign_in
+from tests.e2e.lab import Classroom, sign_in
+from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
 
@@ -23,9 +25,14 @@ class Laptop:
         """Switch the laptop off, after catching up if it is at school. The school is running afterwards."""
         lab = self.classroom.school.nodes[0]
         if lab.is_alive:
+            await eventually(self._has_quorum)
             await self.node.link.call(CatchUp())
         self.node.stop()
         await lab.restart()
+        await wait_for_voters((lab,))
+
+    async def _has_quorum(self) -> bool:
+        return (await self.node.status()).quorum
 
     async def restart_offline(self) -> Session:
         """Cut the laptop's power, start it away from the school and sign the instructor in."""

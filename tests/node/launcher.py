@@ -1,5 +1,6 @@
 """Run a real node process with settings that only tests need. `node_command` builds its command line."""
 
+import mmap
 import os
 import signal
 import sys
@@ -27,6 +28,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
 
     Attributes:
         ahead_ms: Skews the wall clock, and skips the grace period for time synchronisation.
+        clock_file: Lets `set_clock` move the wall clock while the node runs.
         snapshot_interval: Entries between snapshots.
         fake_hardware: Derive the MAC address from the node's one-letter name.
         protocols: The lowest and highest supported version of the local protocol.
@@ -37,6 +39,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
     """
 
     ahead_ms: int = 0
+    clock_file: str = ""
     snapshot_interval: int = 0
     fake_hardware: bool = False
     protocols: tuple[int, int] | None = None
@@ -47,6 +50,19 @@ class Settings(msgspec.Struct, omit_defaults=True):
 def node_command(**settings: Any) -> tuple[str, ...]:
     """Return the equivalent of `lms-desktop node` with the given `Settings`. Append the node's arguments."""
     return sys.executable, "-m", __name__, msgspec.json.encode(Settings(**settings)).decode()
+
+
+def set_clock(file: Path, ahead_ms: int) -> None:
+    """Set how far ahead the clocks of the nodes with this `clock_file` are."""
+    file.touch()
+    with file.open("r+b") as shared:
+        shared.write(ahead_ms.to_bytes(8))
+
+
+def _shared_clock(file: Path) -> Clock:
+    with file.open("rb") as shared:
+        ahead = mmap.mmap(shared.fileno(), 0, access=mmap.ACCESS_READ)
+    return Clock(SYSTEM_CLOCK.monotonic_ms, lambda: SYSTEM_CLOCK.utc_ms() + int.from_bytes(ahead[:]))
 
 
 def _fault_injector(trigger: Path) -> Callable[[str], None]:
@@ -77,6 +93,8 @@ def main(settings: Settings, arguments: list[str]) -> int:
             lambda: SYSTEM_CLOCK.utc_ms() + settings.ahead_ms,
         )
         options = replace(options, clock=clock)
+    if settings.clock_file:
+        options = replace(options, clock=_shared_clock(Path(settings.clock_file)))
     if settings.snapshot_interval:
         timeouts = Timeouts(snapshot_interval_entries=settings.snapshot_interval, snapshot_delay_s=0)
         options = replace(options, timeouts=timeouts)

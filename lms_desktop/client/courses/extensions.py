@@ -10,6 +10,7 @@ from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.overrides import DecryptedOverride, load_overrides
 from lms_desktop.client.encryption import OVERRIDE, OverrideContent, Recipient, encrypt_item
 from lms_desktop.client.errors import EditConflictError, InvalidInputError
+from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentClose, AssignmentRow
@@ -20,24 +21,13 @@ from lms_desktop.school.revisions import EditConflictRow
 from lms_desktop.school.schema import CommandError, Reason, validate_field
 from lms_desktop.trust.item_encryption import generate_item_key, permit_commitment, wrap_item_key
 from lms_desktop.trust.primitives import EncryptionKey, random_bytes
-from lms_desktop.wire import Record
 
 
-class QueuedOverride(Record):
-    """An override that is waiting in the outbox. The next one builds on it, even after a restart."""
-
-    override: int
-    content: OverrideContent
-
-
-async def find_queued_override(session: Session, assignment: int, student: int) -> QueuedOverride | None:
-    """Return the user's latest override for a student, if it has not committed yet."""
-    name = _queued_name(assignment, student)
-    queued = await session.drafts.load(name, QueuedOverride)
-    if queued is None or queued.override in await session.uncommitted_ids():
-        return queued
-    await session.drafts.delete(name)
-    return None
+async def find_queued_override(
+    session: Session, assignment: int, student: int
+) -> tuple[int, OverrideContent] | None:
+    """Return the ID and content of the user's latest override for a student, if it has not committed yet."""
+    return await find_queued_edit(session, _queued_name(assignment, student), OverrideContent)
 
 
 def _queued_name(assignment: int, student: int) -> str:
@@ -133,7 +123,7 @@ async def _update_overrides(
     for student in students:
         number, content = None, OverrideContent(student, 0, None, b"")
         if previous := queued[student]:
-            number, content = previous.override, previous.content
+            number, content = previous
         elif override := effective.get((row.assignment, student)):
             number, content = override.row.override, override.content
         (keys,) = await session.query(get_person_keys, student)
@@ -144,9 +134,7 @@ async def _update_overrides(
         )
     batch = await send_all(session, writes)
     for content, sent in zip(contents, batch.sent, strict=True):
-        if sent.is_pending:
-            name = _queued_name(row.assignment, content.student)
-            await session.drafts.save(name, QueuedOverride(sent.record_id, content))
+        await remember_edit(session, _queued_name(row.assignment, content.student), sent, content)
     committed = {sent.record_id for sent in batch.sent if not sent.is_pending}
     conflicts = [
         override

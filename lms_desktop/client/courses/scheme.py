@@ -2,6 +2,7 @@
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.records import load_record, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -9,14 +10,14 @@ from lms_desktop.school.gradebook.gradebook import CourseScheme
 
 
 async def load_scheme(session: Session, course: int) -> GradingScheme:
-    """Return a course's scheme with this session's unsynced edits. Raises like `load_record`."""
+    """Return a course's scheme with the user's unsynced edits. Raises like `load_record`."""
     return (await _load_latest(session, course))[1]
 
 
 async def store_scheme(session: Session, course: int, scheme: GradingScheme, replaces: int | None) -> None:
     """Save a scheme in place of the version `replaces`."""
     sent = await save_record(session, CourseScheme(scheme), course=course, replaces=replaces)
-    session.last_schemes[course] = sent.record_id, scheme
+    await remember_edit(session, f"scheme/{course}", sent, scheme)
 
 
 async def save_item_rule(session: Session, course: int, rule: GradeItemRule) -> None:
@@ -34,7 +35,7 @@ def category_changed_error() -> InvalidInputError:
 
 
 async def _load_latest(session: Session, course: int) -> tuple[int | None, GradingScheme]:
-    if (last := session.last_schemes.get(course)) and last[0] in await session.uncommitted_ids():
-        return last
+    if queued := await find_queued_edit(session, f"scheme/{course}", GradingScheme):
+        return queued
     record = await load_record(session, CourseScheme, course=course)
     return (record.row.item, record.content.scheme) if record else (None, GradingScheme())

@@ -189,7 +189,7 @@ async def _save_assignment_grade(session: Session, row: GradingRow | None, edit:
     if row.other_grader_row is not None and row.grade != edit.before.record:
         raise _changed_by(row.other_grader_row.author_name)
     queued = await find_queued_override(session, row.assignment, row.student)
-    if edit.mark.exempt != (queued.content.exempt if queued else row.exempt):
+    if edit.mark.exempt != (queued[1].exempt if queued else row.exempt):
         batch = await set_exemption(
             session, assignment=row.assignment, students=[row.student], exempt=edit.mark.exempt, reason=""
         )

@@ -1,6 +1,7 @@
 """Grading an assignment: load submissions, save drafts, release and regrade.
 
 When two graders edit the same grade concurrently, both grades are kept until the conflict is resolved.
+Of one grader's own edits, the last wins.
 """
 
 import asyncio
@@ -35,7 +36,12 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.generated_files import classify_paths
-from lms_desktop.client.grading.grade_history import GradeConflict, decrypt_grades, grade_or_blank
+from lms_desktop.client.grading.grade_history import (
+    GradeConflict,
+    decrypt_grades,
+    grade_or_blank,
+    load_grade_conflicts,
+)
 from lms_desktop.client.grading.local_drafts import (
     LocalGradeDraft,
     discard_local_draft,
@@ -44,7 +50,7 @@ from lms_desktop.client.grading.local_drafts import (
     load_local_draft,
     save_local_draft,
 )
-from lms_desktop.client.grading.points import check_points
+from lms_desktop.client.grading.points import check_points, format_points
 from lms_desktop.client.grading.regrade_requests import Regrades, load_regrades
 from lms_desktop.client.grading.rubric_scores import (
     load_concurrent_scores,
@@ -193,6 +199,7 @@ class ReleaseLine:
     row: GradingRow
     will_release: bool
     reason: str
+    has_conflict: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -410,8 +417,10 @@ async def save_grade_content(
         replaces = await _grade_to_replace(session, assignment, row)
         content = await _keep_scores(session, row, content)
         is_same = (row.saved_grade or GradeContent()) == content and replaces == row.grade
+        if is_same and (last_sent := session.last_writes.get((GRADE, assignment, row.student))):
+            is_same = last_sent not in await session.uncommitted_ids()
         if not is_same or row.is_outdated or row.decryption_error:
-            return await _send_draft(session, assignment, row, content, replaces, local_draft)
+            return await _send_draft(session, row, content, replaces, local_draft)
         local_draft = await load_local_draft(session, assignment=assignment, student=row.student)
         if local_draft is not None and local_draft.content.at_scale(row.scale) == content:
             await discard_local_draft(session, assignment=assignment, student=row.student)
@@ -498,7 +507,7 @@ async def save_rescored_drafts(
         async with session.grade_locks[assignment, row.student]:
             if await _grade_to_replace(session, assignment, row) == row.grade:
                 graded = replace(row, submission=row.graded_submission)
-                await _send_draft(session, assignment, graded, content, row.grade, None)
+                await _send_draft(session, graded, content, row.grade, None, automatic=True)
     return await load_grading_roster(session, assignment=assignment, previous=roster, former=former)
 
 
@@ -517,18 +526,20 @@ async def _grade_lock(
 
 async def _send_draft(
     session: Session,
-    assignment: int,
     row: GradingRow,
     content: GradeContent,
     replaces: int | None,
     local_draft: LocalGradeDraft | None,
     item_key: bytes | None = None,
+    *,
+    automatic: bool = False,
 ) -> WriteResult:
     """Send a draft that supersedes the grade `replaces`. The caller must hold `_grade_lock`."""
-    _course, staff = await _validate_grade(session, assignment, row, content)
-    write = _draft_write(row, content, replaces, staff, item_key)
+    _course, staff = await _validate_grade(session, row.assignment, row, content)
+    edited_at = None if automatic else await session.edit_time()
+    write = _draft_write(row, content, replaces, staff, item_key, edited_at)
     sent = await session.send(write.command, label=write.label)
-    await _record_sent_grade(session, assignment, row, content, sent, local_draft)
+    await _record_sent_grade(session, row.assignment, row, content, sent, local_draft)
     return sent
 
 
@@ -538,13 +549,14 @@ def _draft_write(
     replaces: int | None,
     staff: Recipient,
     item_key: bytes | None = None,
+    edited_at: int | None = None,
 ) -> BatchWrite:
     def build(command_id: CommandRef) -> GradeDraft:
         context = command_id.context(GRADE, row.course, row.assignment)
         item = encrypt_item(
             replace(content, scale=row.scale), context, staff=staff, student=None, item_key=item_key
         )
-        return GradeDraft(row.assignment, row.student, replaces, row.submission, item)
+        return GradeDraft(row.assignment, row.student, replaces, row.submission, item, edited_at)
 
     return BatchWrite(build, _("Draft grade for {name}").format(name=row.name), row.name)
 
@@ -554,16 +566,28 @@ async def preview_release(
 ) -> ReleasePreview:
     """Finish any rescoring, then report which drafts would be released now, and why the others would not."""
     lines = []
-    for row in (await save_rescored_drafts(session, assignment=assignment, former=former)).rows:
+    uncommitted = await session.uncommitted_ids()
+    roster = await save_rescored_drafts(session, assignment=assignment, former=former)
+    conflicts = {
+        lost.student: _("conflict: {name} entered {points}").format(
+            name=lost.author_name, points=format_points(conflict.mine.points)
+        )
+        for lost, conflict in await load_grade_conflicts(session, assignment)
+    }
+    for row in roster.rows:
         reason = _withhold_reason(row)
+        if session.last_writes.get((GRADE, assignment, row.student)) in uncommitted - {row.grade}:
+            reason = _("has not synced yet")
         will_release = not reason
-        if will_release and row.submission is None:
+        if row.student in conflicts:
+            reason = " · ".join(filter(None, (conflicts[row.student], reason)))
+        elif will_release and row.submission is None:
             reason = _("not submitted")
         elif will_release and row.is_outdated:
             reason = _("newer version not graded")
         elif will_release and row.saved_grade is not None and row.saved_grade.returned is not None:
             reason = _("with returned files")
-        lines.append(ReleaseLine(row, will_release, reason))
+        lines.append(ReleaseLine(row, will_release, reason, row.student in conflicts))
     return ReleasePreview(assignment, tuple(lines))
 
 
@@ -662,13 +686,14 @@ async def _send_regrade(
     if released and all(grade.grade != replaces for grade in released):
         # Only a released grade can be corrected. The latest one is a draft, so replace and release that.
         item_key = generate_item_key()
-        draft = await _send_draft(session, assignment, row, content, replaces, local_draft, item_key)
+        draft = await _send_draft(session, row, content, replaces, local_draft, item_key)
         command_id = (draft.item.author, draft.item.client_session, draft.item.seq)
         wrapped_key = wrap_item_key(
             item_key, student.public, EncryptionContext(GRADE, course, assignment, *command_id)
         )
         wrapped_keys = (GradeWrappedKey(draft.record_id, WrappedKey(student.key, wrapped_key)),)
         return await session.send(GradeRelease(assignment, wrapped_keys), label=label)
+    edited_at = await session.edit_time()
     sent = await session.send(
         lambda command_id: GradeCorrect(
             assignment,
@@ -681,6 +706,7 @@ async def _send_regrade(
                 staff=staff,
                 student=student,
             ),
+            edited_at,
         ),
         label=label,
     )
@@ -717,7 +743,7 @@ def _check_grade(record: AssignmentRow, row: GradingRow, content: GradeContent) 
 async def _grade_to_replace(session: Session, assignment: int, row: GradingRow) -> int | None:
     """Return the grade that the user saw, or their own newer one, so they never conflict with themselves."""
     last_sent = session.last_writes.get((GRADE, assignment, row.student))
-    if last_sent is not None and last_sent in await session.uncommitted_ids():
+    if last_sent is not None and last_sent in await session.uncommitted_ids(ordered=True):
         return last_sent
     history = await session.query(list_grade_history, assignment, row.student)
     current = next((grade for grade in history if not grade.conflicting), None)
@@ -799,4 +825,4 @@ async def resolve_grade_conflict(
     content = conflict.mine if keep_mine else conflict.theirs
     async with _grade_lock(session, assignment, row) as local_draft:
         replaces = await _grade_to_replace(session, assignment, replace(row, grade=conflict.current))
-        return await _send_draft(session, assignment, row, content, replaces, local_draft)
+        return await _send_draft(session, row, content, replaces, local_draft)

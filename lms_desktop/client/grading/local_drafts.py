@@ -10,7 +10,6 @@ from msgspec.structs import replace
 
 from lms_desktop.client.encryption import GRADE, GradeContent
 from lms_desktop.client.session import Session
-from lms_desktop.school.grading.grades import list_grade_history
 from lms_desktop.wire import Record
 
 
@@ -58,8 +57,11 @@ async def find_local_drafts(session: Session, assignment: int, students: Iterabl
 async def load_local_draft(session: Session, *, assignment: int, student: int) -> LocalGradeDraft | None:
     """Return the local draft of a student's grade, even if a later grade supersedes it."""
     draft = await session.drafts.load(_draft_key(assignment, student), LocalGradeDraft)
-    last_sent = session.last_writes.get((GRADE, assignment, student))
-    return draft if draft is None or last_sent is None else replace(draft, last_sent_grade=last_sent)
+    if draft is None:
+        return None
+    if draft.last_sent_grade is not None:  # possibly from an earlier sign-in
+        session.last_writes.setdefault((GRADE, assignment, student), draft.last_sent_grade)
+    return replace(draft, last_sent_grade=session.last_writes.get((GRADE, assignment, student)))
 
 
 async def load_draft_if_newer(
@@ -72,17 +74,9 @@ async def load_draft_if_newer(
         uncommitted: The IDs of records that are still in the outbox.
     """
     draft = await load_local_draft(session, assignment=assignment, student=student)
-    if (
-        draft is None
-        or grade in (draft.base_grade, draft.last_sent_grade)
-        or draft.last_sent_grade in uncommitted
-    ):
-        return None if draft is None else draft.content
-    history = await session.query(list_grade_history, assignment, student)  # Newest first.
-    own = [row for row in history if row.author == session.person.number]
-    # Writes queued by two sessions can commit in either order. The later edit is still what the user meant.
-    is_latest_edit = bool(own) and own[0].grade == draft.last_sent_grade and own[0].conflicting
-    return draft.content if is_latest_edit and any(row.grade == grade for row in own) else None
+    if draft and (grade in (draft.base_grade, draft.last_sent_grade) or draft.last_sent_grade in uncommitted):
+        return draft.content
+    return None
 
 
 def _draft_key(assignment: int, student: int) -> str:

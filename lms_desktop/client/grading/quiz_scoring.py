@@ -158,7 +158,7 @@ class QuizResults:
         if score.points is None:
             return None
         points = min(row.scale.apply(score.points), row.points)
-        return points - self.late.penalty(points, row.points, days_late(row.due, score.submitted))
+        return points - self.late.penalty(points, row.points, days_late(row.enforced_due, score.submitted))
 
     def grade_for(self, row: GradingRow) -> GradeContent | None:
         """Return the draft that scoring would give a student, counting ungraded responses as 0."""

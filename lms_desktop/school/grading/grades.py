@@ -488,7 +488,6 @@ def list_grade_conflicts(db: Database, person: int, assignment: int = 0) -> list
         CROSS JOIN school_courses k ON k.course = f.course AND NOT k.archived
         CROSS JOIN school_assignments a ON a.course = f.course AND NOT a.archived AND ? IN (0, a.assignment)
         CROSS JOIN school_grades g ON g.assignment = a.assignment AND g.conflicting AND NOT g.superseded
-        JOIN school_enrolments e ON e.course = a.course AND e.student = g.student AND e.active
         JOIN school_submission_status t ON t.student = g.student AND t.assignment = g.assignment
         JOIN school_grades c ON c.grade = t.grade
         JOIN school_people p ON p.person = g.author

@@ -78,7 +78,8 @@ class SubmissionStatusRow(Row):
         released: The ID of the grade that the student can see.
         exempt: The student is never missing or late, and is left out of totals.
         needs_resubmission: The current submission was returned for the student to revise.
-        absences: When the student was not enrolled. A backdated assignment counts from its publication.
+        absences: When the student was not enrolled, or the course has ended. A backdated assignment counts
+            from its publication.
     """
 
     course: int
@@ -205,7 +206,7 @@ SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.sca
     {SUBMITTED_SQL} AS submitted, s.queued_at, {{grade}} AS graded_submission, t.released,
     h.released AS released_at, h.seen AS seen_at, a.closed, coalesce(u.exempt, 0) AS exempt,
     coalesce(u.resubmit = t.submission AND NOT u.exempt, 0) AS needs_resubmission,
-    a.timestamp AS published, CASE WHEN NOT e.active THEN e.timestamp END AS left_at,
+    a.timestamp AS published, CASE WHEN NOT e.active THEN e.timestamp ELSE k.archived_at END AS left_at,
     CASE WHEN e.timestamp > a.timestamp THEN (
         SELECT json_group_array(json_array(b.left_at, b.joined_at)) FROM school_absences b
         WHERE b.course = e.course AND b.student = e.student AND b.joined_at > a.timestamp) END AS absences

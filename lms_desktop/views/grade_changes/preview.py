@@ -12,6 +12,7 @@ from shiboken6 import isValid
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule
 from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.changes import (
     Edit,
     GradeChange,
@@ -171,3 +172,9 @@ async def confirm_new_maximum(
     rescale.setChecked(True)
     await dialog.ask()
     return choice
+
+
+def conflict_banner(students: Sequence[str]) -> Banner:
+    """Warn, before a release, that graders entered different grades for these students."""
+    text = _("Two graders edited the same grade. Check it before you release: {names}.")
+    return Banner(text.format(names=summarize_names(students)) if students else "", "warning")

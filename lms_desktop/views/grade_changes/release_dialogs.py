@@ -16,7 +16,7 @@ from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grade_changes.history import history_card
-from lms_desktop.views.grade_changes.preview import ChangesTable
+from lms_desktop.views.grade_changes.preview import ChangesTable, conflict_banner
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, hbox, label, vbox
@@ -86,6 +86,8 @@ class ReleaseDialog(Dialog):
         text = text.format(
             ready=preview.release_count, skipped=preview.withheld_count - released_count, n=released_count
         )
+        conflicts = [f"{line.row.name} ({line.reason})" for line in preview.lines if line.has_conflict]
+        self.add(conflict_banner(conflicts))
         outdated_banner = Banner("", "warning")
         if preview.outdated_count:
             warning = ngettext(

@@ -34,7 +34,12 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.gradebook.gradebook import ManualColumn
-from lms_desktop.views.grade_changes.preview import ChangesTable, confirm_edits, confirm_new_maximum
+from lms_desktop.views.grade_changes.preview import (
+    ChangesTable,
+    confirm_edits,
+    confirm_new_maximum,
+    conflict_banner,
+)
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
@@ -119,8 +124,10 @@ async def confirm_delete_column(parent: QWidget, context: PageContext, course: i
     _add_changes(dialog, affected)
 
 
-async def confirm_release_column(parent: QWidget, context: PageContext, course: int, item: GradeItem) -> None:
-    """Ask before releasing a manual column or the final overrides."""
+async def confirm_release_column(
+    parent: QWidget, context: PageContext, course: int, item: GradeItem, conflicts: Sequence[str]
+) -> None:
+    """Ask before releasing a manual column or the final overrides. `conflicts` names students to check."""
 
     async def release() -> None:
         count, skipped = await release_manual_grades(context.session, course=course, item=item.id)
@@ -138,7 +145,9 @@ async def confirm_release_column(parent: QWidget, context: PageContext, course: 
     )
     ready = {row.person for row in await context.session.query(list_members, course) if row.encryption}
     affected = await changes.preview_changes(context.session, course, changes.release_drafts(item.id, ready))
-    _add_changes(confirm(parent, "release_column", prompt, context.messages, release), affected)
+    dialog = confirm(parent, "release_column", prompt, context.messages, release)
+    dialog.add(conflict_banner(conflicts))
+    _add_changes(dialog, affected)
 
 
 def add_progress_bar(dialog: Dialog) -> QProgressBar:

@@ -39,7 +39,7 @@ _EDIT_ROLE = _Role.EditRole
 def cell_appearance(item: GradeItem, cell: GradebookCell) -> tuple[str, str | None]:
     """Return a cell's text and the tone of its pill. A released grade has no pill."""
     mark = cell.latest
-    tone = "warning" if cell.is_draft else None
+    tone = "danger" if cell.has_conflict else "warning" if cell.is_draft else None
     if mark.exempt:
         return _("Exempt"), tone or ""
     if mark.unreadable:
@@ -59,6 +59,8 @@ def _cell_tooltip(item: GradeItem, cell: GradebookCell) -> str:
     notes = [_("Late.")] if cell.late else []
     if cell.is_draft:
         notes.append(_("Draft. The student sees: {grade}").format(grade=mark_text(cell.released) or "–"))
+    if cell.has_conflict:
+        notes.append(_("Two graders edited this grade. Check it before you release."))
     if (cell.latest.points or 0) > item.points:
         notes.append(_("Above the points possible."))
     if cell.missing_files:

@@ -6,7 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
+from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
 from lms_desktop.client.courses import staff
+from lms_desktop.client.courses.scheme import load_scheme, save_item_rule, store_scheme
 from lms_desktop.client.gradebook import editing
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
@@ -132,5 +134,19 @@ def test_last_edit_of_gradebook_cells_wins(
         assert [len(await conflict_notices(grader)) for grader in (instructor, classroom.admin)] == [1, 1]
         await editing.release_manual_grades(instructor, course=classroom.course, item=shared)
         assert await conflict_notices(instructor) == []
+
+    asyncio.run(run())
+
+
+def test_category_chosen_after_a_restart_keeps_the_queued_scheme(
+    classroom: Classroom, laptop: Laptop
+) -> None:
+    async def run() -> None:
+        scheme, rule = GradingScheme(missing_as_zero=True), GradeItemRule(classroom.assignment, None)
+        await laptop.leave()
+        await store_scheme(await laptop.restart_offline(), classroom.course, scheme, None)
+        await save_item_rule(await laptop.restart_offline(), classroom.course, rule)
+        await laptop.sync()
+        assert await load_scheme(classroom.instructor, classroom.course) == scheme.with_rule(rule)
 
     asyncio.run(run())

@@ -1,0 +1,29 @@
+"""Remembers edits that wait in the outbox, so that the next one builds on them even after a restart."""
+
+from typing import TypeVar
+
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.wire import Record, decode, encode
+
+C = TypeVar("C", bound=Record)
+
+
+class _QueuedEdit(Record):
+    record: int
+    content: bytes
+
+
+async def remember_edit(session: Session, name: str, sent: WriteResult, content: Record) -> None:
+    """Keep the content of a write among the local drafts, unless it has committed."""
+    if sent.is_pending:
+        await session.drafts.save(f"queued/{name}", _QueuedEdit(sent.record_id, encode(content)))
+
+
+async def find_queued_edit(session: Session, name: str, kind: type[C]) -> tuple[int, C] | None:
+    """Return the record ID and content of the last edit of `name`, if it is still in the outbox."""
+    await session.wait_for_keys()
+    if queued := await session.drafts.load(f"queued/{name}", _QueuedEdit):
+        if queued.record in await session.uncommitted_ids():
+            return queued.record, decode(kind, queued.content)
+        await session.drafts.delete(f"queued/{name}")
+    return None
