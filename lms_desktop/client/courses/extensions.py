@@ -67,13 +67,17 @@ async def remove_extension(
 
 
 async def set_exemption(
-    session: Session, *, assignment: int, students: Sequence[int], exempt: bool, reason: str
+    session: Session, *, assignment: int, students: Sequence[int], exempt: bool, reason: str | None
 ) -> BatchResult:
-    """Grant or remove exemptions from an assignment. Only the student and the staff can see them."""
+    """Grant or remove exemptions from an assignment. Only the student and the staff can see them.
+
+    A `reason` of None keeps the previous one.
+    """
     row = await get_assignment(session, assignment)
     label = _("Exemption from “{title}”") if exempt else _("Remove exemption from “{title}”")
     label = label.format(title=row.content.title)
-    return await _update_overrides(session, row, students, label, exempt=exempt, exemption_reason=reason)
+    reasons = {} if reason is None else {"exemption_reason": reason}
+    return await _update_overrides(session, row, students, label, exempt=exempt, **reasons)
 
 
 async def set_resubmission(

@@ -7,6 +7,8 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.extensions import find_queued_override, set_exemption
 from lms_desktop.client.encryption import GradeContent
@@ -37,6 +39,13 @@ class CellEdit(NamedTuple):
     before: GradebookCell = GradebookCell()
     mark: GradeMark = GradeMark()
     error: str = ""
+    is_undo: bool = False
+
+    def inverse(self, mark: GradeMark) -> "CellEdit":
+        """Return the edit that undoes this one, in a cell that showed `mark`."""
+        return self._replace(
+            text=mark_text(mark), before=self.before._replace(latest=self.mark), mark=mark, is_undo=True
+        )
 
     @property
     def is_change(self) -> bool:
@@ -191,7 +200,11 @@ async def _save_assignment_grade(session: Session, row: GradingRow | None, edit:
     queued = await find_queued_override(session, row.assignment, row.student)
     if edit.mark.exempt != (queued[1].exempt if queued else row.exempt):
         batch = await set_exemption(
-            session, assignment=row.assignment, students=[row.student], exempt=edit.mark.exempt, reason=""
+            session,
+            assignment=row.assignment,
+            students=[row.student],
+            exempt=edit.mark.exempt,
+            reason="" if edit.mark.exempt and not edit.is_undo else None,
         )
         if batch.rejected:
             raise InvalidInputError(batch.rejected[0][1])
@@ -199,6 +212,8 @@ async def _save_assignment_grade(session: Session, row: GradingRow | None, edit:
             return
     if not edit.mark.exempt:
         grade = row.latest_grade or GradeContent()
+        if row.grade and (edit.is_undo or edit.mark.points is None):  # neither grades a newer version
+            row = replace(row, submission=row.graded_submission)
         await save_grade_draft(
             session,
             assignment=row.assignment,

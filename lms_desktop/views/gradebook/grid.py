@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Sequence
 from operator import attrgetter
 from typing import Any
@@ -31,6 +32,7 @@ FIRST_ITEM_COLUMN = 2
 ITEM_WIDTH = 140
 NAME_WIDTH = 180
 LOADING = "…"
+MAX_UNDO = 200
 _STUDENT = attrgetter("student")
 _Role = Qt.ItemDataRole
 _EDIT_ROLE = _Role.EditRole
@@ -75,19 +77,24 @@ def _sort_key(points: int | None) -> int:
 class GradebookModel(RowsModel[GradebookLine]):
     """A gradebook's lines. Emits `edited(CellEdit)` when the user changes a cell.
 
-    Emits `reverted((student, item ID))` when a failed edit is replaced with the saved grade.
+    Emits `reverted((student, item ID))` when a failed edit is replaced with the saved grade, and
+    `cleared(CellEdit)` with the argument for `take_undo` when an entry is deleted.
 
     Attributes:
         unsaved: Edits by (student, item ID), which are displayed until the ledger has them.
+        has_queued_edits: Cells may be out of date, so even an entry that equals its cell is saved.
     """
 
     edited = Signal(object)
     reverted = Signal(object)
+    cleared = Signal(object)
     book: Gradebook
 
     def __init__(self, parent: QWidget) -> None:
         super().__init__((), parent)
         self.unsaved: dict[tuple[int, int], CellEdit] = {}
+        self.has_queued_edits = False
+        self._undo: deque[CellEdit] = deque(maxlen=MAX_UNDO)
 
     def set_columns(self, book: Gradebook) -> None:
         """Replace the columns and remove all rows."""
@@ -176,12 +183,25 @@ class GradebookModel(RowsModel[GradebookLine]):
         edit = parse_edit(self.book, self.row_at(index.row()), number, text)
         edit = edit._replace(before=before or edit.before)
         earlier = self.unsaved.pop((edit.student, edit.item.id), None)
-        if edit.error or edit.is_change or (earlier and not earlier.error):
+        if edit.error or edit.is_change or (earlier and not earlier.error) or self.has_queued_edits:
             self.unsaved[edit.student, edit.item.id] = edit
             self.edited.emit(edit)
+            shown = earlier.mark if earlier and not earlier.error else edit.before.latest
+            if (inverse := edit.inverse(shown)).is_change and not shown.unreadable:
+                self._undo.append(inverse)
+                if not edit.text:
+                    self.cleared.emit(inverse)
         elif earlier:
             self.reverted.emit((edit.student, edit.item.id))
         self.dataChanged.emit(index, index)
+
+    def take_undo(self, inverse: CellEdit | None = None) -> CellEdit | None:
+        """Return the edit to save in order to undo the last entry, or `inverse` unless it has been used."""
+        inverse = next((step for step in reversed(self._undo) if inverse is None or step is inverse), None)
+        if inverse is not None:
+            self._undo = deque((step for step in self._undo if step is not inverse), MAX_UNDO)
+            self.unsaved[inverse.student, inverse.item.id] = inverse
+        return inverse
 
 
 class _GradeEditor(QLineEdit):
@@ -203,7 +223,8 @@ class _GradeDelegate(PillDelegate):
             editor.setText(index.data(_EDIT_ROLE))
 
     def setModelData(self, editor: Any, model: Any, index: Index) -> None:
-        self._model.enter(index, editor.text(), editor.before)
+        if editor.isModified() or not self._model.has_queued_edits:
+            self._model.enter(index, editor.text(), editor.before)
 
 
 class _FixedHeader(QHeaderView):
@@ -310,6 +331,11 @@ class GradeGrid(QTableView):
             self.open_requested.emit()
         elif event.key() == Qt.Key.Key_Delete:
             self.rows.enter(self.currentIndex(), "")
+        elif event.matches(QKeySequence.StandardKey.Undo):
+            if inverse := self.rows.take_undo():
+                self._select_cell(inverse.student, inverse.item.id)
+                self.viewport().update()
+                self.rows.edited.emit(inverse)
         elif event.matches(QKeySequence.StandardKey.Paste):
             self.setCurrentIndex(min(self.selectedIndexes(), default=self.currentIndex()))
             self.paste_requested.emit(QGuiApplication.clipboard().text())

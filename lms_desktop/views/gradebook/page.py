@@ -48,6 +48,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import choose_folder, choose_save_path
+from lms_desktop.views.widgets.notifications import ToastAction
 from lms_desktop.views.widgets.tables import ROW_HEIGHT
 
 PAINT_DELAY_S = 0.05  # lets Qt paint what is already loaded before background work competes with it
@@ -68,6 +69,7 @@ class GradebookPage(Page):
     shortcut_help = (
         (N_("Enter"), N_("Grade the selected student. On a total, show its calculation")),
         (N_("F2"), N_("Edit the selected grade")),
+        (N_("Ctrl+Z"), N_("Undo the last entry")),
         (N_("Ctrl+V"), N_("Paste grades from a spreadsheet")),
     )
 
@@ -84,6 +86,7 @@ class GradebookPage(Page):
         self.table.rows.edited.connect(self._on_edit)
         self.table.rows.reverted.connect(lambda key: context.messages.resolved.emit(f"gradebook.{key}"))
         self.table.open_requested.connect(self._open_cell)
+        self.table.rows.cleared.connect(self._offer_undo)
         self.table.student_clicked.connect(self._open_student)
         self.table.paste_requested.connect(lambda text: self.tasks.start(self._paste(text), key="action"))
         self._title = ElidedLabel("", "muted")
@@ -250,6 +253,8 @@ class GradebookPage(Page):
 
     async def _load_stale_lines(self, loader: GradebookLoader) -> None:
         await asyncio.sleep(PAINT_DELAY_S)
+        is_behind = bool(await self.session.uncommitted_ids()) and not (await self.session.status()).quorum
+        self.table.rows.has_queued_edits = is_behind
         while batch := self._next_batch(loader.batch_size):
             students = {line.student for line in batch}
             self._stale -= students  # first, so that a change during the load marks them again
@@ -260,7 +265,7 @@ class GradebookPage(Page):
                 raise
             if self._stale:
                 self._status.setText(_("Calculating totals: {n} left").format(n=len(self._stale)))
-        self._status.setText("")
+        self._status.setText(_("Some of your changes will appear after syncing.") if is_behind else "")
         self.refresh_after(loader.due_dates)
         self._complete.set()
 
@@ -318,6 +323,14 @@ class GradebookPage(Page):
         if failed and isValid(self.table):
             self.table.viewport().update()
         return not failed
+
+    def _offer_undo(self, inverse: CellEdit) -> None:
+        def undo() -> None:
+            if self.table.rows.take_undo(inverse):
+                self.context.run_in_background(self._save(inverse))
+
+        text = _("Deleted “{text}” for {name}").format(text=inverse.text, name=inverse.name)
+        self.messages.info(text, action=ToastAction(_("Undo"), undo))
 
     def _selected_item(self) -> GradeItem | None:
         number = self.table.rows.item_number(self.table.currentIndex())

@@ -104,6 +104,25 @@ def test_error_goes_away_when_the_invalid_entry_is_cleared(omar) -> None:
     omar.wait_until(lambda: "was not saved" not in omar.visible_text(omar.window))
 
 
+@pytest.mark.parametrize("title", ["Participation", "Sorting by Hand"])
+def test_deleting_and_overwriting_a_cell_can_be_undone(omar, title: str) -> None:
+    def wait_for_points(points: int | None) -> None:
+        omar.wait_until(lambda: mia(omar).cells[column].latest.points == points)
+        select(omar, title)
+
+    column = select(omar, title)
+    original = mia(omar).cells[column].latest.points
+    enter(omar, "3")
+    wait_for_points(300)
+    omar.press_keys("Del")
+    wait_for_points(None)
+    omar.wait_for_text("Deleted “3” for Mia Larsen")
+    omar.press("toast.action")
+    wait_for_points(300)
+    omar.press_keys("Ctrl+Z")
+    wait_for_points(original)
+
+
 def test_release_includes_the_cell_being_typed(omar) -> None:
     select(omar, "Sorting by Hand")
     QTest.keyClicks(omar.page.table, "3")
