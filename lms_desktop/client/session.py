@@ -164,7 +164,7 @@ class Session:
         self._lock_callbacks: list[Callable[[], None]] = []
         self._signed_out = False
         self.last_writes: dict[tuple[str, int, int], int] = {}
-        """ID of the user's latest write on this computer, committed or not, by (kind, assignment, student)."""
+        """ID of the user's latest local write, committed or not, by (kind, assignment, student)."""
         self.grade_locks: defaultdict[tuple[int, int], asyncio.Lock] = defaultdict(asyncio.Lock)
         """Serialises grade writes per (assignment, student), since each must reference the previous one."""
         self.edits: dict[int, tuple[int, Any]] = {}

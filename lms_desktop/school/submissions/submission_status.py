@@ -108,7 +108,7 @@ class SubmissionStatusRow(Row):
     exempt: bool
     grading: GradingType
     needs_resubmission: bool
-    absences: deadlines.Absences = ()
+    absences: deadlines.Absences
 
     @property
     def enforced_due(self) -> int:
@@ -186,6 +186,7 @@ def initial_status(row: AssignmentRow, course: CourseRow) -> SubmissionStatusRow
         exempt=False,
         grading=row.content.grading,
         needs_resubmission=False,
+        absences=(),
     )
 
 
