@@ -327,7 +327,7 @@ class GradebookPage(Page):
     def _offer_undo(self, inverse: CellEdit) -> None:
         def undo() -> None:
             if self.table.rows.take_undo(inverse):
-                self.context.run_in_background(self._save(inverse))
+                self._on_edit(inverse)
 
         text = _("Deleted “{text}” for {name}").format(text=inverse.text, name=inverse.name)
         self.messages.info(text, action=ToastAction(_("Undo"), undo))
