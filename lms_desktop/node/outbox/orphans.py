@@ -270,6 +270,8 @@ class OrphanTracker:
         )
 
     def _count(self, request: local.CountOrphans) -> int:
+        if not self.loaded:  # they could not be listed yet
+            return 0
         return sum(orphan.envelope.author == request.author for orphan in self._pending.values())
 
     def _reopen_client_session(self, request: local.ReopenClientSession) -> int:
