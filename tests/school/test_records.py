@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from lms_desktop.school import limits
 from lms_desktop.school.audit import audit
-from lms_desktop.school.courses.courses import CourseUnenrol
+from lms_desktop.school.courses.courses import CourseSetStaff, CourseUnenrol
 from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride, ManualGrade
@@ -26,7 +26,7 @@ from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
 from tests.school.audit.test_purge import replay_with_tombstones
 from tests.school.sample_records import Diary, Guide, Mark, Paper
-from tests.school.world import ADMIN, Classroom, bank_comment, fake_encrypted_item, seed
+from tests.school.world import ADMIN, Classroom, bank_comment, fake_encrypted_item, make_generation, seed
 
 
 def save(room: Classroom, kind: type[RecordContent], replaces: int | None = None) -> int:
@@ -68,7 +68,13 @@ def test_linked_blob_is_kept_while_any_kept_version_links_it(classroom: Classroo
 
 def test_concurrent_edit_is_flagged_and_survives_a_delete(classroom: Classroom) -> None:
     base = save(classroom, Mark)
-    first, second = save(classroom, Mark, base), save(classroom, Mark, base)
+    first, colleague = save(classroom, Mark, base), classroom.other_instructor
+    staff = make_generation(classroom.instructor, colleague, number=2)
+    classroom.world.accept(classroom.instructor, CourseSetStaff(classroom.course, staff))
+    address = classroom.course, classroom.assignment, classroom.ann, 0
+    second = classroom.world.accept(
+        colleague, RecordSave(Mark.TYPE, *address, base, fake_encrypted_item(generation=2))
+    )
     rows = list_records(classroom.world.db, Mark.TYPE, 0, classroom.course, history=True)
     assert [row.conflicting for row in rows] == [False, True]
     classroom.world.accept(classroom.instructor, RecordDelete(classroom.course, (first,)))

@@ -1,5 +1,6 @@
 """Draft grades, release and corrections."""
 
+import pytest
 from msgspec.structs import replace
 
 from lms_desktop.school.courses.assignments import AssignmentArchive
@@ -208,3 +209,14 @@ def test_only_owner_can_mark_released_grade_seen(classroom: Classroom) -> None:
     assert world.reject(classroom.ann, GradeSeen(grade)) is Outcome.NOT_RELEASED
     assert world.reject(classroom.bo, GradeSeen(grade)) is Outcome.NOT_OWNER
     assert world.reject(classroom.ann, GradeSeen(5)) is Outcome.UNKNOWN_GRADE
+
+
+@pytest.mark.parametrize("order", [(1, 2, 3), (3, 2, 1), (2, 3, 1)])
+def test_authors_last_correction_wins_in_any_order(classroom: Classroom, order: tuple[int, ...]) -> None:
+    world, number = classroom.world, classroom.assignment
+    first = world.draft_grade(classroom.instructor, number, classroom.ann)
+    world.release_grades(classroom.instructor, number, first)
+    correct = GradeCorrect(number, classroom.ann, first, None, fake_encrypted_item(student=1))
+    sent = {time: world.accept(classroom.instructor, replace(correct, edited_at=time)) for time in order}
+    assert [row.grade for row in grades.list_student_grades(world.db, classroom.ann)] == [sent[3]]
+    assert grades.list_grade_conflicts(world.db, classroom.instructor) == []

@@ -10,10 +10,14 @@ from PySide6.QtTest import QTest
 
 from lms_desktop.cli import verify
 from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.gradebook.book import GradebookLine
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading.grades import load_grading_roster, save_grade_draft
+from lms_desktop.client.home.inbox import InboxKind, load_inbox
 from lms_desktop.demo.school import submit_file
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.inbox import route_for_item
 from tests.e2e.lab import sign_in
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
@@ -121,6 +125,27 @@ def test_deleting_and_overwriting_a_cell_can_be_undone(omar, title: str) -> None
     wait_for_points(300)
     omar.press_keys("Ctrl+Z")
     wait_for_points(original)
+
+
+def test_conflict_appears_before_release_and_the_inbox_leads_to_it(omar) -> None:
+    session, colleague = omar.window.session, omar.run(sign_in(omar.school, "ines"))
+    omar.run(
+        set_staff(
+            session, course=omar.page.course_id, people=[session.person.number, colleague.person.number]
+        )
+    )
+    assignment = omar.page.table.rows.book.columns[select(omar, "Sorting by Hand")].id
+    (row,) = omar.run(load_grading_roster(session, assignment=assignment, students=[mia(omar).student])).rows
+    for grader, points in ((colleague, 300), (session, 900)):
+        omar.run(save_grade_draft(grader, assignment=assignment, row=row, points=points, feedback=""))
+    omar.settle()
+    omar.press("gradebook.release")
+    omar.wait_for_text("Mia Larsen (conflict: Omar Haddad entered 9)")
+    omar.settle()
+    omar.press("release.cancel")
+    (notice,) = (item for item in omar.run(load_inbox(session)) if item.kind is InboxKind.GRADE_CONFLICT)
+    omar.window.shell.navigate(route_for_item(notice, session.person.role))
+    omar.wait_for_text("Ines Dahl graded this at the same time")
 
 
 def test_release_includes_the_cell_being_typed(omar) -> None:
