@@ -38,7 +38,7 @@ class TextAutosave(QObject):
         self._is_restoring = False
         self._is_loaded = False  # A draft that has not been read is never overwritten.
         self._typed: dict[str, str] = {}  # input that arrived while its draft was loading
-        self.notice = _local_notice()
+        self.notice = local_draft_notice()
         """Says, while there is a draft, that it stays on this computer. Put it below the field."""
         field.textChanged.connect(self._on_change)
 
@@ -173,13 +173,14 @@ class FormAutosave(QObject):
         self._loaded = self._is_unreadable = False
         self._stopped = False
         self._announced = False
+        self._undo_banner: Banner | None = None
         self._cancel = (
             form.cancel_button
             if isinstance(form, Dialog) and form.cancel_button.text() == _("Cancel")
             else None
         )
         self._typed: dict[str, str] = {}  # input that arrived while the draft was loading
-        self.notice = _local_notice()
+        self.notice = local_draft_notice()
         for field, accessor in self._fields.values():
             getattr(field, accessor.signal_name).connect(self._on_change)
         if isinstance(form, Dialog):
@@ -279,12 +280,14 @@ class FormAutosave(QObject):
 
         def undo() -> None:
             banner.hide()
+            self._undo_banner = None
             self._context.session.drafts.undo_discard(self._name)
             self._context.run_in_background(self._load((), {}))
 
         can_undo = self._context.session.drafts.can_undo_discard(self._name)
         if can_undo and self._active and isinstance(self._form, Dialog):
             banner = Banner(_("Draft discarded"), "accent", button(_("Undo"), "draft.undo", on_click=undo))
+            self._undo_banner = banner
             self._form.body.insertWidget(0, banner)
             self._form.fit_to_content()
 
@@ -297,6 +300,8 @@ class FormAutosave(QObject):
         else:  # A draft that has not been read is never overwritten.
             self._typed = changes
         _show_notice(self.notice, self._loaded and bool(changes))
+        if self._undo_banner is not None:  # Undoing would have to overwrite the new input.
+            self._undo_banner.setVisible(not changes)
         if self._cancel is not None:
             relabel(self._cancel, _("Discard") if changes else _("Cancel"))
 
@@ -340,9 +345,11 @@ def _announce_saved(context: PageContext) -> None:
     context.messages.info(_("Draft saved on this computer only. Reopen the form here to continue."))
 
 
-def _local_notice() -> QWidget:
+def local_draft_notice(*, is_hidden: bool = True) -> QWidget:
+    """Return the label that says that a draft does not follow the user to another computer."""
     notice = label(_("Draft saved on this computer only"), "small")
-    notice.hide()
+    if is_hidden:
+        notice.hide()
     return notice
 
 

@@ -34,7 +34,7 @@ from lms_desktop.i18n import N_, _, format_integer, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.system import filesystem
-from lms_desktop.views.screen.autosave import TextAutosave
+from lms_desktop.views.screen.autosave import TextAutosave, local_draft_notice
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.submissions.answer_editor import TypedAnswerEditor
 from lms_desktop.views.submissions.pdf_dialogs import CombineFilesDialog, TextEntryDialog
@@ -152,7 +152,7 @@ class SubmitPanel(Card):
                 self._files,
                 self._resubmit_label,
                 self.note,
-                self._note_autosave.notice,
+                local_draft_notice(is_hidden=False),
                 hbox(self._start_over_button, self._preview_button, None),
                 gap=10,
             )
@@ -423,8 +423,10 @@ class SubmitPanel(Card):
         edited = await asyncio.to_thread(working_copies.list_edited_files, self.session)
         self._edited_menu.clear()
         for file in edited[:MAX_EDITED_SHOWN]:
+            late = [_("saved after you signed out")] if file.saved_into else []
             self._edited_menu.addAction(
-                escape_mnemonics(file.name), lambda path=file.path: self.add_files((path,))
+                escape_mnemonics("  ·  ".join((file.name, *late))),
+                lambda path=file.path: self.add_files((path,)),
             )
         self._show_edited()
 
