@@ -273,7 +273,9 @@ def modification_times(session: Session) -> dict[Path, float]:
     return times
 
 
-def sweep(user_data: Path, signed_in: Callable[[], Session | None], *, settle_s: float = 0.0) -> LateSaves:
+def sweep(
+    user_data: Path, signed_in: Callable[[], Session | None], *, settle_s: float = 0.0, since: float = 0.0
+) -> LateSaves:
     """Encrypt the edits of all signed-out users and remove their plaintext.
 
     A file that cannot be encrypted, or that a program is editing, stays until a later sweep.
@@ -282,6 +284,7 @@ def sweep(user_data: Path, signed_in: Callable[[], Session | None], *, settle_s:
         user_data: The app's data folder for this OS account.
         signed_in: Returns the current session, whose files are skipped. It may change during the sweep.
         settle_s: Edits more recent than this are encrypted, but their plaintext stays.
+        since: When the current session began, in seconds since the epoch.
     """
     late = LateSaves()
     for vault in list(user_data.glob("vault/*/*/owner")):
@@ -291,7 +294,9 @@ def sweep(user_data: Path, signed_in: Callable[[], Session | None], *, settle_s:
             if (session is not None and session.private_dir == folder.parent) or _claimed_elsewhere(folder):
                 continue
             try:
-                _sweep_folder(folder, session, settle_s if folder.name.startswith(PREFIX) else 0.0, late)
+                _sweep_folder(
+                    folder, session, since, settle_s if folder.name.startswith(PREFIX) else 0.0, late
+                )
             except (OSError, InvalidDataError, FileWriteError) as error:
                 log.warning("cannot encrypt %s yet: %s", folder.name, type(error).__name__)
     return late
@@ -364,12 +369,14 @@ def _late_folder(folder: Path) -> Path:
     return late
 
 
-def _sweep_folder(folder: Path, session: Session | None, settle_s: float, late: LateSaves) -> None:
+def _sweep_folder(
+    folder: Path, session: Session | None, since: float, settle_s: float, late: LateSaves
+) -> None:
     vault = _vault(folder)
     for leftover in (vault.parent / "process", vault / "partial"):
         filesystem.remove(leftover, missing_ok=True)
     if documents := dict(_documents(folder)):
-        _FolderSweep(folder, documents, session, late).run(settle_s)
+        _FolderSweep(folder, documents, session, since, late).run(settle_s)
     if folder.exists() and not any(_documents(folder)):
         for lock_file in filter(open_files.is_lock_file, list(folder.rglob("*~*"))):
             with contextlib.suppress(OSError):
@@ -391,9 +398,15 @@ class _FolderSweep:
     """One pass over the files of a signed-out user's working copy. `session` is someone else's."""
 
     def __init__(
-        self, folder: Path, documents: Mapping[str, Path], session: Session | None, late: LateSaves
+        self,
+        folder: Path,
+        documents: Mapping[str, Path],
+        session: Session | None,
+        since: float,
+        late: LateSaves,
     ) -> None:
         self._folder, self._documents, self._session, self._late = folder, documents, session, late
+        self._since = since
         self._vault, self._own = _vault(folder), _own_work(documents)
         self._in_use = open_files.being_edited(documents.values())
         self._original, self._at_sign_out = _recorded(folder, "original"), _recorded(folder, "signed-out")
@@ -446,6 +459,8 @@ class _FolderSweep:
 
     def _keep_late_save(self, name: str, status: os.stat_result, version: str) -> None:
         late, session, path = _late_folder(self._folder), self._session, self._folder / name
+        if max(status.st_mtime, status.st_ctime) < self._since and not self._may_be_a_strangers(name):
+            session = None  # It was saved just before they signed in.
         vault, user = _vault(late), session.private_dir.name if session else "0"
         if any(vault.glob(f"{version}-*.enc")):  # An earlier sweep saw it, so it is not this user's.
             return

@@ -326,7 +326,7 @@ class AppWindow(QWidget):
         self.session, self.shell, self._prepared_shell = session, self._prepared_shell, None
         self.sign_in_view.reset()
         self.sign_in_view.set_locked_user(None)
-        self.copy_watcher.session = session
+        self.copy_watcher.set_session(session)
         self.copy_watcher.saved.connect(self.shell.refresh_edited_files)
         self.copy_watcher.poll()
         self.shell.leave_requested.connect(self.leave)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -30,6 +31,7 @@ class WorkingCopyWatcher(QObject):
     def __init__(self, parent: QObject, user_data: Path, messages: Notifier) -> None:
         super().__init__(parent)
         self.session: Session | None = None
+        self._signed_in_at = 0.0
         self._user_data = user_data
         self._mtimes: dict[Path, float] = {}
         self._messages = messages
@@ -48,6 +50,10 @@ class WorkingCopyWatcher(QObject):
         """Encrypt what was saved while the app was not running, and keep watching."""
         self._timer.start()
         self.poll()
+
+    def set_session(self, session: Session) -> None:
+        """Watch the files of a user who has just signed in."""
+        self.session, self._signed_in_at = session, time.time()
 
     def stop(self) -> None:
         self._timer.stop()
@@ -69,7 +75,11 @@ class WorkingCopyWatcher(QObject):
         from lms_desktop.client.submissions import working_copies
 
         late = await asyncio.to_thread(
-            working_copies.sweep, self._user_data, lambda: self.session, settle_s=settle_s
+            working_copies.sweep,
+            self._user_data,
+            lambda: self.session,
+            settle_s=settle_s,
+            since=self._signed_in_at,
         )
         text = _("A file was saved in the folder of someone who has signed out.")
         if late.waiting != self._waiting:

@@ -293,7 +293,9 @@ def test_owners_late_save_is_not_given_to_the_next_user(tmp_path: Path, mia: Any
     sheet.write_bytes(b"Mars")
     assert working_copies.sweep(tmp_path, lambda: None).encrypted == [sheet]
     working_copies.sweep(tmp_path, lambda: yusuf)
-    assert (restored(yusuf), restored(mia)) == ({}, {"week/planets.txt": b"Mars"})
+    sheet.write_bytes(b"Mars, Venus")
+    working_copies.sweep(tmp_path, lambda: yusuf, since=sheet.stat().st_mtime + 1)
+    assert (restored(yusuf), sorted(restored(mia).values())) == ({}, [b"Mars", b"Mars, Venus"])
 
 
 def test_lock_file_holds_back_only_its_document(tmp_path: Path, sheet: Path) -> None:
