@@ -50,6 +50,12 @@ def remove_folder(path: Path, *, ignore_errors: bool = False) -> None:
         shutil.rmtree(path, ignore_errors=True)
 
 
+def remove_empty_folder(path: Path) -> None:
+    """Delete a folder if it is empty and not in use. Never retries or raises, since neither is an error."""
+    with suppress(OSError):
+        path.rmdir()
+
+
 def read(path: Path) -> bytes:
     """Read a whole file, retrying while it is locked."""
     return retry_if_locked(path.read_bytes)

@@ -382,8 +382,7 @@ def _sweep_folder(
             with contextlib.suppress(OSError):
                 filesystem.remove(lock_file)
         _move_skeleton(folder, vault / "skeleton")
-        with contextlib.suppress(OSError):
-            folder.parent.rmdir()
+        filesystem.remove_empty_folder(folder.parent)
         if not any(vault.glob("*.enc")):
             filesystem.remove(vault / "original", missing_ok=True)
     marker = vault / "signed-out"
@@ -504,7 +503,7 @@ def _move_skeleton(source: Path, target: Path) -> None:
             target.mkdir(mode=0o700, exist_ok=True)
             for child in list(source.iterdir()):
                 _move_skeleton(child, target / child.name)
-            source.rmdir()
+            filesystem.remove_empty_folder(source)
 
 
 def _own_work(documents: Mapping[str, Path]) -> set[str]:

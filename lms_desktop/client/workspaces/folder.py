@@ -171,8 +171,7 @@ class WorkspaceFolder:
     def remove_empty_folders(self, names: Collection[str]) -> None:
         """Delete those of these folders that are empty, innermost first."""
         for name in sorted(names, reverse=True):
-            with contextlib.suppress(OSError):
-                (self.path / portable_paths([name])[0]).rmdir()
+            filesystem.remove_empty_folder(self.path / portable_paths([name])[0])
 
     def existing_folders(self, names: Collection[str]) -> set[str]:
         """Return those of these folders that exist."""

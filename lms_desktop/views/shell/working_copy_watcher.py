@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from lms_desktop.client.session import Session
 
 POLL_INTERVAL_MS = 5_000
-LATE_SAVE_SOURCE = "late save"
+LATE_SAVE_SOURCE = "late_save"
 SETTLE_S = 2.0
 """A program may take several steps to save; its files are not removed in between."""
 
@@ -66,18 +66,18 @@ class WorkingCopyWatcher(QObject):
 
     async def release(self, settle_s: float = 0.0) -> None:
         """Encrypt the files of the user who is signing out; see `working_copies.sweep`."""
-        await self._sweep(settle_s)  # They may have just saved into someone else's folder.
-        self.session, self._mtimes = None, {}
+        leaving, self.session, self._mtimes = self.session, None, {}
+        await self._sweep(settle_s, leaving)  # They may have just saved into someone else's folder.
         await self._sweep(settle_s)
 
-    async def _sweep(self, settle_s: float) -> None:
+    async def _sweep(self, settle_s: float, leaving: Session | None = None) -> None:
         from lms_desktop.client.files.file_names import summarize_names
         from lms_desktop.client.submissions import working_copies
 
         late = await asyncio.to_thread(
             working_copies.sweep,
             self._user_data,
-            lambda: self.session,
+            lambda: self.session or leaving,
             settle_s=settle_s,
             since=self._signed_in_at,
         )

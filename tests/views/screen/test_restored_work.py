@@ -131,7 +131,9 @@ def test_account_is_hidden_while_sign_out_encrypts_files(
 ) -> None:
     zofia = open_app("A").sign_in("zofia")
     encrypted = threading.Event()
-    monkeypatch.setattr(working_copies, "sweep", lambda *_args, **_kwargs: encrypted.wait())
+    monkeypatch.setattr(
+        working_copies, "sweep", lambda *_args, **_kwargs: encrypted.wait() and working_copies.LateSaves()
+    )
     try:
         zofia.window.sign_out()
         zofia.wait_until(lambda: zofia.window.copy_watcher.session is None)

@@ -270,6 +270,8 @@ def test_edits_are_encrypted_offered_and_submitted(
     zofia.press("edited.open")
     zofia.wait_until(lambda: len(opened) == 2)
     assert opened[1].read_text() == "Mars"
+    zofia.press("edited.accept")
+    zofia.wait_for_text("Added to your work")
     zofia.press("edited.ok")
     navigate(zofia, "assignment", assignment)
     zofia.find("submission.edited").menu().actions()[0].trigger()

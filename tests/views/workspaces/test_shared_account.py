@@ -8,6 +8,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import psutil
 import pytest
 
 from lms_desktop.client.submissions import working_copies
@@ -38,6 +39,7 @@ class Desktop:
     def __init__(self, app: Actor, home: Path, display: str) -> None:
         self.app, self.home = app, home
         self._environment = {"HOME": str(home), "DISPLAY": display, "PATH": os.defpath, "LC_ALL": "C.UTF-8"}
+        self._program: psutil.Process
         for name, text in {
             "Thonny/configuration.ini": "[general]\nsingle_instance = False\n[file]\navoid_zenity = True\n",
             "libreoffice/4/user/registrymodifications.xcu": NO_TIPS,
@@ -51,6 +53,7 @@ class Desktop:
         with subprocess.Popen(
             command, env=self._environment, cwd=self.home, start_new_session=True
         ) as process:
+            self._program = psutil.Process(process.pid)
             try:
                 yield process
             finally:
@@ -60,23 +63,28 @@ class Desktop:
     def type(self, title: str, text: str, key: str) -> None:
         """Wait for a window, then type a text and press a key in it."""
         find = "search", "--onlyvisible", "--name", title
-        focus = (
-            "windowraise",
-            "%1",
-            "mousemove",
-            "--window",
-            "%1",
-            "200",
-            "150",
-            "windowfocus",
-            "--sync",
-            "%1",
-        )
-        self.app.wait_until(lambda: self._xdotool(*find, *focus))
+        self.app.wait_until(lambda: self._is_idle() and self._xdotool(*find))
+        self._send(*find, "windowraise", "%1", "mousemove", "--window", "%1", "200", "150", "windowfocus")
         if title.startswith("^Thonny"):  # Put the cursor in its editor.
-            assert self._xdotool("click", "1")
-        assert self._xdotool("type", text)
-        assert self._xdotool("key", key)
+            self._send("click", "1")
+        self._send("type", text)
+        self._send("key", key)
+
+    def _send(self, *arguments: str) -> None:
+        """A window drops keys while it is being set up or is taking the focus, so wait for that."""
+        self.app.wait_until(self._is_idle)
+        assert self._xdotool(*arguments)
+
+    def _is_idle(self) -> bool:
+        """Whether the latest program stays asleep during several round trips to the X server."""
+        with contextlib.suppress(psutil.NoSuchProcess):
+            processes = [self._program, *self._program.children(recursive=True)]
+            asleep = psutil.STATUS_SLEEPING, psutil.STATUS_ZOMBIE
+            return all(
+                self._xdotool("getmouselocation") and all(process.status() in asleep for process in processes)
+                for _round_trip in range(5)
+            )
+        return False
 
     @contextlib.contextmanager
     def saving_new_program(self, text: str) -> Iterator[None]:
