@@ -222,6 +222,23 @@ def test_corrected_key_reaches_the_bank_unless_that_was_edited(omar: Actor, is_e
     assert bank.items[question].body.solution() == ("(x+1)(x+2)" if is_edited else "2(x+3)",)
 
 
+def test_returned_quiz_can_be_started_again(omar: Actor, mia: Session, open_app) -> None:
+    quiz = publish(omar, "short_answer")
+    omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "Porto").submit())
+    omar.wait_until(lambda: mias_row(omar).grading.saved_grade)
+    omar.press("monitor.grade")
+    omar.type("grading.feedback", "Try again")
+    omar.page.form.resubmit_button.click()
+    omar.wait_for_text("one more attempt")
+    confirm(omar, "resubmission")
+    assert not omar.run(load_own_review(mia, quiz)).responses[0].result.review.solution
+    student = open_app("B").sign_in("mia")
+    student.window.shell.navigate(Route("assignment", quiz.assignment))
+    student.wait_for_text("Attempts used: 1 of 2")
+    student.press("quiz.start")
+    assert student.find("item.0.answer").text() == ""
+
+
 def test_reopened_attempt_continues_with_its_answers(omar: Actor, mia: Session, open_app) -> None:
     quiz = publish(omar, "algebraic")
     omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "(x+1)").submit())
