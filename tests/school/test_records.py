@@ -8,6 +8,7 @@ from lms_desktop.school.courses.courses import CourseSetStaff, CourseUnenrol
 from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride, ManualGrade
+from lms_desktop.school.gradebook.transfers import GradeOffer
 from lms_desktop.school.grading import rewrap
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role
@@ -185,6 +186,23 @@ def test_keys_go_only_to_the_readers_in_the_policy(classroom: Classroom) -> None
         (RecordShare(course, (SharedKey(paper, classroom.ann, future),)), Outcome.WRONG_KEY),
     ):
         assert classroom.world.reject(classroom.instructor, command) is outcome
+
+
+def test_grades_are_transferred_only_to_another_course_of_the_student(classroom: Classroom) -> None:
+    def transfer(student: int, course: int, recipient: int, generation: int = 1) -> RecordSave:
+        key = GroupItemKey(recipient, WrappedKey(generation, b"key"))
+        return replace(record(classroom, GradeOffer, student), slot=course, groups=(key,))
+
+    world, ann, old = classroom.world, classroom.ann, classroom.course
+    new = world.add_course(classroom.other_instructor, ann)
+    for command, outcome in (
+        (transfer(classroom.bo, new, new), Outcome.NOT_A_STUDENT),
+        (transfer(ann, old, old), Outcome.INVALID),
+        (transfer(ann, new, old), Outcome.WRONG_KEY),
+        (transfer(ann, new, new, generation=2), Outcome.WRONG_GENERATION),
+    ):
+        assert world.reject(classroom.instructor, command) is outcome
+    world.accept(classroom.instructor, transfer(ann, new, new))
 
 
 def test_attached_blobs_may_fill_the_quota_exactly(classroom: Classroom) -> None:

@@ -102,6 +102,14 @@ def test_attempt_needs_a_visible_quiz_and_keys_for_student_and_staff(classroom: 
     assert world.reject(ann, start(exam)) is Outcome.ASSIGNMENT_ARCHIVED
 
 
+def test_attempts_are_only_for_quizzes_and_the_courses_students(classroom: Classroom, exam: int) -> None:
+    world = classroom.world
+    assert (
+        world.reject(classroom.instructor, AttemptGrant(exam, classroom.outsider, 1)) is Outcome.NOT_A_STUDENT
+    )
+    assert world.reject(classroom.ann, finish(classroom, classroom.assignment, 101)) is Outcome.NOT_A_QUIZ
+
+
 def test_student_who_has_left_cannot_submit_an_attempt(classroom: Classroom, exam: int) -> None:
     world, ann = classroom.world, classroom.ann
     attempt = world.accept(ann, start(exam))
