@@ -63,7 +63,8 @@ def test_submission_becomes_durable_with_a_valid_receipt(tmp_path: Path) -> None
             data = random.Random(3).randbytes(3_500_000)
             envelope, name = make_submission(nodes.school, node, nodes.school.alice, data)
             item = await node.work._dispatcher.submit(envelope.raw, name, "essay")
-            assert item.state is ItemState.SAVED
+            initial_state = item.state
+            assert initial_state is ItemState.SAVED
             await wait_for_outcome(nodes, envelope)
             await eventually(lambda: item.state is ItemState.DURABLE)
             assert node.states()[-2:] == ["accepted", "durable"]

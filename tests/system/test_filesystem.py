@@ -230,7 +230,9 @@ def test_a_file_is_replaced_with_its_mode_whatever_the_umask(tmp_path: Path) -> 
 
 
 @pytest.mark.skipif(os.name != "posix", reason="Windows cannot fsync a directory")
-def test_contents_are_fsynced_before_the_rename_and_the_directory_after(tmp_path: Path, monkeypatch) -> None:
+def test_contents_are_fsynced_before_the_rename_and_the_directory_after(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     path, synced = tmp_path / ("x" * 255), []
 
     def fsync(descriptor: int) -> None:
@@ -249,7 +251,7 @@ def fail_fsync(monkeypatch: pytest.MonkeyPatch, number: int) -> None:
     monkeypatch.setattr(os, "fsync", fsync)
 
 
-def test_failed_write_leaves_only_the_old_file(tmp_path: Path, monkeypatch) -> None:
+def test_failed_write_leaves_only_the_old_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     filesystem.write_atomically(tmp_path / "draft", b"old")
     fail_fsync(monkeypatch, errno.ENOSPC)
     with pytest.raises(OSError, match="ENOSPC"):
@@ -258,7 +260,9 @@ def test_failed_write_leaves_only_the_old_file(tmp_path: Path, monkeypatch) -> N
 
 
 @pytest.mark.skipif(os.name != "posix", reason="Windows cannot fsync a directory")
-def test_directory_fsync_ignores_lack_of_support_but_not_disk_errors(tmp_path: Path, monkeypatch) -> None:
+def test_directory_fsync_ignores_lack_of_support_but_not_disk_errors(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     fail_fsync(monkeypatch, errno.EINVAL)
     filesystem.fsync_directory(tmp_path)
     fail_fsync(monkeypatch, errno.EIO)

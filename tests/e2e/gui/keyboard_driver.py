@@ -145,7 +145,7 @@ class KeyboardDriver(GuiDriver):
         while _tabs(bar)[bar.currentIndex()] != tab:
             before = bar.currentIndex()
             await self.press(key)
-            await eventually(lambda before=before: bar.currentIndex() != before, "the next tab")
+            await eventually(lambda before=before: bar.currentIndex() != before, "the next tab")  # type: ignore[misc]
 
     async def select_row(self, table: str, text: str) -> None:
         """Focus a table and move down to the row that contains `text`."""
@@ -164,7 +164,7 @@ class KeyboardDriver(GuiDriver):
                 return
             before = view.currentIndex().row()
             await self.press("Down")
-            await eventually(lambda before=before: view.currentIndex().row() != before, "the next row")
+            await eventually(lambda before=before: view.currentIndex().row() != before, "the next row")  # type: ignore[misc]
         assert row_matches(), f"{table} has no row with {text}"
 
     async def enter_file_path(self, path: Path) -> None:

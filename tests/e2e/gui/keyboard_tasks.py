@@ -185,7 +185,8 @@ class KeyboardScenario:
                 student = omar.page._row.student
                 await omar.press("z")
                 await eventually(
-                    lambda student=student: omar.page._row.student != student, "the next ungraded"
+                    lambda student=student: omar.page._row.student != student,
+                    "the next ungraded",  # type: ignore[misc]
                 )
                 await omar.settle()
         await omar.press_button("grading.release")
@@ -220,7 +221,7 @@ class KeyboardScenario:
             await yusuf.set_text("ask.question", text)
             await yusuf.press("Return")
             await eventually(
-                lambda number=number: (
+                lambda number=number: (  # type: ignore[misc, arg-type]
                     len(yusuf.page._chat.states) == number and not yusuf.page._chat.is_running
                 ),
                 "an answer",

@@ -84,7 +84,8 @@ class Network:
         world = self.room.world
         value = replace(LatestValue("test", 1, self.room.ann, b"", 1, 1, world.now, 60, b"work"), **fields)
         signed = value.sign(world.genesis.cluster_id, signing_key_for(signer))
-        return self.run(self.handlers[machine][PutValue](PutValue(signed.raw, wait_ms)))
+        ack: ValueAck = self.run(self.handlers[machine][PutValue](PutValue(signed.raw, wait_ms)))
+        return ack
 
     def wait_for_counters(self, machine: int, *counters: int) -> None:
         async def has_exactly_these() -> bool:
