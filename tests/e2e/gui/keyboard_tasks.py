@@ -185,8 +185,8 @@ class KeyboardScenario:
                 student = omar.page._row.student
                 await omar.press("z")
                 await eventually(
-                    lambda student=student: omar.page._row.student != student,
-                    "the next ungraded",  # type: ignore[misc]
+                    lambda student=student: omar.page._row.student != student,  # type: ignore[misc]
+                    "the next ungraded",
                 )
                 await omar.settle()
         await omar.press_button("grading.release")

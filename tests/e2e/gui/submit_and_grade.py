@@ -225,8 +225,8 @@ class SubmitAndGradeScenario:
             await omar.type(feedback)
             form = omar.page.form
             await eventually(
-                lambda form=form, text=feedback: form.feedback.toPlainText() == text,
-                "the feedback",  # type: ignore[misc]
+                lambda form=form, text=feedback: form.feedback.toPlainText() == text,  # type: ignore[misc]
+                "the feedback",
             )
             await omar.press_keys("Escape")
         await omar.settle()

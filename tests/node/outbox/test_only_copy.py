@@ -51,8 +51,8 @@ def test_garbage_collection_spares_a_material_that_waits_for_a_quorum(tmp_path: 
             await eventually(lambda: node.ledger.applied == len(nodes.school.entries))
             envelope, name = material(node)
             await node.work._dispatcher.submit(envelope.raw, None, "Slides")
-            await eventually(lambda: node.work.policy.referenced() is not None)  # Autosaves load in a thread.
-            assert node.work.policy.referenced() == {name}
+            await eventually(lambda: node.work._policy.referenced() is not None)  # loaded in a thread
+            assert node.work._policy.referenced() == {name}
 
     run(scenario())
 
