@@ -462,6 +462,17 @@ def _require_course(db: Database, course: int) -> int:
 def _apply_course_archive(db: Database, command: CourseArchive, ctx: CommandContext) -> RuleResult:
     _require_course(db, command.course)
     require_staff_or_administrator(db, command.course, ctx)
+    (since,) = db.execute(
+        "SELECT archived_at FROM school_courses WHERE course = ?", (command.course,)
+    ).fetchone()
+    if since is not None and not command.archived:
+        # Everyone rejoins, so that work which fell due meanwhile does not lower their totals.
+        enrolled = "WHERE course = ? AND active"
+        db.execute(
+            f"INSERT INTO school_absences SELECT course, student, ?, ? FROM school_enrolments {enrolled}",
+            (since, ctx.timestamp, command.course),
+        )
+        db.execute(f"UPDATE school_enrolments SET timestamp = ? {enrolled}", (ctx.timestamp, command.course))
     db.execute(
         "UPDATE school_courses SET archived = :archived, archived_at = iif(:archived, :now, NULL), "
         "invites_copy = 0 WHERE course = :course AND archived <> :archived",

@@ -20,11 +20,14 @@ from lms_desktop.school.courses.materials import (
     MaterialPublish,
     MaterialRead,
 )
+from lms_desktop.school.courses.year_end import YearEnd
+from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, enforced_due
 from lms_desktop.school.grading.grades import GradeDraft
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonInvite, PersonSetActive
 from lms_desktop.school.revisions import list_revisions
 from lms_desktop.school.schema import Command
+from lms_desktop.school.submissions.submission_status import list_student_statuses
 from tests.school.world import (
     ADMIN,
     MACHINE_A,
@@ -298,3 +301,13 @@ def test_unknown_course_or_material_is_rejected(classroom: Classroom) -> None:
         MaterialArchive(5, True): Outcome.UNKNOWN_MATERIAL,
     }
     assert {command: world.reject(instructor, command) for command in commands} == commands
+
+
+def test_work_due_while_a_course_was_archived_does_not_become_missing(classroom: Classroom) -> None:
+    world = classroom.world
+    world.accept(ADMIN, YearEnd((classroom.course,), True))
+    world.now += 30 * DAY
+    world.accept(classroom.instructor, CourseArchive(classroom.course, False))
+    (status,) = list_student_statuses(world.db, classroom.ann)
+    assert enforced_due(status.due, status.absences) == NO_DUE_DATE
+    assert enforced_due(world.now + DAY, status.absences) == world.now + DAY
