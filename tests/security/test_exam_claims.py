@@ -194,7 +194,7 @@ def test_a_checkpoint_cannot_backdate_answers(room: Classroom) -> None:
 @pytest.mark.parametrize(
     ("trick", "expected"),
     [
-        ("none", [("last", False)]),
+        ("none", [("last", False), ("first", True)]),
         ("choose", [("first", True), ("last", False)]),
         ("overwrite", [("first", True)]),
         ("collect", [("first", True)]),
@@ -211,7 +211,7 @@ def test_only_the_last_save_received_in_time_is_on_time(
         key = (await load_taught_attempts(staff, quiz)).access[row.attempt].key
 
         async def save(slot: bytes, text: str, counter: int = 0, attempt: int = row.attempt) -> SignedAnswers:
-            everything = ((b"1", 9, 9), (b"2", 9, 9))  # Each claims to continue the other, so no fork shows.
+            everything = ((b"1", 9, 9), (b"2", 9, 9))  # Each claims to continue the other.
             answers = AttemptAnswers(1, row.started, 0, 1, (Response(0, (text,)),), ancestors=everything)
             writer = ValueWriter(session=student, topic=answers.TOPIC, subject=quiz.assignment, ttl_s=600)
             value = await dataclasses.replace(writer, slot=slot, counter=counter, attempt=attempt).sign(

@@ -122,7 +122,9 @@ class SignedAnswers:
 
     def covers(self, other: "SignedAnswers") -> bool:
         """Return whether `other` adds nothing: this continues it, or has every one of its answers."""
-        vector = [*self.answers.ancestors, (self.value.slot, *self.value.version)]
+        # A real continuation has a higher version, so saves cannot hide by naming each other as ancestors.
+        ancestors = self.answers.ancestors if self.value.version > other.value.version else ()
+        vector = [*ancestors, (self.value.slot, *self.value.version)]
         return set(other.answers.responses) <= set(self.answers.responses) or any(
             slot == other.value.slot and (takeover, counter) >= other.value.version
             for slot, takeover, counter in vector
