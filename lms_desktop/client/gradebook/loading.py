@@ -236,6 +236,8 @@ class GradebookLoader:
         def is_draft(status: SubmissionStatusRow) -> bool:
             if status.grade is None or status.released is None:
                 return status.has_draft_grade
+            if grades[status.grade].submission != grades[status.released].submission:
+                return True
             latest, released = marks[status.grade], marks[status.released]
             return latest.rescored != latest.stored.score or latest.content_hash != released.content_hash
 

@@ -146,6 +146,13 @@ def plan_transfer(transfer: GradeTransfer, mapping: ItemMapping) -> dict[Offered
             raise InvalidInputError(_("Choose a different column for each grade."), location=grade.title)
         item, cell = unused.pop(mapping[grade.item])
         mark = _convert(grade, item)
+        if item.assignment and item.assignment.quiz and cell.submitted and not mark.exempt:
+            raise InvalidInputError(
+                _("The student has taken “{title}”, so their attempts decide its grade.").format(
+                    title=item.title
+                ),
+                hint=_("Choose another column, or leave it out and enter it by hand."),
+            )
         edits[grade] = CellEdit(line.student, line.name, item, mark_text(mark), cell, mark)
     return edits
 

@@ -97,6 +97,7 @@ class GradingRow(SubmissionStatusRow):
         has_signed_in: Until then the student has no key, so no grade can be released.
         missing_files: Required files that the submission lacks.
         is_rescored: `saved_grade` differs from the stored grade until `save_rescored_drafts` has run.
+        released_submission: The version that `released_grade` is for.
     """
 
     versions: tuple[SubmissionRow, ...]
@@ -110,6 +111,7 @@ class GradingRow(SubmissionStatusRow):
     is_rescored: bool = False
     has_regrade_request: bool = False
     has_rubric: bool = False
+    released_submission: int | None = None
 
     @property
     def current_version(self) -> SubmissionRow | None:
@@ -128,8 +130,9 @@ class GradingRow(SubmissionStatusRow):
 
     @property
     def has_unreleased_changes(self) -> bool:
-        """Whether the saved grade differs from what the student sees."""
-        return self.saved_grade is not None and self.saved_grade != self.released_grade
+        """Whether the saved grade differs from what the student sees, or is for another version."""
+        saved = self.saved_grade, self.graded_submission
+        return self.saved_grade is not None and saved != (self.released_grade, self.released_submission)
 
     @property
     def is_partly_graded(self) -> bool:
@@ -324,6 +327,7 @@ async def load_grading_roster(
             missing_files=missing_files.get(status.submission or 0, ()),
             is_rescored=saved != stored and status.grade not in errors,
             has_rubric=rubric is not None,
+            released_submission=grades[status.released].submission if status.released else None,
             has_regrade_request=bool(regrades.open_threads(status.student)),
         )
         rows.append(student)
@@ -419,7 +423,8 @@ async def save_grade_content(
         is_same = (row.saved_grade or GradeContent()) == content and replaces == row.grade
         if is_same and (last_sent := session.last_writes.get((GRADE, assignment, row.student))):
             is_same = last_sent not in await session.uncommitted_ids()
-        if not is_same or row.is_outdated or row.decryption_error:
+        is_other_version = row.grade is not None and row.submission != row.graded_submission
+        if not is_same or is_other_version or row.decryption_error:
             return await _send_draft(session, row, content, replaces, local_draft)
         local_draft = await load_local_draft(session, assignment=assignment, student=row.student)
         if local_draft is not None and local_draft.content.at_scale(row.scale) == content:
