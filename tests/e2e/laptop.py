@@ -66,7 +66,9 @@ def add_laptop(classroom: Classroom) -> Iterator[Laptop]:
         await node.restart()
         file = await machines.create_provisioning_file(admin, destination=school.folder / "join.json")
         await setup.join_school(node.link, provisioning=file, timeout_s=WAIT_S)
-        await machines.set_storage_node(admin, machine=(await node.link.hello()).machine, storage_node=False)
+        machine = (await node.link.hello()).machine
+        assert machine is not None
+        await machines.set_storage_node(admin, machine=machine, storage_node=False)
 
     with closing(node):
         asyncio.run(join())

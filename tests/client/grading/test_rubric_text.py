@@ -13,6 +13,7 @@ from lms_desktop.assessment.rubrics import (
     RubricAssessment,
     RubricItem,
     RubricSelection,
+    Scores,
     rescore,
     set_score,
 )
@@ -63,7 +64,8 @@ def test_criterion_out_of_zero_applies_to_the_total(
 ) -> None:
     path = tmp_path / "rubric.csv"
     path.write_text(f"criterion,type,maximum,item,points\nWork,levels,,Good,15\nOther,{kind},0,Item,{item}\n")
-    rubric, scores = import_rubric(path), ()
+    rubric = import_rubric(path)
+    scores: Scores = ()
     for criterion in rubric.criteria:
         scores = set_score(scores, criterion.id, 1, RubricSelection((criterion.items[0].id,)))
     assert rescore(RubricAssessment(rubric), None, rubric, scores, 2000)[1] == expected

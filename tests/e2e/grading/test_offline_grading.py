@@ -86,7 +86,7 @@ def test_last_edit_wins_and_conflicts_with_colleagues_are_reported(
             elif line.will_release:
                 await release(classroom, assignment)
             grade = (await load_assignment_details(mia, assignment=assignment)).grade
-            outcomes.append("conflict" if conflict else grade.content.points)
+            outcomes.append("conflict" if conflict else grade and grade.content.points)
         assert outcomes == [expected for _steps, expected in WEEKENDS]
         assert not any(preview.release_count for preview in outdated)
         for grader in (instructor, classroom.admin):

@@ -1,0 +1,115 @@
+"""Compares everything that shows a grade or total with the oracle."""
+
+import csv
+import io
+import re
+from collections.abc import Mapping, Sequence
+from decimal import Decimal
+from pathlib import Path
+
+from pypdf import PdfReader
+
+from lms_desktop.client.gradebook.book import Gradebook, GradebookLine
+from lms_desktop.client.gradebook.changes import GradeChange
+from lms_desktop.client.gradebook.explanation import explain_items
+from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
+from lms_desktop.client.gradebook.history import load_change_history
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.reports import create_report
+from lms_desktop.client.grading.own_grades import load_own_grades
+from lms_desktop.client.session import Session
+from lms_desktop.trust.grade_reports import GradeReport
+from tests.e2e.gradebook.model.oracle import Course, View
+
+
+def _number(text: str) -> int | None:
+    """Read the number at the start of a text as hundredths."""
+    match = re.match(r"[\d.]+", text)
+    return int(Decimal(match[0]) * 100) if match else None
+
+
+def _ratio(text: str) -> tuple[int, int] | None:
+    points, maximum = map(_number, text.partition(" / ")[::2])
+    return None if points is None or maximum is None else (points, maximum)
+
+
+def _view(book: Gradebook, line: GradebookLine) -> View:
+    return View({row.item.title: _ratio(row.score) for row in explain_items(book, line)}, line.percent)
+
+
+def _expect(what: str, actual: object, predicted: object) -> None:
+    assert actual == predicted, f"{what}:\n  actual    {actual}\n  predicted {predicted}"
+
+
+async def check_gradebook(staff: Session, course: int, model: Course) -> Gradebook:
+    """Check the gradebook with and without drafts, and return the latter."""
+    for drafts, students in ((True, model.students), (False, model.students | model.former)):
+        book = await load_gradebook(staff, course=course, include_drafts=drafts, former=not drafts)
+        _expect("students", {line.username for line in book.lines}, students)
+        for line in book.lines:
+            predicted = model.view(line.username, drafts=drafts)
+            _expect(f"gradebook of {line.username}, {drafts=}", _view(book, line), predicted)
+    return book
+
+
+async def check_student(student: Session, course: int, predicted: View) -> None:
+    book = await load_gradebook(student, course=course)
+    _expect("student's view", _view(book, book.lines[0]), predicted)
+
+
+async def check_own_records(student: Session, book: Gradebook, line: GradebookLine, predicted: View) -> None:
+    """Check the student's list of grades against the checked gradebook, and their history of changes."""
+    own = {entry.assignment: entry.content.points for entry in await load_own_grades(student)}
+    for item, cell in zip(book.items, line.cells, strict=False):
+        if item.assignment:
+            _expect(f"own {item.title}", own.get(item.assignment.assignment), cell.released.points)
+    if not line.former:
+        total = predicted.total
+        for past in await load_change_history(student, course=book.course.course, student=line.student):
+            _expect(f"history at {past}", _number(past.change.total_after), total)
+            if past.change.total_after != past.change.total_before:
+                return
+        _expect("total without a history", None, total)
+
+
+async def check_documents(
+    staff: Session, book: Gradebook, line: GradebookLine, predicted: View, folder: Path
+) -> None:
+    """Check the exports and the signed report."""
+
+    async def export(layout: GradebookFormat, key: str) -> dict[str, str]:
+        text = (await export_gradebook(book, folder / "export.csv", layout)).read_text("utf-8-sig")
+        return next(row for row in csv.DictReader(io.StringIO(text)) if row[key] == line.username)
+
+    own, moodle = (
+        await export(GradebookFormat.CSV, "username"),
+        await export(GradebookFormat.MOODLE, "Username"),
+    )
+    _expect("exported total", _number(own["percent"]), predicted.total)
+    for title, grade in predicted.grades.items():
+        _expect(f"exported {title}", _number(moodle[title]), grade and grade[0])
+    pdf = await create_report(staff, book, line)
+    report, page = GradeReport.extract(pdf), PdfReader(io.BytesIO(pdf)).pages[0].extract_text()
+    assert report.covers(pdf)
+    printed = {
+        title: _ratio(score)
+        for title, score in re.findall(r"(\w+)\s+(\S+ / \S+)", page)
+        if title in predicted.grades
+    }
+    _expect("signed report", View(printed, _number(dict(report.summary)["Total"])), predicted)
+
+
+def check_preview(
+    preview: Sequence[GradeChange], before: Course, after: Course, students: Mapping[str, int]
+) -> None:
+    """Applying a preview to what each of `students` saw must give what they see afterwards."""
+    for name, number in students.items():
+        old = before.view(name)
+        grades, total = dict(old.grades), old.total
+        for change in (change for change in preview if change.student == number):
+            _expect(f"total before {change}", _number(change.total_before), old.total)
+            total = _number(change.total_after)
+            if change.title:
+                _expect(f"grade before {change}", _ratio(change.before), old.grades[change.title])
+                grades[change.title] = _ratio(change.after)
+        _expect(f"preview for {name}", View(grades, total), after.view(name))

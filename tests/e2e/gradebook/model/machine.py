@@ -1,0 +1,589 @@
+"""A school year as a Hypothesis state machine. Each rule acts through `client` and updates the oracle.
+
+A rule applies to the current course of its `student`. It does nothing if the screens would not offer it.
+"""
+
+import asyncio
+import functools
+import time
+from collections.abc import AsyncIterator, Callable, Coroutine
+from contextlib import ExitStack, asynccontextmanager
+from copy import deepcopy
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from hypothesis import strategies as st
+from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
+from msgspec.structs import replace
+
+from lms_desktop.assessment.grading_scheme import GradeCategory, GradeItemRule, GradingScheme, LatePolicy
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
+from lms_desktop.assessment.rubrics import (
+    Criterion,
+    CriterionKind,
+    Rubric,
+    RubricItem,
+    RubricSelection,
+    set_score,
+)
+from lms_desktop.assessment.types.short_answer import ShortAnswer
+from lms_desktop.client.cohorts import cohorts
+from lms_desktop.client.courses import copy, extensions
+from lms_desktop.client.courses import course as courses
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.gradebook import changes, editing, settings, transfers
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
+from lms_desktop.client.grading import grades, rubrics
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.resubmission import return_for_resubmission
+from lms_desktop.client.grading.rubric_scores import load_rubric, rescore_grade
+from lms_desktop.client.quizzes import proctoring, publishing
+from lms_desktop.client.quizzes.attempt import start_attempt
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
+from lms_desktop.client.records import load_records
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.gradebook.gradebook import ManualColumn
+from lms_desktop.school.machines.lifecycle import Void
+from lms_desktop.school.quizzes.bank import QuizDraft
+from tests.e2e.gradebook.model import checks, oracle
+from tests.e2e.lab import COURSE, ONE_NODE, copy_classroom, submit_file
+from tests.node.launcher import node_command, set_clock
+from tests.support import quiz_items
+from tests.support.templates import Templates
+
+MAX_COURSES = 3
+ITEMS = {
+    "quiz": oracle.Item(700, due=0, category=1, key="aa"),
+    "essay": oracle.Item(2000, due=0, category=0),
+    "report": oracle.Item(1000, due=2, category=0, levels=(1000, 600, 0)),
+    "oral": oracle.Item(1000, due=oracle.NEVER, category=1),
+}
+
+
+def titles(*allowed: str) -> st.SearchStrategy[str]:
+    """Favour one item per year, because faults need several actions on the same grade."""
+    favourite = st.shared(st.sampled_from(["quiz", "essay", "report"]), key="favourite")
+    return favourite.flatmap(lambda title: st.sampled_from([title] * 6 * (title in allowed) + [*allowed]))
+
+
+STUDENTS = st.sampled_from(["mia"] * 4 + ["yusuf"])
+TITLES = titles(*ITEMS)
+ASSIGNMENTS = titles("quiz", "essay", "report")
+ANSWERS = st.sampled_from(["aa", "ab", "ba", "  "])
+PERCENTS = st.sampled_from([90, 0, 33, 100])
+SCHEMES = st.builds(
+    oracle.Scheme,
+    weights=st.sampled_from([(30, 70), None, (100, 0)]),
+    drops=st.sampled_from([(0, 0), (1, 0), (1, 1)]),
+    late_per_day=st.sampled_from([25, 10, 0]),
+    late_limit=st.sampled_from([100, 30]),
+    missing_as_zero=st.booleans(),
+)
+
+
+def blocking(method: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None]:
+    """Run a method on the machine's event loop, because Hypothesis cannot await."""
+
+    @functools.wraps(method)
+    def run(self: "SchoolYear", *args: object, **kwargs: object) -> None:
+        self.run(method(self, *args, **kwargs))
+
+    return run
+
+
+@dataclass
+class Course:
+    """A course, the class that it enrols, its prediction and its items' IDs by title."""
+
+    id: int
+    cohort: int
+    model: oracle.Course
+    items: dict[str, int]
+
+
+class SchoolYear(RuleBasedStateMachine):
+    def __init__(self, templates: Templates, folder: Path) -> None:
+        super().__init__()
+        self.folder, self._cleanup = folder, ExitStack()
+        self.today, self._first_morning = 0, int(time.time() * 1000)
+        set_clock(folder / "clock", 0)
+        command = node_command(clock_file=str(folder / "clock"))
+        self.room = self._cleanup.enter_context(copy_classroom(templates, ONE_NODE, command=command))
+        self.run = self._cleanup.enter_context(asyncio.Runner()).run
+        self.staff = self.room.instructor
+        self.students = {session.person.username: session for session in self.room.students}
+        self.ids = {name: session.person.number for name, session in self.students.items()}
+        self.courses: list[Course] = []
+        self._touched: set[int] = set()
+        self._documented: dict[tuple[int, str], oracle.View] = {}
+
+    def teardown(self) -> None:
+        self._cleanup.close()
+
+    @initialize(scheme=SCHEMES, answers=st.none() | ANSWERS, percent=st.none() | PERCENTS)
+    def start(self, scheme: oracle.Scheme, answers: str | None = None, percent: int | None = None) -> None:
+        """Create a course. Mia may begin with released grades, so that short runs have something to break."""
+        self.run(self._create_course(scheme))
+        if answers is not None:
+            self.take_quiz("mia", answers, release=True)
+        if percent is not None:
+            self.grade("mia", "essay", percent, release=True)
+
+    @invariant()
+    @blocking
+    async def check(self, *, everything: bool = False) -> None:
+        """Compare with the oracle. Skip untouched courses and unchanged documents, unless `everything`."""
+        touched, self._touched = self._touched, set()
+        for course in (course for course in self.courses if everything or course.id in touched):
+            book = await checks.check_gradebook(self.staff, course.id, course.model)
+            for line in book.lines:
+                student, view = self.students[line.username], course.model.view(line.username)
+                if not line.former:
+                    await checks.check_student(student, course.id, view)
+                if everything or self._documented.get((course.id, line.username)) != view:
+                    await checks.check_documents(self.staff, book, line, view, self.folder)
+                    await checks.check_own_records(student, book, line, view)
+                    self._documented[course.id, line.username] = view
+
+    # Students
+
+    @rule(days=st.integers(1, 2))
+    @blocking
+    async def wait(self, days: int) -> None:
+        self.today += days
+        set_clock(self.folder / "clock", self.today * DAY)
+        await self.staff.send(Void(), label="")  # apps take the time from the log
+        for course in self.courses:
+            self._touched.add(course.id)
+            course.model.attendance += [set(course.model.students)] * days
+
+    @rule(student=STUDENTS, title=titles("essay", "report"))
+    @blocking
+    async def submit(self, student: str, title: str) -> None:
+        course, item = self._find(student, title)
+        (path := self.folder / "work.txt").write_text(f"Version {len(item.work[student].days)}")
+        await submit_file(self.students[student], course.items[title], path)
+        item.work[student].days.append(self.today)
+
+    @rule(student=STUDENTS, answers=ANSWERS, release=st.booleans())
+    @blocking
+    async def take_quiz(self, student: str, answers: str, release: bool = False) -> None:
+        course, item = self._find(student, "quiz")
+        work = item.work[student]
+        if len(work.answers) >= max(item.attempts, work.granted):
+            return
+        await self._answer(course, student, answers)
+        work.days.append(self.today)
+        work.answers.append(answers)
+        await self._score_quiz(course)
+        if release:
+            await self._release(course, "quiz")
+
+    @rule(student=STUDENTS, answers=ANSWERS)
+    @blocking
+    async def reopen_attempt(self, student: str, answers: str) -> None:
+        """The new answers replace those of the last attempt, which keeps its time."""
+        course, item = self._find(student, "quiz")
+        if item.work[student].answers:
+            quiz = await publishing.load_quiz(self.staff, course.items["quiz"])
+            await proctoring.reopen_attempts(self.staff, quiz, [self.ids[student]])
+            await self._answer(course, student, answers)
+            item.work[student].answers[-1] = answers
+            await self._score_quiz(course)
+
+    # Grading
+
+    @rule(
+        student=STUDENTS,
+        title=titles("essay", "oral", "report"),
+        percent=PERCENTS,
+        release=st.booleans(),
+    )
+    @blocking
+    async def grade(self, student: str, title: str, percent: int, release: bool = False) -> None:
+        course, item = self._find(student, title)
+        if item.work[student].exempt:
+            return
+        points = item.points * percent // 100
+        book = await load_gradebook(self.staff, course=course.id, student=self.ids[student])
+        column = [column.title for column in book.columns].index(title)
+        edit = editing.parse_edit(book, book.lines[0], column, format_points(points))
+        assert await editing.save_edits(self.staff, course=course.id, edits=[edit]) == []
+        item.enter(student, points, item.work[student].last_day)
+        if release:
+            await self._release(course, title)
+
+    @rule(student=STUDENTS, level=st.integers(0, 2), penalty=st.booleans(), release=st.booleans())
+    @blocking
+    async def grade_with_rubric(self, student: str, level: int, penalty: bool, release: bool = False) -> None:
+        course, item = self._find(student, "report")
+        row, work = await self._row(course, "report", student), item.work[student]
+        rubric = await load_rubric(self.staff, course=course.id, assignment=row.assignment)
+        grade, grader = row.latest_grade or GradeContent(), self.staff.person.number
+        scores = set_score(grade.scores, 1, grader, RubricSelection((level + 1,)))
+        scores = set_score(scores, 2, grader, RubricSelection((1,) if penalty else ()))
+        grade = rescore_grade(grade, row.points, rubric, scores)
+        await grades.save_grade_content(self.staff, assignment=row.assignment, row=row, content=grade)
+        work.selection, work.draft = (level, penalty), (oracle.Score(0, work.last_day),)
+        item.rescore()
+        if release:
+            await self._release(course, "report")
+
+    @rule(student=STUDENTS, title=TITLES)
+    @blocking
+    async def release(self, student: str, title: str) -> None:
+        await self._release(self._course_of(student), title)
+
+    @rule(student=STUDENTS, title=titles("essay", "report"), percent=PERCENTS)
+    @blocking
+    async def regrade(self, student: str, title: str, percent: int) -> None:
+        course, item = self._find(student, title)
+        work, points = item.work[student], item.points * percent // 100
+        if not work.released:
+            return
+        row = await self._row(course, title, student)
+        async with self._previewed(course, changes.set_grades(row.assignment, [(row, GradeContent(points))])):
+            await grades.regrade(self.staff, assignment=row.assignment, row=row, points=points, feedback="")
+            item.enter(student, points, work.last_day)
+            work.released = work.draft
+
+    @rule(student=STUDENTS, title=ASSIGNMENTS)
+    @blocking
+    async def return_work(self, student: str, title: str) -> None:
+        course, item = self._find(student, title)
+        work = item.work[student]
+        if not (work.days and item.can_release(student)):
+            return
+        row, day = await self._row(course, title, student), max(self.today, item.due, work.extension) + 1
+        assert row.latest_grade is not None
+        async with self._previewed(
+            course,
+            changes.set_grades(row.assignment, [(row, row.latest_grade)]),
+            changes.set_extension(row.assignment, [row.student], self._evening(day)),
+        ):
+            await return_for_resubmission(
+                self.staff, row=row, grade=row.latest_grade, due_ms=self._evening(day)
+            )
+            if not work.answers:
+                work.draft = (work.draft[0]._replace(day=work.last_day),)
+            work.released, work.extension, work.granted = work.draft, day, len(work.days) + 1
+
+    @rule(student=STUDENTS, title=ASSIGNMENTS, days=st.integers(0, 3))
+    @blocking
+    async def extend(self, student: str, title: str, days: int) -> None:
+        """Grant an extension, or remove it if `days` is 0."""
+        course, item = self._find(student, title)
+        number, students = course.items[title], [self.ids[student]]
+        until = self._evening(item.due + days) if days else None
+        async with self._previewed(course, changes.set_extension(number, students, until)):
+            if until:
+                await extensions.grant_extension(
+                    self.staff, assignment=number, students=students, due_ms=until, reason=""
+                )
+            else:
+                await extensions.remove_extension(self.staff, assignment=number, students=students)
+            item.work[student].extension = item.due + days if days else -1
+
+    @rule(student=STUDENTS, title=ASSIGNMENTS)
+    @blocking
+    async def toggle_exemption(self, student: str, title: str) -> None:
+        course, item = self._find(student, title)
+        number, students, exempt = course.items[title], [self.ids[student]], not item.work[student].exempt
+        async with self._previewed(course, changes.set_exempt(number, students, exempt)):
+            await extensions.set_exemption(
+                self.staff, assignment=number, students=students, exempt=exempt, reason=""
+            )
+            item.work[student].exempt = exempt
+
+    # Edits
+
+    @rule(student=STUDENTS, title=TITLES, percent=st.sampled_from([50, 1000, 100, 30]), rescale=st.booleans())
+    @blocking
+    async def edit_points(self, student: str, title: str, percent: int, rescale: bool) -> None:
+        """Set the maximum to a percentage of the original one."""
+        course, item = self._find(student, title)
+        number, points = course.items[title], ITEMS[title].points * percent // 100
+        if rescale and item.is_rounding_ambiguous(points):
+            return
+        if title == "oral":
+            (record,) = await load_records(self.staff, ManualColumn, course=course.id)
+            old = record.content
+            scale = old.scale.rescaled(old.points, points) if rescale else old.scale
+            async with self._previewed(course, changes.set_maximum(number, points, scale)):
+                await settings.save_manual_column(
+                    self.staff,
+                    course=course.id,
+                    column=replace(old, points=points),
+                    item=number,
+                    rescale=rescale,
+                )
+                item.set_points(points, rescale=rescale)
+        else:
+            async with self._edit_assignment(course, title, rescale=rescale, points=points):
+                item.set_points(points, rescale=rescale)
+        if title == "quiz":
+            await self._score_quiz(course)
+
+    @rule(student=STUDENTS, title=ASSIGNMENTS, days=st.integers(-2, 2))
+    @blocking
+    async def edit_due_date(self, student: str, title: str, days: int) -> None:
+        course, item = self._find(student, title)
+        day = max(0, self.today + days)
+        async with self._edit_assignment(course, title, rescale=True, due=self._evening(day)):
+            item.due = day
+
+    @rule(student=STUDENTS, points=st.sampled_from([800, 300, 600]))
+    @blocking
+    async def edit_rubric(self, student: str, points: int) -> None:
+        course, item = self._find(student, "report")
+        item.levels = 1000, points, 0
+        item.rescore()
+        await self._save_rubric(course)
+        await grades.save_rescored_drafts(self.staff, assignment=course.items["report"])
+
+    @rule(student=STUDENTS, key=st.sampled_from(["ab", "bb", "aa"]))
+    @blocking
+    async def correct_key(self, student: str, key: str) -> None:
+        course, item = self._find(student, "quiz")
+        results = await QuizScorer(self.staff, course.items["quiz"]).load()
+        corrected = results.key
+        for slot, question in zip(corrected.slots, _questions(key), strict=True):
+            corrected = corrected.corrected(slot.pool[0], question)
+        preview = await preview_rescoring(self.staff, results, results.with_key(corrected))
+        await publishing.replace_answer_key(self.staff, results.quiz, results.paper, corrected)
+        item.key = key
+        await self._rescore_as_previewed(course, preview)
+
+    @rule(student=STUDENTS)
+    @blocking
+    async def toggle_withdrawal(self, student: str) -> None:
+        """Withdraw or reinstate the first question."""
+        course, item = self._find(student, "quiz")
+        results = await QuizScorer(self.staff, course.items["quiz"]).load()
+        index, item.withdrawn = results.key.slots[0].pool[0], not item.withdrawn
+        preview = await preview_rescoring(self.staff, results, results.with_withdrawn(index, item.withdrawn))
+        await proctoring.withdraw_question(self.staff, results.quiz, index, withdrawn=item.withdrawn)
+        await self._rescore_as_previewed(course, preview)
+
+    @rule(student=STUDENTS, attempts=st.sampled_from([5, 1]), counted=st.sampled_from(["highest", "latest"]))
+    @blocking
+    async def edit_quiz_settings(self, student: str, attempts: int, counted: str) -> None:
+        course, item = self._find(student, "quiz")
+        results = await QuizScorer(self.staff, course.items["quiz"]).load()
+        new = replace(results.quiz.settings, attempts=attempts, counted_attempt=counted)
+        preview = await preview_rescoring(self.staff, results, results.with_settings(new))
+        await publishing.edit_quiz_settings(self.staff, results.quiz, new)
+        item.attempts, item.latest_counts = attempts, counted == "latest"
+        await self._rescore_as_previewed(course, preview)
+
+    @rule(student=STUDENTS, scheme=SCHEMES, title=TITLES, category=st.sampled_from([1, 0, None]))
+    @blocking
+    async def edit_scheme(
+        self, student: str, scheme: oracle.Scheme, title: str, category: int | None
+    ) -> None:
+        course = self._course_of(student)
+        model = deepcopy(course.model)
+        model.scheme, model.items[title].category = scheme, category
+        new = _grading_scheme(model, course.items)
+        async with self._previewed(course, changes.set_scheme(new)):
+            await settings.save_scheme(self.staff, course=course.id, scheme=new, replaces=None)
+            course.model = model
+
+    # Classes
+
+    @rule(student=STUDENTS, shift=st.booleans())
+    @blocking
+    async def copy_course(self, student: str, shift: bool) -> None:
+        """Copy the course for a new class, publish its quiz and move the student there."""
+        if len(self.courses) == MAX_COURSES:
+            return
+        original, days = self._course_of(student), self.today * shift
+        plan = await copy.preview_copy(self.staff, course=original.id, days=days, setup_ms=None)
+        number, result = await copy.copy_course(self.staff, plan=plan, content=COURSE)
+        assert not result.rejected
+        (draft,) = await load_records(self.staff, QuizDraft, course=number)
+        await publish_quiz_draft(ItemBank(self.staff, number), draft.row.slot, draft.content)
+        model = original.model.copy(days, bank_key=ITEMS["quiz"].key)
+        await self._move(student, await self._add_course(number, model))
+
+    @rule(student=STUDENTS, to=st.integers(0, MAX_COURSES - 1))
+    @blocking
+    async def change_class(self, student: str, to: int) -> None:
+        await self._move(student, self.courses[to % len(self.courses)])
+
+    @rule(student=STUDENTS)
+    @blocking
+    async def transfer_grades(self, student: str) -> None:
+        """Accept the grades of the student's other courses, where they fit."""
+        course = self._course_of(student)
+        for source in (other for other in self.courses if other is not course):
+            if not (offered := source.model.transferable(student, course.model)):
+                continue
+            await transfers.offer_grades(
+                self.staff, course=source.id, student=self.ids[student], target=course.id
+            )
+            self._touched.add(source.id)
+            (offer,) = await transfers.list_offers(self.staff)
+            transfer = await transfers.open_offer(self.staff, offer)
+            mapping = {source.items[title]: course.items[title] for title in offered}
+            async with self._previewed(course, *transfers.transfer_edits(transfer, mapping)):
+                await transfers.accept_offer(self.staff, transfer, mapping)
+                for title, share in offered.items():
+                    course.model.items[title].accept(student, share)
+
+    # Helpers
+
+    def _evening(self, day: int) -> int:
+        return self._first_morning + day * DAY + DAY // 2
+
+    def _course_of(self, student: str) -> Course:
+        course = next(course for course in self.courses if student in course.model.students)
+        self._touched.add(course.id)
+        return course
+
+    def _find(self, student: str, title: str) -> tuple[Course, oracle.Item]:
+        course = self._course_of(student)
+        return course, course.model.items[title]
+
+    async def _row(self, course: Course, title: str, student: str) -> grades.GradingRow:
+        roster = await grades.load_grading_roster(
+            self.staff, assignment=course.items[title], students=[self.ids[student]]
+        )
+        return roster.rows[0]
+
+    @asynccontextmanager
+    async def _previewed(self, course: Course, *edits: changes.Edit) -> AsyncIterator[None]:
+        """Check that the preview of `edits` announces what the block does to the oracle."""
+        before, preview = deepcopy(course.model), await changes.preview_changes(self.staff, course.id, *edits)
+        yield
+        checks.check_preview(preview, before, course.model, self.ids)
+
+    @asynccontextmanager
+    async def _edit_assignment(
+        self, course: Course, title: str, *, rescale: bool, **fields: int
+    ) -> AsyncIterator[None]:
+        row = await courses.get_assignment(self.staff, course.items[title])
+        content = replace(row.content, **fields)
+        edit = changes.set_assignment(
+            row.assignment, courses.with_scale(row.content, content, rescale=rescale)
+        )
+        async with self._previewed(course, edit):
+            await courses.edit_assignment(
+                self.staff, assignment=row.assignment, replaces=row.revision, content=content, rescale=rescale
+            )
+            yield
+
+    async def _release(self, course: Course, title: str) -> None:
+        number, students, preview = (
+            course.items[title],
+            {self.ids[name] for name in course.model.students},
+            None,
+        )
+        if title != "oral":
+            preview = await grades.preview_release(self.staff, assignment=number)
+            students = {line.row.student for line in preview.lines if line.will_release}
+        async with self._previewed(course, changes.release_drafts(number, students)):
+            if preview is None:
+                await editing.release_manual_grades(self.staff, course=course.id, item=number)
+            elif students:
+                await grades.release_grades(self.staff, preview=preview)
+            item = course.model.items[title]
+            for student in filter(item.can_release, course.model.students):
+                item.work[student].released = item.work[student].draft
+
+    async def _answer(self, course: Course, student: str, answers: str) -> None:
+        attempt = await start_attempt(self.students[student], course.items["quiz"])
+        for prompt, answer in zip(attempt.prompts, answers, strict=True):
+            attempt.answer(Response(prompt.item, (answer,)))
+        await self.students[student].wait_for_outcome(await attempt.submit(), "")
+
+    async def _score_quiz(self, course: Course) -> None:
+        assert await QuizScorer(self.staff, course.items["quiz"]).score()
+        course.model.items["quiz"].rescore()
+
+    async def _rescore_as_previewed(self, course: Course, preview: list[changes.GradeChange]) -> None:
+        """The preview shows the changed drafts of released grades as if they were released again."""
+        before = deepcopy(course.model)
+        await self._score_quiz(course)
+        after, changed = deepcopy(course.model), {}
+        for student in after.students:
+            old, new = (model.items["quiz"].work[student] for model in (before, after))
+            if new.released and new.draft != old.draft:
+                new.released, changed[student] = new.draft, self.ids[student]
+        checks.check_preview(preview, before, after, changed)
+
+    async def _save_rubric(self, course: Course) -> None:
+        levels = course.model.items["report"].levels
+        items = tuple(RubricItem(number, "Level", points) for number, points in enumerate(levels, 1))
+        work = Criterion(1, "Work", CriterionKind.LEVELS, max(levels), items)
+        penalty = Criterion(
+            2, "Penalty", CriterionKind.DEDUCTIONS, 0, (RubricItem(1, "Copied", -oracle.PENALTY),)
+        )
+        await rubrics.save_rubric(
+            self.staff, course=course.id, assignment=course.items["report"], rubric=Rubric((work, penalty))
+        )
+
+    async def _create_course(self, scheme: oracle.Scheme) -> None:
+        staff, quiz = self.staff, ITEMS["quiz"]
+        number = (await courses.create_course(staff, COURSE)).record_id
+        for title in ("essay", "report"):
+            content = Assignment(
+                title, "Write.", None, self._evening(ITEMS[title].due), staff.zone, ITEMS[title].points
+            )
+            await courses.add_assignment(staff, course=number, content=content)
+        await settings.save_manual_column(
+            staff, course=number, column=ManualColumn("oral", ITEMS["oral"].points)
+        )
+        bank = ItemBank(staff, number)
+        questions, _sent = await bank.add(_questions(quiz.key))
+        plan = QuizPlan(tuple(map(FixedQuestion, questions)), QuizSettings(attempts=quiz.attempts))
+        await publish_quiz_draft(bank, 1, QuizDraft("quiz", "", self._evening(quiz.due), plan))
+        course = await self._add_course(number, oracle.Course(scheme, deepcopy(ITEMS), set(self.students)))
+        await settings.save_scheme(
+            staff, course=number, scheme=_grading_scheme(course.model, course.items), replaces=None
+        )
+        await self._save_rubric(course)
+
+    async def _add_course(self, number: int, model: oracle.Course) -> Course:
+        members = [self.ids[student] for student in model.students]
+        cohort = await cohorts.save_cohort(self.room.admin, title=str(number), added=members)
+        await cohorts.link_cohort(self.staff, course=number, cohort=cohort)
+        book = await load_gradebook(self.staff, course=number)
+        self.courses.append(Course(number, cohort, model, {item.title: item.id for item in book.items}))
+        return self.courses[-1]
+
+    async def _move(self, student: str, new: Course) -> None:
+        old, admin, members = self._course_of(student), self.room.admin, [self.ids[student]]
+        await cohorts.save_cohort(admin, title=str(old.id), cohort=old.cohort, removed=members)
+        old.model.students.remove(student)
+        old.model.former.add(student)
+        await cohorts.save_cohort(admin, title=str(new.id), cohort=new.cohort, added=members)
+        new.model.students.add(student)
+        self._touched.add(new.id)
+        await self._score_quiz(new)  # its key may have been corrected while they were away
+
+
+def _questions(key: str) -> list[QuizItem]:
+    return [
+        QuizItem("Which letter?", ShortAnswer(quiz_items.answers(**{letter: 100})), points)
+        for letter, points in zip(key, oracle.QUESTION_POINTS, strict=True)
+    ]
+
+
+def _grading_scheme(model: oracle.Course, ids: dict[str, int]) -> GradingScheme:
+    scheme = model.scheme
+    weights = [100 * weight for weight in scheme.weights or (50, 50)]
+    return GradingScheme(
+        tuple(map(GradeCategory, ("Homework", "Tests"), weights, scheme.drops)),
+        scheme.weights is not None,
+        tuple(GradeItemRule(ids[title], item.category) for title, item in model.items.items()),
+        LatePolicy(100 * scheme.late_per_day, 100 * scheme.late_limit),
+        scheme.missing_as_zero,
+    )

@@ -1,0 +1,223 @@
+"""Predicts grades and totals from the rules in the gradebook guide. It imports nothing from the product.
+
+Points and totals are integer hundredths; weights and deductions are whole percentages. Time is in days:
+everything happens in the morning and is due in the evening.
+"""
+
+from collections import defaultdict
+from dataclasses import dataclass, field, replace
+from fractions import Fraction
+from itertools import combinations, compress, product
+from math import floor
+from operator import eq
+from typing import NamedTuple
+
+QUESTION_POINTS = (300, 400)
+PENALTY = 400
+NEVER = 10**6
+
+
+def round_half_up(value: Fraction | int) -> int:
+    return floor(value + Fraction(1, 2))
+
+
+class Scheme(NamedTuple):
+    """The rules for two categories. Without `weights`, points are added up."""
+
+    weights: tuple[int, int] | None = (30, 70)
+    drops: tuple[int, int] = (0, 0)
+    late_per_day: int = 25
+    late_limit: int = 100
+    missing_as_zero: bool = True
+
+
+class Score(NamedTuple):
+    """Points for the work that was submitted on `day`, if any was. Rescaling does not round them."""
+
+    points: Fraction | int
+    day: int | None = None
+
+
+Grade = tuple[Score, ...]
+"""The scores of which the best counts. Only a quiz has several."""
+
+
+@dataclass
+class Work:
+    """One student's state in one item. `days` has the day of each submission."""
+
+    days: list[int] = field(default_factory=list)
+    answers: list[str] = field(default_factory=list)
+    extension: int = -1
+    exempt: bool = False
+    selection: tuple[int, bool] | None = None
+    """The rubric's level, and whether its penalty applies."""
+    adjustment: Fraction | int = 0
+    granted: int = 0
+    """The number of the attempt that returning the quiz allows."""
+    draft: Grade = ()
+    released: Grade = ()
+
+    @property
+    def last_day(self) -> int | None:
+        return max(self.days, default=None)
+
+
+@dataclass
+class Item:
+    """An assignment, a quiz (with one letter per question in `key`) or a manual column (never due)."""
+
+    points: int
+    due: int
+    category: int | None
+    levels: tuple[int, ...] = ()
+    key: str = ""
+    attempts: int = 3
+    withdrawn: bool = False
+    latest_counts: bool = False
+    factor: Fraction = Fraction(1)
+    """What a point of its rubric or questions is worth."""
+    work: defaultdict[str, Work] = field(default_factory=lambda: defaultdict(Work))
+
+    def enter(self, student: str, points: int, day: int | None) -> None:
+        """Type a draft. Over a rubric's total, the difference is kept as an adjustment."""
+        work = self.work[student]
+        if work.selection is not None and points != work.draft[0].points:
+            work.adjustment = points - self._rubric_total(*work.selection)
+        work.draft = (Score(points, day),)
+
+    def accept(self, student: str, share: Fraction | None) -> None:
+        """Take over a share of the maximum, or an exemption, from another course."""
+        work = self.work[student]
+        work.exempt = share is None
+        if share is not None:
+            self.enter(student, round_half_up(share * self.points), None)
+            work.released = work.draft
+
+    def can_release(self, student: str) -> bool:
+        work = self.work[student]
+        fits = all(round_half_up(score.points) <= self.points for score in work.draft)
+        return self.due == NEVER or (bool(work.draft) and fits and not work.exempt)
+
+    def is_rounding_ambiguous(self, points: int) -> bool:
+        """Whether rescaling splits hundredths in a derived grade. The guide does not say when they round."""
+        parts: list[Fraction | int] = [100 * self.factor]
+        for work in self.work.values():
+            parts += [work.adjustment, *(score.points for score in work.draft + work.released)]
+        return bool(self.levels or self.key) and any(part * points % self.points for part in parts)
+
+    def set_points(self, points: int, *, rescale: bool) -> None:
+        ratio = Fraction(points, self.points) if rescale else 1
+        self.points, self.factor = points, self.factor * ratio
+        for work in self.work.values():
+            work.adjustment *= ratio
+            work.draft, work.released = (
+                tuple(Score(score.points * ratio, score.day) for score in grade)
+                for grade in (work.draft, work.released)
+            )
+        self.rescore()
+
+    def rescore(self) -> None:
+        """Derive the drafts from the rubric or the answer key."""
+        for work in self.work.values():
+            if work.selection is not None:
+                total = self._rubric_total(*work.selection) + work.adjustment
+                work.draft = (Score(self._clamp(total), work.draft[0].day),)
+            elif work.answers:
+                scores = tuple(map(Score, map(self._quiz_total, work.answers), work.days))
+                work.draft = scores[-1:] if self.latest_counts else scores
+
+    def _clamp(self, points: Fraction) -> int:
+        return min(max(0, round_half_up(points)), self.points)
+
+    def _rubric_total(self, level: int, has_penalty: bool) -> Fraction:
+        return (self.levels[level] - PENALTY * has_penalty) * self.factor
+
+    def _quiz_total(self, answers: str) -> int:
+        if self.withdrawn:  # the first question earns full points
+            answers = self.key[0] + answers[1:]
+        return self._clamp(sum(compress(QUESTION_POINTS, map(eq, answers, self.key))) * self.factor)
+
+
+class View(NamedTuple):
+    """What a student sees: (points that count, maximum) by title, and the total."""
+
+    grades: dict[str, tuple[int, int] | None]
+    total: int | None
+
+
+@dataclass
+class Course:
+    """`attendance` has the students who were enrolled on the evening of each past day."""
+
+    scheme: Scheme
+    items: dict[str, Item]
+    students: set[str]
+    attendance: list[set[str]] = field(default_factory=list)
+    former: set[str] = field(default_factory=set)
+
+    def copy(self, days: int, bank_key: str) -> "Course":
+        """Return a copy that is due `days` later. Its quiz is built from the bank, to its maximum."""
+        items = {
+            title: replace(item, due=min(item.due + days, NEVER), withdrawn=False, work=defaultdict(Work))
+            for title, item in self.items.items()
+        }
+        for item in items.values():
+            if item.key:
+                item.key, item.factor = bank_key, Fraction(item.points, sum(QUESTION_POINTS))
+        return Course(self.scheme, items, set(), [set()] * len(self.attendance))
+
+    def transferable(self, student: str, target: "Course") -> dict[str, Fraction | None]:
+        """Return the released shares up to 100% and the exemptions, except for a quiz that was retaken."""
+        shares: dict[str, Fraction | None] = {}
+        for title, item in self.items.items():
+            work, points = item.work[student], self.counted(item, student) or 0
+            if work.exempt:
+                shares[title] = None
+            elif work.released and points <= item.points and not target.items[title].work[student].answers:
+                shares[title] = Fraction(points, item.points)
+        return shares
+
+    def view(self, student: str, *, drafts: bool = False) -> View:
+        grades = {}
+        for title, item in self.items.items():
+            points = self.counted(item, student, drafts=drafts)
+            grades[title] = None if points is None else (points, item.points)
+        return View(grades, self.total(student, drafts=drafts))
+
+    def counted(self, item: Item, student: str, *, drafts: bool = False) -> int | None:
+        """Return an item's points after the late deduction, or None if it has none."""
+        work, scheme = item.work[student], self.scheme
+        due, grade = max(item.due, work.extension), work.draft if drafts else work.released
+        was_due = due < len(self.attendance) and student in self.attendance[due]
+        if work.exempt:
+            return None
+        if not grade:
+            is_missing = was_due and not work.days
+            return 0 if is_missing and scheme.missing_as_zero and item.category is not None else None
+
+        def deduction(day: int | None) -> int:
+            days_late = max(0, day - due) if was_due and day is not None else 0
+            return item.points * min(days_late * scheme.late_per_day, scheme.late_limit) // 100
+
+        return max(0, *(round_half_up(points) - deduction(day) for points, day in grade))
+
+    def total(self, student: str, *, drafts: bool = False) -> int | None:
+        """Return the best total over every way to drop grades, or None if nothing counts."""
+        choices = []
+        for category, drop in enumerate(self.scheme.drops):
+            scores = [
+                (points, item.points)
+                for item in self.items.values()
+                if item.category == category
+                and (points := self.counted(item, student, drafts=drafts)) is not None
+            ]
+            kept = combinations(scores, max(1, len(scores) - drop))
+            choices.append([tuple(map(sum, zip(*subset, strict=True))) for subset in kept] or [(0, 0)])
+        totals = []
+        for sums in product(*choices):
+            weights = self.scheme.weights or [possible for _earned, possible in sums]
+            parts = [(weight, Fraction(*pair)) for weight, pair in zip(weights, sums, strict=True) if pair[1]]
+            if whole := sum(weight for weight, _ratio in parts):
+                totals.append(Fraction(sum(weight * ratio for weight, ratio in parts), whole))
+        return round_half_up(10_000 * max(totals)) if totals else None

@@ -1,0 +1,164 @@
+"""Grades stay right through a school year. CONTRIBUTING.md explains how to explore other years."""
+
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import hypothesis
+import pytest
+from hypothesis.stateful import run_state_machine_as_test
+
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook import transfers
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.machines.restore import restore_school
+from lms_desktop.client.people import people
+from lms_desktop.demo.nodes import create_demo_nodes
+from tests.e2e.gradebook.model.machine import SchoolYear
+from tests.e2e.gradebook.model.oracle import Scheme
+from tests.e2e.lab import sign_in
+from tests.e2e.laptop import add_laptop
+from tests.e2e.machines.test_restore import back_up
+from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.templates import Templates
+
+
+@pytest.mark.parametrize(
+    ("years", "steps"),
+    [
+        pytest.param(4, 30, id="short"),
+        pytest.param(15, 80, id="long", marks=[pytest.mark.slow, pytest.mark.timeout(3600)]),
+    ],
+)
+def test_random_years_match_the_oracle(
+    templates: Templates, tmp_path: Path, seed: int, years: int, steps: int
+) -> None:
+    # No shrinking: it would replay hundreds of years.
+    settings = hypothesis.settings(
+        max_examples=years,
+        stateful_step_count=steps,
+        phases=[hypothesis.Phase.generate],
+        report_multiple_bugs=False,
+    )
+    factory: Any = hypothesis.seed(seed)(lambda: SchoolYear(templates, tmp_path))
+    run_state_machine_as_test(factory, settings=settings)
+
+
+@pytest.fixture
+def state(templates: Templates, tmp_path: Path) -> Iterator[SchoolYear]:
+    machine = SchoolYear(templates, tmp_path)
+    yield machine
+    machine.teardown()
+
+
+def play_first_term(state: SchoolYear) -> None:
+    state.start(Scheme(), answers="ba", percent=90)
+    state.grade("yusuf", "oral", 33, release=True)
+    state.grade_with_rubric("yusuf", level=1, penalty=True, release=True)
+    state.wait(2)
+    state.take_quiz("mia", "  ", release=True)
+    state.submit("yusuf", "essay")
+    state.extend("yusuf", "essay", 1)
+    state.grade("yusuf", "essay", 90, release=True)
+    state.edit_points("mia", "essay", 50, rescale=True)
+    state.edit_points("mia", "quiz", 1000, rescale=True)
+    state.copy_course("yusuf", shift=False)
+    state.transfer_grades("yusuf")
+    state.check()
+
+
+def play_second_term(state: SchoolYear) -> None:
+    state.check(everything=True)
+    state.correct_key("mia", "bb")
+    state.edit_quiz_settings("mia", attempts=1, counted="highest")
+    state.return_work("mia", "quiz")
+    state.take_quiz("mia", "ab", release=True)
+    state.take_quiz("yusuf", "aa", release=True)
+    state.change_class("yusuf", 0)
+    state.wait(1)
+    state.check()
+
+
+def test_grades_survive_passphrase_resets(state: SchoolYear) -> None:
+    async def reset_students() -> None:
+        school, admin = state.room.school, state.room.admin
+        for person in await people.list_accounts(admin):
+            if person.username in state.students:
+                invitation = await people.reinvite(state.staff, person=person)
+                state.students[person.username] = await school.first_sign_in(school.nodes[0], invitation)
+        await Rewrapper(state.staff).run()
+
+    play_first_term(state)
+    state.run(reset_students())
+    play_second_term(state)
+
+
+def test_grades_entered_offline_follow_changes_made_at_school(state: SchoolYear) -> None:
+    play_first_term(state)
+    with add_laptop(state.room) as laptop:
+        state.run(laptop.leave())
+        for percent, level in ((0, 2), (80, 1)):
+            state.staff = state.run(laptop.restart_offline())
+            state.grade("mia", "essay", percent)
+            state.grade("mia", "oral", percent)
+            state.grade_with_rubric("mia", level, penalty=False)
+        state.run(laptop.leave())
+        state.staff = state.room.instructor
+        for title in ("essay", "oral", "report"):
+            state.edit_points("mia", title, 30, rescale=True)
+        state.edit_rubric("mia", 800)
+        state.run(laptop.sync())
+        for title in ("essay", "oral", "report"):
+            state.release("mia", title)
+        play_second_term(state)
+
+
+def test_grades_survive_a_restore(state: SchoolYear, tmp_path: Path) -> None:
+    room, school = state.room, state.room.school
+    (node,) = create_demo_nodes(tmp_path, ("new",), command=school.nodes[0].command)
+
+    async def move_to_new_computer() -> None:
+        (share := tmp_path / "share").mkdir()
+        await back_up(room.admin, share)
+        school.nodes[0].kill()
+        await node.restart()
+        await restore_school(
+            node.link,
+            backup=max(share.glob("*/*.list")),
+            recovery_key=read_recovery_key(school.folder / "recovery-kit.pdf"),
+            username="ines",
+            passphrase=room.passphrase("ines"),
+            on_progress=lambda done, total: None,
+        )
+        room.admin, state.staff = await sign_in(school, "ines", node), await sign_in(school, "omar", node)
+        state.students = {name: await sign_in(school, name, node) for name in state.students}
+
+    with closing(node):
+        play_first_term(state)
+        state.run(move_to_new_computer())
+        play_second_term(state)
+
+
+def test_same_points_for_a_new_version_can_be_released(state: SchoolYear) -> None:
+    state.start(Scheme())
+    for _version in range(2):
+        state.submit("mia", "essay")
+        state.grade("mia", "essay", 90, release=True)
+        state.wait(1)
+        state.check()
+
+
+def test_grade_cannot_be_transferred_into_a_quiz_with_attempts(state: SchoolYear) -> None:
+    """It would take on their late deduction, contrary to its preview."""
+    state.start(Scheme(), answers="ba")
+    state.copy_course("mia", shift=False)
+    state.wait(1)
+    state.take_quiz("mia", "ab")
+    old, new = state.courses
+    state.run(transfers.offer_grades(state.staff, course=old.id, student=state.ids["mia"], target=new.id))
+    (offer,) = state.run(transfers.list_offers(state.staff))
+    transfer = state.run(transfers.open_offer(state.staff, offer))
+    with pytest.raises(InvalidInputError, match="attempts decide"):
+        state.run(transfers.accept_offer(state.staff, transfer, {old.items["quiz"]: new.items["quiz"]}))
+    state.check()
