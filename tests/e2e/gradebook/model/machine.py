@@ -127,14 +127,17 @@ class SchoolYear(RuleBasedStateMachine):
     def teardown(self) -> None:
         self._cleanup.close()
 
-    @initialize(scheme=SCHEMES, answers=st.none() | ANSWERS, percent=st.none() | PERCENTS)
-    def start(self, scheme: oracle.Scheme, answers: str | None = None, percent: int | None = None) -> None:
+    @initialize(scheme=SCHEMES, answers=ANSWERS, percent=PERCENTS, days=st.sampled_from([1, 0]))
+    def start(
+        self, scheme: oracle.Scheme, answers: str | None = None, percent: int | None = None, days: int = 0
+    ) -> None:
         """Create a course. Mia may begin with released grades, so that short runs have something to break."""
         self.run(self._create_course(scheme))
         if answers is not None:
             self.take_quiz("mia", answers, release=True)
         if percent is not None:
             self.grade("mia", "essay", percent, release=True)
+        self.wait(days)
 
     @invariant()
     @blocking

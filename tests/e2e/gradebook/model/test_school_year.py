@@ -27,7 +27,7 @@ from tests.support.templates import Templates
 @pytest.mark.parametrize(
     ("years", "steps"),
     [
-        pytest.param(4, 30, id="short"),
+        pytest.param(6, 25, id="short"),
         pytest.param(15, 80, id="long", marks=[pytest.mark.slow, pytest.mark.timeout(3600)]),
     ],
 )
