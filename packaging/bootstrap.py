@@ -82,7 +82,7 @@ CHECKS = {
 }
 # Tests spend about half of their time waiting for nodes, so four workers keep two cores busy.
 PARALLEL = ("-n", "4", "--dist", "worksteal")
-TIERS = {
+TIERS: dict[str, dict[str, tuple[str, ...]]] = {
     "quick": {"quick tests (pytest)": (*PARALLEL, "--tier", "quick")},
     "integration": {"integration tests (pytest)": (*PARALLEL, "--tier", "integration")},
     "all": {
@@ -225,7 +225,25 @@ def install(extras: frozenset[str]) -> None:
     """Install the project and `extras` at the pinned versions. Raises SetupError."""
     project = f"{ROOT}[{','.join(sorted(extras))}]" if extras else str(ROOT)
     LOG.unlink(missing_ok=True)
-    pip_install("-c", str(CONSTRAINTS), *(torch_options() if "gpu" in extras else ()), "-e", project)
+    requirements = ("-c", str(CONSTRAINTS), "-e", project)
+    if "gpu" in extras:
+        pip_install(*requirements, *torch_options())
+    elif not install_with_uv(project):
+        pip_install(*requirements)
+
+
+def install_with_uv(project: str) -> bool:
+    """Try uv, which downloads in parallel, and return whether it installed the project.
+
+    uv ignores pip's settings, so it is not used where those name a mirror or a proxy.
+    """
+    settings = subprocess.run(in_venv("python", "-m", "pip", "config", "list"), capture_output=True)
+    if re.search(rb"\.(index-url|no-index|proxy)=", settings.stdout):
+        return False
+    pip_install("-c", str(CONSTRAINTS), "uv")
+    constraints = str(CONSTRAINTS.relative_to(ROOT))  # uv splits this argument at spaces
+    options = ("--system-certs", "--python", str(venv_python()), "-c", constraints)
+    return run("uv", "pip", "install", *options, "-e", project, folder=ROOT) == 0
 
 
 def torch_options(wheels_url: str = TORCH_CPU_WHEELS) -> tuple[str, ...]:

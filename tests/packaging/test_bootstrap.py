@@ -150,6 +150,31 @@ def test_torch_cpu_build_is_preferred_without_a_gpu(
     assert bool(bootstrap.torch_options(page.as_uri())) == (sys.platform == "linux" and not gpu_bytes)
 
 
+@pytest.mark.parametrize(
+    ("setting", "uv_status", "expected"),
+    [("PIP_TIMEOUT", 0, ["uv"]), ("PIP_TIMEOUT", 1, ["uv", str(ROOT)]), ("PIP_INDEX_URL", 0, [str(ROOT)])],
+)
+def test_pip_installs_the_project_if_it_has_a_mirror_or_uv_fails(
+    bootstrap: ModuleType,
+    monkeypatch: pytest.MonkeyPatch,
+    tmp_path: Path,
+    setting: str,
+    uv_status: int,
+    expected: list[str],
+) -> None:
+    for name in [name for name in os.environ if name.startswith("PIP_")]:
+        monkeypatch.delenv(name)
+    monkeypatch.setenv("PIP_CONFIG_FILE", os.devnull)
+    monkeypatch.setenv(setting, "1")
+    installed: list[str] = []
+    monkeypatch.setattr(bootstrap, "VENV", Path(sys.prefix))
+    monkeypatch.setattr(bootstrap, "LOG", tmp_path / "log")
+    monkeypatch.setattr(bootstrap, "pip_install", lambda *arguments: installed.append(arguments[-1]))
+    monkeypatch.setattr(bootstrap, "run", lambda *_, **__: uv_status)
+    bootstrap.install(frozenset())
+    assert installed == expected
+
+
 def test_low_disk_space_is_reported_with_both_sizes(bootstrap: ModuleType, tmp_path: Path) -> None:
     bootstrap.check_folder(tmp_path, 1_000_000_000, 1_000_000_000)
     with pytest.raises(bootstrap.SetupError, match="400 MB free on its disk; 1000 MB are needed"):
