@@ -57,7 +57,13 @@ def test_review_has_the_key_only_if_allowed_and_its_size_hides_the_result(show_a
     item = replace(ITEMS["short_answer"], incorrect_feedback="SECRET " * 2_000)
     key = QuizKey(QuizSettings(show_answers=show_answers), (), (item,))
     right, wrong = (
-        encode_review(key, 1, 1, [score_response(item, item.prompt(), Response(0, (city,)), ResponseMark())])
+        encode_review(
+            key,
+            1,
+            1,
+            [score_response(item, item.prompt(), Response(0, (city,)), ResponseMark())],
+            show_answers=show_answers,
+        )
         for city in ("Lisbon", "Madrid")
     )
     assert len(right) == len(wrong)

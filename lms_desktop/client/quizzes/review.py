@@ -44,7 +44,7 @@ class ReviewedAttempt:
 
 
 def encode_review(
-    key: QuizKey, attempt: int, number: int, responses: Sequence[ScoredResponse], *, show_answers: bool = True
+    key: QuizKey, attempt: int, number: int, responses: Sequence[ScoredResponse], *, show_answers: bool
 ) -> bytes:
     """Return the plaintext of a `QuizReview`, padded so that its size hides which feedback applies."""
     results, size = [], _HEADER_BYTES

@@ -47,6 +47,7 @@ WITHOUT_AUTOSAVE = {
     "GradeStatisticsDialog": "chooses what to view",
     "InvitationsDialog": "print options",
     "ModelsDialog": "a search field",
+    "OfferGradesDialog": "chooses who may read grades, which must be decided each time",
     "RunDialog": "input for a running program",
     "_EraseDialog": "its subclasses save the reason",
 }
