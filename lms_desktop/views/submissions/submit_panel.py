@@ -299,6 +299,8 @@ class SubmitPanel(Card):
         """Show the submission status, without disturbing a selection or upload in progress."""
         if self._details is None:
             self.tasks.start(self._restore(), key="restore", on_error=self._on_bad_file)
+            if details.row.revision != details.row.assignment:
+                self.tasks.start(self._find_typed_answer())
         if self._details and self._details.current_version is None and details.current_version:
             self._picker.hide()  # Staff have collected the work, or it was submitted on another computer.
         self._details = details
@@ -329,7 +331,19 @@ class SubmitPanel(Card):
         )
         self._hint_label.setVisible(bool(self._hint_label.text()))
         self._previous.setVisible(self._details is not None and bool(self._details.versions))
-        self._text_button.setVisible(matches_requirements(content.required_files, SAMPLE_PDF_NAME))
+        has_text = bool(self.context.workspaces.typed_answer(self._assignment).answer.text)
+        relabel(
+            self._text_button, _("Open your &typed answer ...") if has_text else _("&Type or paste text ...")
+        )
+        self._text_button.setVisible(
+            has_text or matches_requirements(content.required_files, SAMPLE_PDF_NAME)
+        )
+
+    async def _find_typed_answer(self) -> None:
+        """Offer what the student typed before the assignment was edited to ask for files."""
+        if self._details and self._details.row.content.submission_type is SubmissionType.FILES:
+            await self.context.workspaces.typed_answer(self._assignment).load()
+            self._show_required_files(self._details.row.content)
 
     def _show_idle(self, details: AssignmentDetails) -> None:
         current = details.current_version

@@ -48,7 +48,7 @@ class WorkspacePanel(Card):
         self._page, self._assignment, self._submit_panel = page, assignment, submit_panel
         self.workspace: Workspace
         self._reporter: PresenceReporter
-        self._is_loaded = self._exists = self._can_submit = False
+        self._is_loaded = self._exists = self._can_submit = self._needs_folder = False
         self._submitted: PreparedSubmission | None = None
         self._unsubmitted = Banner()
         self._task: asyncio.Task[Any] | None = None
@@ -125,8 +125,7 @@ class WorkspacePanel(Card):
         self._can_submit = details.deadline.accepts_submissions
         # The page reports presence and hands for a typed answer too, but it needs no folder.
         takes_files = details.row.content.submission_type is SubmissionType.FILES
-        for widget in (self._open, self._status):
-            widget.setVisible(takes_files or details.row.content.files is not None)
+        self._needs_folder = takes_files or details.row.content.files is not None
         self._code.refresh()
         if not self._is_loaded:
             self._is_loaded = True
@@ -161,6 +160,8 @@ class WorkspacePanel(Card):
             )
         else:
             action, status = _("Start &working"), self._status.text()
+        for widget in (self._open, self._status):
+            widget.setVisible(self._needs_folder or is_started)
         relabel(self._open, action)
         relabel(self._hand, _("Lower hand") if self._reporter.hand else _("Raise hand"))
         self._queued.set_message(

@@ -6,22 +6,22 @@ from lms_desktop.client.courses import course
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.submissions.typed_answers import load_typed_answer
-from lms_desktop.school.courses.assignments import SubmissionType
+from lms_desktop.client.workspaces.workspace import Workspace
+from lms_desktop.school.courses.assignments import RequiredFile, SubmissionType
 from lms_desktop.school.submissions.submissions import list_assignment_submissions
 from tests.e2e.lab import sign_in
+from tests.e2e.workspaces.test_workspaces import save
 from tests.views.actor import Actor
 from tests.views.screen.test_unsaved_work import OpenApp, navigate, publish, sign_out
 
 
 def start_typing(zofia: Actor) -> int:
-    omar = zofia.run(sign_in(zofia.school, "omar"))
-    row = zofia.run(course.get_assignment(omar, publish(zofia)))
-    content = replace(row.content, submission_type=SubmissionType.TEXT)
-    zofia.run(course.edit_assignment(omar, assignment=row.assignment, replaces=row.revision, content=content))
-    navigate(zofia, "assignment", row.assignment)
+    assignment = publish(zofia)
+    edit(zofia, assignment, submission_type=SubmissionType.TEXT)
+    navigate(zofia, "assignment", assignment)
     zofia.wait_for_text("Course staff can read and collect your draft")
     zofia.type("submission.answer", "Mars and Venus")
-    return row.assignment
+    return assignment
 
 
 def test_typed_answer_follows_the_student_and_is_collected(open_app: OpenApp) -> None:
@@ -56,3 +56,33 @@ def test_typed_answer_reappears_when_access_is_restored(open_app: OpenApp) -> No
     zofia.run(Rewrapper(zofia.run(sign_in(school, "omar"))).run())
     zofia.wait_for_text("3 words")
     assert "cannot be opened yet" not in zofia.visible_text()
+
+
+def edit(actor: Actor, assignment: int, **changes: object) -> None:
+    omar = actor.run(sign_in(actor.school, "omar"))
+    row = actor.run(course.get_assignment(omar, assignment))
+    content = replace(row.content, **changes)
+    actor.run(course.edit_assignment(omar, assignment=assignment, replaces=row.revision, content=content))
+
+
+def test_typed_answer_can_be_opened_after_the_assignment_asks_for_files(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = start_typing(zofia)
+    sign_out(zofia, "Not submitted yet")
+    edit(zofia, assignment, submission_type=SubmissionType.FILES, required_files=(RequiredFile(("*.odt",)),))
+    zofia = open_app("B").sign_in("zofia")
+    navigate(zofia, "assignment", assignment)
+    zofia.press("submission.text")
+    assert zofia.find("text_entry.text").toPlainText() == "Mars and Venus"
+
+
+def test_workspace_can_be_opened_after_the_assignment_asks_for_text(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment, elsewhere = publish(zofia), zofia.run(sign_in(zofia.school, "zofia"))
+    workspace = Workspace(elsewhere, zofia.run(course.get_assignment(elsewhere, assignment)))
+    zofia.run(workspace.open())
+    zofia.run(save(workspace, {"essay.txt": "Mars"}))
+    edit(zofia, assignment, submission_type=SubmissionType.TEXT)
+    navigate(zofia, "assignment", assignment)
+    zofia.wait_for_text("Your saved work is ready to open")
+    assert zofia.find("workspace.open").isEnabled()
