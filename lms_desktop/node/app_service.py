@@ -15,7 +15,7 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.errors import RequestRejectedError
 from lms_desktop.node.latest_values.service import LatestValueService
-from lms_desktop.node.ledger.erasure import attached_blob
+from lms_desktop.node.ledger.erasure import attached_blob, referenced_blobs
 from lms_desktop.node.ledger.ledger import EntryOutcome
 from lms_desktop.node.outbox.blob_replicator import BlobReplicator
 from lms_desktop.node.outbox.dispatcher import OutboxDispatcher
@@ -37,8 +37,6 @@ from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.rules import has_trait
-from lms_desktop.school.schema import Trait
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.manifest import Manifest
 
@@ -86,7 +84,7 @@ class AppService:
         self._was_storage_node = policy.is_storage_node()
         self._cache = cache = BlobCache(store, host.transport, policy)
         self.reconciler = BlobReconciler(
-            store, swarm, partial(policy.required, cache.wanted), policy.referenced, online
+            store, swarm, partial(policy.required, cache.wanted), policy.gc_roots, online
         )
         cache.on_evicted.append(self.reconciler.rescan)
         self._purge_cleaner = PurgeCleaner(
@@ -136,7 +134,7 @@ class AppService:
         missing = self.reconciler.overdue_count if self._was_storage_node else 0
         alarms.set_if(bool(store.full_reason), Alarm.BLOB_STORE_FULL, reason=store.full_reason)
         alarms.set_if(self._cache.is_disk_low and not store.full_reason, Alarm.DISK_LOW)
-        alarms.set_if(store.is_damaged, Alarm.BLOB_STORE_DAMAGED)
+        alarms.set_if(store.is_damaged or self.latest_values.is_damaged, Alarm.BLOB_STORE_DAMAGED)
         alarms.set_if(missing > 0, Alarm.BLOBS_MISSING, count=missing)
 
     def unsynced_count(self) -> int:
@@ -285,12 +283,8 @@ class AppService:
         for item in self._outbox.items.values():
             if item.manifest is not None:
                 referenced.add(item.manifest)
-            elif (
-                item.is_pending
-                and has_trait(item.envelope.kind, Trait.COURSE_FILES)
-                and (file := attached_blob(item.envelope))
-            ):
-                referenced.add(file[0])
+            if item.is_pending:
+                referenced.update(referenced_blobs(item.envelope))
         return referenced
 
 

@@ -91,6 +91,10 @@ class BlobPolicy:
             return None
         return in_transit.union(*self.eviction_classes())
 
+    def gc_roots(self) -> set[bytes] | None:
+        """Like `referenced`, but None unless `is_settled`: a partly rebuilt ledger lacks references."""
+        return self.referenced() if self.is_settled() else None
+
     def pinned(self) -> set[bytes] | None:
         """Return the blobs that are never evicted, or None if that is not known yet."""
         in_transit = self._in_transit()

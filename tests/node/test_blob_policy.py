@@ -1,11 +1,17 @@
 """What a running node concludes about its blobs."""
 
 import asyncio
+import time
 from pathlib import Path
 
+import pytest
+
 from lms_desktop.node.blob_policy import BlobPolicy
+from lms_desktop.node.blobs.store import GC_GRACE_PERIOD_S
 from lms_desktop.node.blobs.used_courses import UsedCourses
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.protocol.alarms import Alarm
+from tests.node.blobs.files import store_blob
 from tests.node.endpoints import now_ms
 from tests.node.in_process import in_process_cluster
 from tests.support.polling import eventually
@@ -24,5 +30,31 @@ def test_eviction_waits_for_a_leader_and_for_the_end_of_a_recovery(tmp_path: Pat
                 host.alarms.set(alarm)
                 assert not policy.is_settled()
                 host.alarms.clear(alarm)
+
+    asyncio.run(scenario())
+
+
+def test_garbage_is_collected_only_once_the_ledger_is_known_to_be_current(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """After a rebuild, the entries that refer to a blob may be on computers that are off."""
+
+    async def scenario() -> None:
+        async with in_process_cluster(tmp_path, 2, timeouts=Timeouts(blob_gc_interval_s=0.02)) as nodes:
+            node, passes = nodes.running[2], []
+            blob, manifest = store_blob(node.store, b"last term's essay", 1_000)
+            await eventually(lambda: node.work._policy.referenced() is not None)
+            monkeypatch.setattr(node.store, "_now", lambda: time.time() + 2 * GC_GRACE_PERIOD_S)
+            referenced = node.work.reconciler._referenced
+
+            def record_pass() -> object:
+                passes.append(referenced())
+                return passes[-1]
+
+            monkeypatch.setattr(node.work.reconciler, "_referenced", record_pass)
+            await eventually(lambda: len(passes) > 1)
+            assert node.store.manifest(blob) == manifest
+            nodes.start(4)
+            await eventually(lambda: node.store.manifest(blob) is None)
 
     asyncio.run(scenario())

@@ -44,12 +44,13 @@ class Allowance:
 @dataclass(slots=True)
 class _MissingBlob:
     index: int = 0
-    """The log index of its submission, or 0 if it does not count for `complete_index`."""
+    """The log index of its submission, or 0 for other blobs."""
     allowances: list[Allowance] = field(default_factory=list)
     is_looked_up: bool = False
     failures: int = 0
     first_failed_at: float = math.inf
     retry_at: float = 0.0
+    is_overdue: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +62,7 @@ class RequiredBlobs:
         submissions: On storage nodes, (manifest hash, log index) of the submissions after the requested
             index, in log order.
         allowances: On storage nodes, the declared sizes of all blobs after that index. These include linked
-            blobs, to which nobody attests: a missing one does not make the node count as incomplete.
+            blobs, to which nobody attests.
     """
 
     materials: Sequence[bytes]
@@ -136,11 +137,17 @@ class BlobReconciler:
         return digest in self._complete
 
     def complete_index(self, applied: int) -> int:
-        """Return the log index, at most `applied`, up to which every submission is stored locally."""
+        """Return the log index, at most `applied`, up to which every submission is stored locally.
+
+        Other blobs, such as a workspace's files, hold it back by one entry until they are copied or count as
+        overdue. The node then shows as incomplete, but an undeliverable file cannot keep it from voting.
+        """
         if (applied, self._store.loss_count) != self._scanned_at:  # called every second, even when idle
             self._scan()
             self._scanned_at = applied, self._store.loss_count
-        return min((blob.index - 1 for blob in self._missing.values() if blob.index), default=applied)
+        missing = self._missing.values()
+        is_copying = any(blob.allowances and not blob.is_overdue for blob in missing)
+        return min((blob.index - 1 for blob in missing if blob.index), default=applied - is_copying)
 
     def _scan(self) -> None:
         """Pick up newly required blobs, or rescan all of them after a file was lost."""
@@ -217,7 +224,9 @@ class BlobReconciler:
         now, online = time.monotonic(), set(self._sources())
         has_new_peer, self._online = not online <= self._online, online
         cutoff = now - OVERDUE_AFTER_INTERVALS * self._timeouts.blob_retry_interval_s
-        self.overdue_count = sum(blob.first_failed_at <= cutoff for blob in self._missing.values())
+        for blob in self._missing.values():
+            blob.is_overdue = blob.first_failed_at <= cutoff
+        self.overdue_count = sum(blob.is_overdue for blob in self._missing.values())
         due: dict[tuple[bool, bool], list[bytes]] = {}
         for digest in dict.fromkeys(
             chain(filter(self._missing.__contains__, self._materials), self._missing)

@@ -7,21 +7,18 @@ quarantined only after its readable rows have been copied to its replacement.
 import logging
 import sqlite3
 import threading
-from collections.abc import Callable, Collection, Iterator
-from contextlib import closing, suppress
+from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
 
-from lms_desktop.node.machine.data_dir import quarantine_file
 from lms_desktop.node.storage.database import corruption_error, is_corruption
-from lms_desktop.system import filesystem
+from lms_desktop.node.storage.salvage import finish_salvage, salvage
 
 DATABASE_FILE: Final = "small.db"
 MAX_SMALL_BYTES: Final = 64 * 1024
 """SQLite is faster than files up to about 100 kB (https://www.sqlite.org/intern-v-extern-blob.html)."""
 TOUCH_INTERVAL_S: Final = 3_600
 """Storing an object again within this time costs no write."""
-_MAX_SALVAGE_GAP: Final = 100_000
 _SCHEMA: Final = """
 PRAGMA auto_vacuum=FULL;
 PRAGMA journal_mode=WAL;
@@ -66,7 +63,6 @@ class SmallObjects:
 
     def __init__(self, folder: Path) -> None:
         self._path = folder / DATABASE_FILE
-        self._replacement = folder / f"{DATABASE_FILE}.new"
         self._lock = threading.Lock()
         self._db: sqlite3.Connection | None = None
         self._is_closed = False
@@ -141,14 +137,13 @@ class SmallObjects:
                 self._disconnect()
                 if not is_corruption(error):
                     raise
-            self._salvage()
+            _log.error("corrupt blob database quarantined as %s", salvage(self._path, "objects", _prepare))
+            self.salvage_count += 1
             return operation(self._open())
 
     def _open(self) -> sqlite3.Connection:
         self._path.parent.mkdir(parents=True, exist_ok=True)
-        if self._replacement.exists() and not self._path.exists():  # the last step of `_salvage`
-            filesystem.replace(self._replacement, self._path)
-            filesystem.fsync_directory(self._path.parent)
+        finish_salvage(self._path)
         self._db = db = sqlite3.connect(self._path, check_same_thread=False)
         self.used_bytes = _prepare(db)
         return db
@@ -157,23 +152,6 @@ class SmallObjects:
         if self._db is not None:
             self._db.close()
             self._db = None
-
-    def _salvage(self) -> None:
-        """Copy the readable rows to a new database, then quarantine the corrupt one."""
-        filesystem.remove(self._replacement, missing_ok=True)
-        try:
-            with closing(sqlite3.connect(self._replacement)) as db:
-                _prepare(db)
-                db.execute("PRAGMA journal_mode=DELETE")  # so that the commit leaves a single file
-                with db:
-                    for row in _readable_rows(self._path):
-                        with suppress(sqlite3.IntegrityError):
-                            db.execute(_INSERT, row)
-        except sqlite3.Error:
-            filesystem.remove(self._replacement, missing_ok=True)
-            raise
-        _log.error("corrupt blob database quarantined as %s", quarantine_file(self._path))
-        self.salvage_count += 1
 
 
 def _prepare(db: sqlite3.Connection) -> int:
@@ -195,22 +173,3 @@ def _prepare(db: sqlite3.Connection) -> int:
 def _delete(db: sqlite3.Connection, digest: bytes) -> int:
     rows = db.execute("DELETE FROM objects WHERE digest = ? RETURNING size", (digest,))
     return sum(size for (size,) in rows)
-
-
-def _readable_rows(path: Path) -> Iterator[list[object]]:
-    """Yield the rows of a corrupt database, seeking past those that cannot be read."""
-    with closing(sqlite3.connect(path)) as db:
-        db.execute("PRAGMA writable_schema=ON")  # also makes SQLite read a truncated file
-        try:
-            db.execute("SELECT * FROM objects LIMIT 0")
-        except (sqlite3.DatabaseError, UnicodeError):
-            return
-        rowid = last_read = 0
-        while rowid - last_read < _MAX_SALVAGE_GAP:
-            rowid += 1
-            with suppress(sqlite3.DatabaseError, UnicodeError):
-                row = db.execute("SELECT rowid, * FROM objects WHERE rowid >= ? LIMIT 1", (rowid,)).fetchone()
-                if row is None:
-                    return
-                rowid = last_read = max(rowid, row[0])
-                yield row[1:]

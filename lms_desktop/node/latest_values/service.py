@@ -97,6 +97,11 @@ class LatestValueService:
             ReadValues, lambda read: transport.request(read.machine, read.request, READ_TIMEOUT_S)
         )
 
+    @property
+    def is_damaged(self) -> bool:
+        """Whether the store was found corrupt since this boot."""
+        return self._store.is_damaged
+
     def start(self) -> None:
         """Resume replication from the previous boot, and start deleting old values."""
         self._task = asyncio.create_task(self._maintain())

@@ -14,9 +14,9 @@ from typing import Final, NamedTuple, TypeVar
 
 from msgspec.structs import astuple, replace
 
-from lms_desktop.node.machine.data_dir import quarantine_file
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.storage.database import corruption_error, is_corruption, truncate_wal
+from lms_desktop.node.storage.salvage import finish_salvage, salvage
 from lms_desktop.protocol.latest_values import (
     ARRIVAL_TOLERANCE_MS,
     MAX_BATCH_BYTES,
@@ -108,6 +108,18 @@ def _store_path(folder: Path, cluster_id: bytes) -> Path:
     return folder / f"values-{cluster_id.hex()[:16]}.db"
 
 
+def _prepare(db: sqlite3.Connection) -> None:
+    db.executescript(f"PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; PRAGMA secure_delete=ON; {_SCHEMA}")
+
+
+def _is_valid_row(row: Sequence[object]) -> bool:
+    raw = row[-1]
+    try:
+        return isinstance(raw, bytes) and list(LatestValue.parse(raw).key) == list(row[:4])
+    except WireError:
+        return False
+
+
 def _select(db: sqlite3.Connection, clause: str = "", params: Sequence[object] = ()) -> Iterator[TimedValue]:
     return ((raw, ValueTimes(*times)) for raw, *times in db.execute(f"{_SELECT} {clause}", params))
 
@@ -132,10 +144,12 @@ class ValueStore:
 
     Attributes:
         run: A random ID that changes whenever the database is closed, and so may have lost values.
+        is_damaged: The database was found corrupt, and only its readable values were kept.
     """
 
     def __init__(self, folder: Path, cluster_id: bytes, now_ms: Callable[[], int], quota: ValueQuota) -> None:
         self.run = secrets.randbits(62)
+        self.is_damaged = False
         self._path = _store_path(folder, cluster_id)
         self._cluster_id = cluster_id
         self._now_ms = now_ms
@@ -234,35 +248,36 @@ class ValueStore:
                     put.result.set_result(status)
 
     async def _run(self, operation: Callable[..., T], *args: object) -> T:
-        def run() -> T:
+        def attempt() -> T:
             try:
-                return operation(self._connection or self._open(), *args)
+                self._connection = self._connection or self._load()
+                return operation(self._connection, *args)
             except sqlite3.Error:
                 self._disconnect()  # Rolls back. The next operation reloads the index from disk.
                 raise
+
+        def run() -> T:
+            try:
+                return attempt()
+            except sqlite3.DatabaseError as error:
+                if not is_corruption(error):
+                    raise
+            self.is_damaged = True
+            quarantined = salvage(self._path, "latest_values", _prepare, _is_valid_row)
+            _log.error("moved the corrupt value store to %s", quarantined.name)
+            return attempt()
 
         return await asyncio.wrap_future(self._worker.submit(run))
 
     # The remaining methods run on the worker thread.
 
-    def _open(self) -> sqlite3.Connection:
-        try:
-            self._connection = self._load()
-        except sqlite3.DatabaseError as error:
-            if not is_corruption(error):
-                raise
-            _log.error("moved the corrupt value store to %s", quarantine_file(self._path).name)
-            self._connection = self._load()
-        return self._connection
-
     def _load(self) -> sqlite3.Connection:
         self._by_author, self._feed, self._total_bytes = {}, {}, 0
+        finish_salvage(self._path)
         self._path.touch(0o600)
         db = sqlite3.connect(self._path)
         try:
-            db.executescript(
-                f"PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; PRAGMA secure_delete=ON; {_SCHEMA}"
-            )
+            _prepare(db)
             for raw, times in _select(db):
                 self._index(ValueInfo.of(LatestValue.parse(raw), times))
         except BaseException as error:

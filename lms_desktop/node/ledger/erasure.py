@@ -15,7 +15,6 @@ names the same command (`PurgeLookahead`). Until then it waits for either the pu
 full entry.
 """
 
-import contextlib
 import sqlite3
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Final, Protocol
@@ -24,7 +23,7 @@ from lms_desktop.node.ledger.client_sessions import ClientSessions, CommandKey, 
 from lms_desktop.node.ledger.signatures import attested_times
 from lms_desktop.protocol.consensus import Entry, EntryType
 from lms_desktop.school.audit.audit import Purge
-from lms_desktop.school.records import RECORD_KINDS, RecordSave
+from lms_desktop.school.records import RecordSave
 from lms_desktop.school.rules import COMMAND_SPECS, is_erasable
 from lms_desktop.school.schema import Trait, without_content
 from lms_desktop.trust.envelope import (
@@ -163,12 +162,7 @@ class LogHistory:
         except WireError:
             return None
         self._unerased.add(index)
-        blob = attached_blob(envelope)
-        manifests = [] if blob is None else [blob[0]]
-        if envelope.kind in RECORD_KINDS:
-            with contextlib.suppress(InvalidDataError):
-                manifests += decode(RecordSave, envelope.body).linked_blobs
-        if manifests:
+        if manifests := referenced_blobs(envelope):
             self._manifests[index] = b"".join(manifests)
         recorded = self._client_sessions.outcome_at(index)
         tombstone = None
@@ -213,6 +207,16 @@ def attached_blob(envelope: Envelope) -> tuple[bytes, int] | None:
     if blob is None:
         return None
     return blob.manifest, blob.size if Trait.COURSE_FILES in command.TRAITS else encrypted_size(blob.size)
+
+
+def referenced_blobs(envelope: Envelope) -> list[bytes]:
+    """Return the manifest hashes of a command's own blob and of those that it links to."""
+    try:
+        command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
+    except (KeyError, InvalidDataError):
+        return []
+    blob, links = command.attached_blob(), command.linked_blobs if isinstance(command, RecordSave) else ()
+    return [*links] if blob is None else [blob.manifest, *links]
 
 
 class PurgeLookahead:

@@ -19,7 +19,7 @@ from lms_desktop.errors import translatable
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import PeerError, RequestRejectedError
 from lms_desktop.node.ledger.client_sessions import CommandKey, EntryOutcome
-from lms_desktop.node.ledger.erasure import attached_blob
+from lms_desktop.node.ledger.erasure import referenced_blobs
 from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
 from lms_desktop.node.outbox.orphan_reader import MAX_ORPHANS, read_orphans
 from lms_desktop.node.outbox.outbox import Outbox
@@ -93,7 +93,7 @@ class OrphanTracker:
 
     def pending_manifests(self) -> set[bytes]:
         """Return the manifest hashes of pending orphans, which garbage collection must keep."""
-        return {file[0] for orphan in self._pending.values() if (file := attached_blob(orphan.envelope))}
+        return {blob for orphan in self._pending.values() for blob in referenced_blobs(orphan.envelope)}
 
     def blocks(self, envelope: Envelope) -> bool:
         """Return whether a submission must wait because it would be rejected until an orphan is restored."""

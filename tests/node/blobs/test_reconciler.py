@@ -204,3 +204,24 @@ def test_blobs_beyond_their_declared_size_are_not_downloaded(tmp_path: Path) -> 
             await reconciler.close()
 
     run(scenario())
+
+
+def test_node_is_incomplete_until_a_checkpoints_files_are_copied_or_reported(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 2, Timeouts(blob_retry_interval_s=0.01)) as peers:
+            _, swarm = (Swarm(peer.store, peer.transport) for peer in peers)
+            blobs = [store_blob(peers[0].store, b"main.py", 100)[0], bytes(32)]
+            reconciler = BlobReconciler(
+                peers[1].store,
+                swarm,
+                lambda after: RequiredBlobs([], [], [] if after else [Allowance(blobs, 3, 100)]),
+                lambda: blobs,
+                lambda: [1],
+            )
+            assert reconciler.complete_index(40) == 39
+            reconciler.start()
+            await eventually(lambda: reconciler.complete_index(40) == 40)
+            assert (reconciler.has_blob(blobs[0]), reconciler.overdue_count) == (True, 1)
+            await reconciler.close()
+
+    run(scenario())

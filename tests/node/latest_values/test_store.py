@@ -67,3 +67,17 @@ def test_corrupt_database_is_replaced(tmp_path: Path) -> None:
     (path,) = tmp_path.glob("*.db")
     path.write_bytes(b"damaged" * 1000)
     assert put_all(tmp_path, value(counter=2))[1] == [value(counter=2)]
+
+
+@pytest.mark.parametrize("part", ["value", "page", "index"])
+def test_corruption_loses_only_the_values_that_it_hits(tmp_path: Path, part: str) -> None:
+    values = [value(slot=bytes([slot]), ciphertext=bytes(3_000)) for slot in range(10)]  # a page each
+    put_all(tmp_path, *values)
+    (path,) = tmp_path.glob("*.db")
+    data = path.read_bytes()
+    offset = data.index(values[4].raw)
+    start = {"value": offset + len(values[4].signature), "page": offset - offset % 4096, "index": 2 * 4096}[
+        part
+    ]
+    path.write_bytes(data[:start] + b"\xc1" * 8 + data[start + 8 :])
+    assert put_all(tmp_path)[1] == (values if part == "index" else values[:4] + values[5:])

@@ -8,11 +8,14 @@ from lms_desktop.node.storage.log_storage import disk_full_error
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.protocol.peers import GetOrphans, Orphan, OrphanDetails
 from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish
+from lms_desktop.school.records import OwnRecordSave
+from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.receipts import FileEntry
 from tests.node.blobs.files import store_blob
 from tests.node.in_process import VOTERS, InProcessNode, in_process_cluster
 from tests.node.outbox.helpers import run
+from tests.school.world import fake_encrypted_item
 from tests.support.polling import eventually
 
 
@@ -67,5 +70,23 @@ def test_other_computers_do_not_get_the_label_of_an_orphan(tmp_path: Path) -> No
             (orphan,) = await peer.host.transport.request(node.number, GetOrphans(0), 90)
             assert orphan.details is not None
             assert (orphan.details.envelope, orphan.details.label) == (envelope.raw, "")
+
+    run(scenario())
+
+
+def test_garbage_collection_spares_the_files_of_a_queued_checkpoint(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with in_process_cluster(tmp_path, VOTERS[0]) as nodes:
+            (node,), school = nodes.running.values(), nodes.school
+            await eventually(lambda: node.work._policy.referenced() is not None)
+            name, _manifest = store_blob(node.store, b"main.py", 1 << 20)
+            address = school.course, school.assignment, school.alice.number, 0
+            save = OwnRecordSave(
+                WorkspaceCheckpoint.TYPE, *address, None, fake_encrypted_item(student=1), linked_blobs=(name,)
+            )
+            await node.work._dispatcher.submit(
+                school.sign(school.new_session(school.alice), save).raw, None, ""
+            )
+            assert node.work._policy.referenced() == {name}
 
     run(scenario())
