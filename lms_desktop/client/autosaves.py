@@ -19,6 +19,7 @@ from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.latest_values import GetValues
+from lms_desktop.school.audit.audit import list_erasures
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
 from lms_desktop.school.workspaces.workspaces import MAX_RESTORED_KEYS, RestoredKeys
@@ -123,6 +124,12 @@ class SavedValues(Generic[V]):
         if self.unreadable:
             return unreadable_work_text(session)
         return "" if self.is_complete else _("Work that you saved earlier may be on computers that are off.")
+
+
+async def own_erasure_time(session: Session) -> int:
+    """Return when the user's content was last erased, in Unix ms, or 0. Local copies must not undo it."""
+    erasures = await session.query(list_erasures)
+    return max((row.timestamp for row in erasures if row.person == session.person.number), default=0)
 
 
 def unreadable_work_text(session: Session) -> str:

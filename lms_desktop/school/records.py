@@ -112,6 +112,7 @@ class RecordPolicy:
         max_slots: The limit per course, assignment and student.
         copied: Course copies include it.
         audited: Saves appear in the audit log.
+        allows_archived: It can be saved in an archived course.
     """
 
     label: str
@@ -123,6 +124,7 @@ class RecordPolicy:
     max_slots: int = 1_000
     copied: bool = False
     audited: bool = True
+    allows_archived: bool = False
 
     @property
     def is_releasable(self) -> bool:
@@ -431,7 +433,8 @@ def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, earli
 def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -> RuleResult:
     require(command.type in RECORD_TYPES, Outcome.UNKNOWN_KIND)
     policy, address = RECORD_TYPES[command.type].POLICY, command.address
-    require_active_course(db, command.slot if policy.readers is Readers.OTHER_COURSE else command.course)
+    if not policy.allows_archived:
+        require_active_course(db, command.slot if policy.readers is Readers.OTHER_COURSE else command.course)
     _require_writer(db, policy, address, ctx)
     _validate_address(db, policy, command)
     _validate_recipients(db, policy, command)

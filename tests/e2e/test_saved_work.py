@@ -10,7 +10,7 @@ import pytest
 
 from lms_desktop.client import signin
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.autosaves import TYPED_ANSWER_TOPIC
+from lms_desktop.client.autosaves import TYPED_ANSWER_TOPIC, WORKSPACE_TOPIC
 from lms_desktop.client.courses import course
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.grading.rewrap import Rewrapper
@@ -20,10 +20,12 @@ from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.attempt import resume_attempt
 from lms_desktop.client.records import load_copyable_records, load_records
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.answer_drafts import DIVIDER, AnswerDraft
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
+from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school.workspaces.workspaces import RestoredKeys, WorkspaceCheckpoint
 from tests.e2e.lab import COURSE, Classroom, sign_in
 from tests.e2e.machines.test_restore import back_up, restore_latest
@@ -229,13 +231,7 @@ def test_erasure_covers_a_typed_answer_with_its_local_copy_and_restored_key(even
         read, student = await typed_answer(room), await events.passphrase_reset()
         assert await read(student) == TEXT
         assert await load_copyable_records(room.instructor, course=room.course) == []
-        content = await erasure.find_personal_content(room.admin, person=student.person.number)
-        await erasure.erase(room.admin, entries=content.own, reason="Asked", person=student.person.number)
-
-        async def is_swept() -> bool:
-            return not await read_values(student, TYPED_ANSWER_TOPIC, room.assignment)
-
-        await eventually(is_swept)
+        await erase(room.admin, student)
         assert await read(student) == ""
         assert await load_records(room.instructor, RestoredKeys, course=room.course) == []
 
@@ -285,3 +281,78 @@ def test_work_outlives_every_storage_node_that_received_it(lab: Classroom, tmp_p
 
     with ExitStack() as cleanup:
         asyncio.run(run(Events(lab, tmp_path, cleanup)))
+
+
+async def erase(admin: Session, student: Session) -> None:
+    person = student.person.number
+    content = await erasure.find_personal_content(admin, person=person)
+    await erasure.erase(admin, entries=content.own, reason="Asked", person=person)
+
+    async def is_swept() -> bool:
+        return not any(
+            [await read_values(admin, topic, 0) for topic in (TYPED_ANSWER_TOPIC, WORKSPACE_TOPIC)]
+        )
+
+    await eventually(is_swept)
+
+
+def test_workspace_that_was_never_closed_does_not_undo_an_erasure(classroom: Classroom) -> None:
+    async def run() -> None:
+        student = classroom.students[0]
+        await workspace_file(classroom)
+        working_copies.sweep(student.private_dir.parent.parent, lambda: None)
+        await erase(classroom.admin, student)
+        workspace = await open_workspace(classroom, student)
+        assert "main.py" not in workspace.state.by_name
+        assert workspace.is_complete
+
+    asyncio.run(run())
+
+
+def test_local_answer_does_not_undo_an_erasure_in_a_shorter_history(classroom: Classroom) -> None:
+    async def run() -> None:
+        await workspace_file(classroom)
+        async with abandoned_history(classroom):
+            for _ in range(15):
+                await course.create_course(classroom.instructor, COURSE)
+            await open_answer(classroom, await sign_in(classroom.school, "mia"), TEXT)
+        await wait_for_quorum(classroom.admin, True)
+        admin, student = [await sign_in(classroom.school, name) for name in ("ines", "mia")]
+        await erase(admin, student)
+        assert (await open_answer(classroom, student)).answer.text == ""
+
+    asyncio.run(run())
+
+
+def test_damaged_autosaves_raise_an_alarm(classroom: Classroom) -> None:
+    (node,) = classroom.school.nodes
+
+    async def is_reported() -> bool:
+        return any(active.alarm is Alarm.BLOB_STORE_DAMAGED for active in (await node.status()).alarms)
+
+    async def run() -> None:
+        await typed_answer(classroom)
+        node.stop()
+        for path in node.data.glob("values-*"):
+            path.write_bytes(b"damaged" * 1000)
+        await node.restart()
+        await eventually(is_reported)
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize("absence", ["archived", "unenrolled"])
+def test_access_is_restored_after_the_student_has_left_the_course(events: Events, absence: str) -> None:
+    async def run() -> None:
+        room, person = events.room, events.room.students[0].person.number
+        read = await workspace_file(room)
+        if absence == "archived":
+            await course.archive_course(room.instructor, course=room.course)
+        else:
+            await course.unenrol(room.instructor, course=room.course, student=person)
+        student = await events.passphrase_reset()
+        if absence == "unenrolled":
+            await course.enrol(room.instructor, course=room.course, students=(person,))
+        assert await read(student) == TEXT
+
+    asyncio.run(run())

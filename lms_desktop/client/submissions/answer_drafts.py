@@ -12,11 +12,10 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.client.autosaves import TYPED_ANSWER_TOPIC, AutosaveSlot, read_saved
+from lms_desktop.client.autosaves import TYPED_ANSWER_TOPIC, AutosaveSlot, own_erasure_time, read_saved
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import ClientError, FileWriteError
 from lms_desktop.client.session import Session
-from lms_desktop.school.audit.audit import list_erasures
 from lms_desktop.school.encrypted_items import ItemPlaintext
 from lms_desktop.school.schema import Timestamp
 from lms_desktop.school.workspaces.workspaces import Dot
@@ -67,11 +66,11 @@ def merge_answers(answers: Iterable[TypedAnswer]) -> TypedAnswer:
 
 
 class LocalAnswer(Record):
-    """This computer's copy. An erasure of the student's data after `log_index` (0 if unknown) covers it."""
+    """This computer's copy. An erasure of the student's data after `log_time` (0 if unknown) covers it."""
 
     answer: TypedAnswer
     is_synced: bool
-    log_index: Count
+    log_time: Timestamp
 
 
 async def load_local_answers(session: Session) -> dict[int, LocalAnswer]:
@@ -98,7 +97,7 @@ class AnswerDraft:
         self.on_change: Callable[[], None] = lambda: None
         self._session, self._assignment, self._name = session, assignment, f"{_DRAFT_PREFIX}{assignment}"
         self._slot, self._replica = AutosaveSlot(session), secrets.randbits(52) + 1
-        self._log_index = self._ahead_ms = 0
+        self._log_time = self._ahead_ms = 0
         self._has_read_local = False
         self._lock = asyncio.Lock()
         self._task: asyncio.Task[None] | None = None
@@ -176,7 +175,7 @@ class AnswerDraft:
                 local = await self._session.drafts.load(self._name, LocalAnswer)
             except FileWriteError as error:
                 return str(error)
-            self._has_read_local, self._log_index = True, local.log_index if local else 0
+            self._has_read_local, self._log_time = True, local.log_time if local else 0
             self._merge([local.answer] if local else [])
             self._save_locally()
         return ""
@@ -184,11 +183,10 @@ class AnswerDraft:
     async def _drop_if_erased(self) -> None:
         """Keep the local copy from undoing an erasure, unless the student has edited it since signing in."""
         session = self._session
-        status, erasures = await session.status(), await session.query(list_erasures)
-        erased = max((row.position for row in erasures if row.person == session.person.number), default=0)
-        if 0 < self._log_index < erased and self._replica not in dict(self.answer.clock):
+        status, erased = await session.status(), await own_erasure_time(session)
+        if 0 < self._log_time < erased and self._replica not in dict(self.answer.clock):
             self.answer, self.is_synced = TypedAnswer(), True
-        self._log_index, self._ahead_ms = status.applied, status.ahead_ms
+        self._log_time, self._ahead_ms = max(status.timestamp_ms, erased), status.ahead_ms
         self._save_locally()
 
     def _merge(self, answers: Iterable[TypedAnswer]) -> None:
@@ -204,7 +202,7 @@ class AnswerDraft:
 
     def _save_locally(self) -> None:
         if self._has_read_local:  # Otherwise it would be overwritten.
-            local = LocalAnswer(self.answer, self.is_synced, self._log_index)
+            local = LocalAnswer(self.answer, self.is_synced, self._log_time)
             self._session.drafts.save_soon(
                 self._name, local if self.answer.text or not self.is_synced else None
             )

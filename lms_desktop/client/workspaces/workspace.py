@@ -16,7 +16,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.client.autosaves import AutosaveSlot, SavedValues, read_saved
+from lms_desktop.client.autosaves import AutosaveSlot, SavedValues, own_erasure_time, read_saved
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.starter_files import StarterFiles, load_starter_files
 from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError
@@ -133,7 +133,10 @@ class Workspace:
             self.row = await get_assignment(session, self.row.assignment)
             await asyncio.to_thread(working_copies.protect, session, self.folder.path)
             if not self.is_open:
-                await asyncio.to_thread(self._load, await session.drafts.load(self._draft, LocalWorkspace))
+                local = await session.drafts.load(self._draft, LocalWorkspace)
+                if local and local.state.time < await own_erasure_time(session):
+                    local = None  # Its blobs are gone. Files that are still in the folder count as new.
+                await asyncio.to_thread(self._load, local)
                 if self._needs_checkpoint:  # A power cut, or the next user, may have overwritten these files.
                     with contextlib.suppress(ClientError):
                         await storage.fetch_files(session, self.state)

@@ -275,13 +275,14 @@ class ErasureRow(Row):
 
     person: int
     position: int
+    timestamp: int
 
 
 @query
 def list_erasures(db: Database) -> list[ErasureRow]:
     """Return the latest erasure for each person whose content has been erased."""
     sql = """
-        SELECT person, max(position) AS position FROM school_audit INDEXED BY school_audit_erasures
+        SELECT person, max(position) AS position, timestamp FROM school_audit INDEXED BY school_audit_erasures
         WHERE kind = 164 AND person IS NOT NULL AND code = 0 GROUP BY person
         """
     return fetch_rows(ErasureRow, db.execute(sql))

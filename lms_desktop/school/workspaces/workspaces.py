@@ -48,6 +48,7 @@ class RestoredKeys(RecordContent):
         per_student=True,
         readers=Readers.STUDENT,
         max_slots=1,
+        allows_archived=True,
     )
 
     keys: Annotated[tuple[tuple[Hash, Hash], ...], Meta(max_length=MAX_RESTORED_KEYS)]
