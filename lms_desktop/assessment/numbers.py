@@ -11,9 +11,12 @@ from lms_desktop.assessment.units import is_unit
 
 SUPERSCRIPTS: Final = str.maketrans("⁰¹²³⁴⁵⁶⁷⁸⁹⁻⁺", "0123456789-+")
 VULGAR_FRACTION: Final = "[¼-¾⅐-⅞]"
-LEADING_NAME: Final = re.compile(r"\A(?P<name>[A-Za-zÀ-ω][A-Za-zÀ-ω0-9₀-₉_']*)?(?:\(\w+\))? ?[=≈] ?")
-"""The start of `v = 1.5` or `f(x) = 2x`."""
-_SIGNS: Final = str.maketrans("−–⁄’", "--/'")
+LEADING_NAME: Final = re.compile(
+    r"\A(?!(?i:sqrt|abs|exp|ln|log[\d₀-₉_]*|(?:a|arc)?(?:sin|cos|tan))\()"
+    r"(?P<name>[A-Za-zÀ-ω][A-Za-zÀ-ω0-9₀-₉_']*)?(?:\(\w+\))? ?[=≈] ?"
+)
+"""The start of `v = 1.5` or `f(x) = 2x`, but not of the unsolved `ln(y) = 2`."""
+_SIGNS: Final = str.maketrans("−–⁄’⋅", "--/'·")
 _DECIMAL: Final = r"(?:\d{1,3}(?:[ ']\d{3})+(?:[.,]\d+)?|[.,]?\d[\d.,]*)"
 _POWER: Final = r"10 ?(?:\^|\*\*) ?"
 _NUMBER: Final = re.compile(
@@ -45,7 +48,7 @@ def parse_quantity(text: str, *, decimal_comma: bool = False, any_unit: bool = F
     text = re.sub(VULGAR_FRACTION, lambda part: f" {unicodedata.normalize('NFKC', part[0])} ", text)
     text = LEADING_NAME.sub("", " ".join(text.translate(_SIGNS).split()))
     text = re.sub("(?<=10)[⁰¹²³⁴-⁹⁻⁺]+", lambda power: "^" + power[0].translate(SUPERSCRIPTS), text)
-    text = re.sub(r"^([$€£¥]) ?(.*)(?<![\d ][mB])$", r"\2 \1", text)  # $5m is five million
+    text = re.sub(r"^(-?)([$€£¥]) ?(.*)$", r"\1\3 \2", text)
     if len(text) > MAX_ANSWER_LENGTH or (match := _NUMBER.fullmatch(text)) is None:
         return None
     if match["unit"] and not (any_unit or is_unit(match["unit"])):

@@ -27,6 +27,7 @@ _VALUE_WORD: Final = re.compile(
     r"|moins|sur|divise|puissance|exposant|racine|factorielle|reste|pas)(?:th)?s?"
 )
 _POWER_WORD: Final = re.compile(r"(?:squared|cubed|au (?:carre|cube))\b|(?:square|carre|sq)$")
+_MONEY_MULTIPLE: Final = re.compile(r"(?:[kmbt]|m[mn]) ?(?:[$€£¥]|usd|eur|gbp|chf|dollar|pound)")
 _EXPONENT: Final = re.compile(r"(?<=[^\W\d])(?:(?:\^|\*\*)[({]?[-−]?\d[)}]?|[-−][1-4]|[23])(?!\d)")
 
 
@@ -35,7 +36,7 @@ def is_unit(text: str) -> bool:
     if text and unicodedata.category(text[0]) == "Lm":  # a superscript letter
         return False
     text = "".join(char for char in unicodedata.normalize("NFKD", text) if not unicodedata.combining(char))
-    if _POWER_WORD.match(text.lower()):
+    if _POWER_WORD.match(text.lower()) or _MONEY_MULTIPLE.match(text.lower()):
         return False
     parts = re.split(r"[ /*·⋅.()']|(?<=\w{3})-(?=\w{3})", _EXPONENT.sub(" ", text))
     return all(_SYMBOL.fullmatch(part) or _is_noun(part.lower()) for part in parts if part)

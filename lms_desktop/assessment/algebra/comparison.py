@@ -65,13 +65,27 @@ def is_expanded(expression: Expression) -> bool:
     """Return whether no brackets are left to multiply out, except in divisors and functions' arguments."""
     for term in terms(expression):
         for factor in _factors(term):
-            is_whole_power = factor.kind == "power" and factor.operands[1].text.isdecimal()
+            is_whole_power = factor.kind == "power" and _is_whole(factor.operands[1])
             base = factor.operands[0] if is_whole_power else factor
             if base.kind == "sum" or (base.variables and base.kind in ("product", "negative")):
                 return False
             if is_whole_power and not is_expanded(base):
                 return False
     return True
+
+
+def _is_whole(expression: Expression) -> bool:
+    value = None if expression.variables else value_at(expression, {})
+    return value is not None and value >= 0 and value == value.to_integral_value()
+
+
+def is_collected(expression: Expression, key: Expression) -> bool:
+    """Return whether it is expanded, has no more terms than `key`, and has none like `2·3x` or `x·x²`."""
+    for term in terms(expression):
+        names = [factor.text for factor in _factors(term, "power", "inverse") if factor.kind == "variable"]
+        if len(set(names)) < len(names) or sum(factor.text[:1].isdecimal() for factor in _factors(term)) > 1:
+            return False
+    return is_expanded(expression) and len(terms(expression)) <= len(terms(key))
 
 
 def is_factorised(expression: Expression, key: Expression) -> bool:

@@ -4,7 +4,7 @@ import re
 from fractions import Fraction
 from typing import Annotated, Final
 
-from lms_desktop.assessment.algebra.comparison import are_equivalent, is_expanded, is_factorised, terms
+from lms_desktop.assessment.algebra.comparison import are_equivalent, is_collected, is_expanded, is_factorised
 from lms_desktop.assessment.algebra.expressions import FUNCTIONS, Expression
 from lms_desktop.assessment.algebra.parser import UnreadableExpressionError, parse_expression
 from lms_desktop.assessment.prompts import PARTS, AlgebraicForm, AnswerField, Line, Response
@@ -89,7 +89,7 @@ class Algebraic(ItemBody, tag="algebraic"):
             case "expanded":
                 return is_expanded(typed)
             case "collected":
-                return is_expanded(typed) and len(terms(typed)) <= len(terms(key))
+                return is_collected(typed, key)
             case "factorised":
                 return is_factorised(typed, key)
 

@@ -20,8 +20,8 @@ from lms_desktop.assessment.types.base import (
 )
 from lms_desktop.i18n import N_, _
 
-_TYPOGRAPHY: Final = str.maketrans("‘’“”−", "''\"\"-")
-_OPERATOR: Final = r"[-+*/^=<>≤≥≠≈±×÷·→%&|:()]|!="
+_TYPOGRAPHY: Final = str.maketrans("‘’“”−–", "''\"\"--")
+_OPERATOR: Final = r"[-+*/^=<>±×÷·%&|:;()\[\]{}←-⋿]|!="  # The range has Unicode's arrows and operators.
 _OPERATOR_SPACE: Final = re.compile(rf" ?({_OPERATOR}) ?")
 
 
@@ -71,6 +71,8 @@ class ShortAnswer(ItemBody, tag="short_answer"):
 
 
 def _tighten(text: str) -> str:
+    if re.search(r"[(\[{]", text):  # Without brackets, "1,2" may be a decimal and "1, 2" a list.
+        text = re.sub(" ?, ?", ",", text)
     return "".join(_OPERATOR_SPACE.split(text))
 
 
