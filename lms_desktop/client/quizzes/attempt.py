@@ -16,7 +16,13 @@ from lms_desktop.assessment.readings import is_unreadable
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.overrides import get_own_permit
 from lms_desktop.client.encryption import encrypt_item
-from lms_desktop.client.errors import ClientError, CommandRejectedError, InvalidInputError, NodeRequestError
+from lms_desktop.client.errors import (
+    ClientError,
+    CommandRejectedError,
+    ContentErasedError,
+    InvalidInputError,
+    NodeRequestError,
+)
 from lms_desktop.client.files.blobs import fetch_blob
 from lms_desktop.client.latest_values import ReceivedValue, ValueWriter, put_value, read_values
 from lms_desktop.client.quizzes import autosaves
@@ -513,7 +519,12 @@ async def _read_earlier_answers(
         return save
     versions = await session.query(list_submission_versions, quiz.assignment, session.person.number)
     latest = list(submitted.values())[-1]
-    save = await read_submitted_answers(session, next(row for row in versions if row.submission == latest))
+    try:
+        save = await read_submitted_answers(
+            session, next(row for row in versions if row.submission == latest)
+        )
+    except ContentErasedError:
+        return None
     return dataclasses.replace(save, answers=replace(save.answers, is_final=False))
 
 

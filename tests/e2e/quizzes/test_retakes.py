@@ -1,33 +1,46 @@
 """Returned quizzes, reopened exams and edited settings on a real node."""
 
 import asyncio
+from contextlib import closing
+from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan
+from lms_desktop.client.audit import erasure
+from lms_desktop.client.courses import copy, course
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.resubmission import return_for_resubmission, withdraw_resubmission
 from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring
 from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, start_attempt
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz
 from lms_desktop.client.records import load_records
 from lms_desktop.client.recovery import changes, restorer
 from lms_desktop.client.session import Session
+from lms_desktop.demo.nodes import create_demo_nodes
+from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.people.people import list_accounts
+from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.quizzes.quiz_records import QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizRow
-from tests.e2e.lab import DAY_MS, Classroom
+from tests.e2e.lab import DAY_MS, Classroom, sign_in
+from tests.e2e.machines.test_restore import back_up
+from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.exams import EXAM, open_exam
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
-from tests.support.quiz_items import sample_quiz
+from tests.support.quiz_items import ITEMS, sample_quiz
 
 
 async def take(student: Session, quiz: QuizRow, *values: str) -> QuizAttempt:
@@ -127,5 +140,86 @@ def test_settings_and_granted_attempts_lost_in_a_recovery_are_restored(classroom
         assert await restorer.restore_changes(staff, (await changes.load_lost_changes(staff)).own) == {}
         quiz = await load_quiz(staff, quiz.assignment)
         assert (quiz.settings.minutes, quiz.allowed_attempts(student.person.number)) == (7, 2)
+
+    asyncio.run(run())
+
+
+async def edit_reopen_and_grant(room: Classroom) -> QuizRow:
+    """After wrong answers, set a limit of 7 minutes, reopen for Mia for 5, and give Yusuf a retake."""
+    staff, (mia, yusuf) = room.instructor, room.students
+    bank = ItemBank(staff, room.course)
+    await bank.add([ITEMS["short_answer"]])
+    await bank.load()
+    draft = QuizDraft(
+        "Check", "", await staff.now_ms() + DAY_MS, QuizPlan(tuple(map(FixedQuestion, bank.items)))
+    )
+    quiz = await load_quiz(staff, await publish_quiz_draft(bank, 1 << 60, draft))
+    for student in room.students:
+        await take(student, quiz, "Porto")
+    await edit_quiz_settings(staff, quiz, replace(quiz.settings, minutes=7))
+    await proctoring.reopen_attempts(staff, quiz, [mia.person.number], 5)
+    await proctoring.grant_attempt(staff, quiz, yusuf.person.number)
+    return await load_quiz(staff, quiz.assignment)
+
+
+def test_settings_reopenings_and_grants_survive_a_backup(classroom: Classroom, tmp_path: Path) -> None:
+    (share := tmp_path / "share").mkdir()
+    (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
+
+    async def prepare() -> QuizRow:
+        quiz = await edit_reopen_and_grant(classroom)
+        await back_up(classroom.admin, share)
+        return quiz
+
+    async def restore(quiz: QuizRow, backup: Path) -> None:
+        await machine.restart()
+        await restore_school(
+            machine.link,
+            backup=backup,
+            recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
+            username="ines",
+            passphrase=classroom.passphrase("ines"),
+            on_progress=lambda done, total: None,
+        )
+        await wait_for_voters((machine,))
+        for name, expected in (("mia", (1, 5, True)), ("yusuf", (2, 7, False))):
+            student = await sign_in(classroom.school, name, machine)
+            attempt = await take(student, quiz)
+            assert (attempt.row.number, attempt.row.quiz.minutes, bool(attempt.responses)) == expected
+            with pytest.raises(CommandRejectedError, match="no attempts left"):
+                await take(student, quiz)
+
+    with closing(machine):
+        asyncio.run(restore(asyncio.run(prepare()), next(share.glob("*/*.list"))))
+
+
+def test_course_copy_has_the_edited_settings_but_no_extra_attempts(classroom: Classroom) -> None:
+    async def run() -> None:
+        staff, old = classroom.instructor, await edit_reopen_and_grant(classroom)
+        plan = await copy.preview_copy(staff, course=classroom.course, days=365)
+        new, _batch = await copy.copy_course(staff, plan=plan, content=plan.content)
+        await course.enrol(staff, course=new, students=old.retaking)
+        (draft,) = await load_records(staff, QuizDraft, course=new)
+        quiz = await load_quiz(
+            staff, await publish_quiz_draft(ItemBank(staff, new), draft.row.slot, draft.content)
+        )
+        assert (quiz.settings, quiz.grants, quiz.retaking) == (old.settings, (), ())
+
+    asyncio.run(run())
+
+
+def test_erased_answers_neither_return_nor_block_a_reopening(classroom: Classroom) -> None:
+    async def run() -> None:
+        admin, quiz = classroom.admin, await edit_reopen_and_grant(classroom)
+        for student in classroom.students:
+            content = await erasure.find_personal_content(admin, person=student.person.number)
+            await erasure.erase(admin, entries=content.own, reason="Requested")
+        assert await load_quiz(classroom.instructor, quiz.assignment) == quiz
+        for student in classroom.students:
+            assert not (await start_attempt(student, quiz.assignment)).responses
+            await take(student, quiz, "Lisbon")
+        grade = (await scored_row(classroom, quiz)).saved_grade
+        assert grade is not None
+        assert grade.points == 200
 
     asyncio.run(run())
