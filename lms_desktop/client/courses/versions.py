@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from lms_desktop.client.errors import ContentErasedError, EditConflictError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.file_names import portable_name
+from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
@@ -37,7 +38,10 @@ async def list_revisions(session: Session, content_type: type[C], item_id: int) 
 def merge_edit(base: C, edited: C, current: C) -> C:
     """Return `current` with the fields in which `edited` differs from `base`."""
     fields = {name: getattr(edited, name) for name in edited.__struct_fields__}
-    return replace(current, **{name: value for name, value in fields.items() if value != getattr(base, name)})
+    changed = {name: value for name, value in fields.items() if value != getattr(base, name)}
+    if "points" in changed:  # An assignment's scale is valid only with the maximum that it was chosen for.
+        changed["scale"] = fields["scale"]
+    return replace(current, **changed)
 
 
 async def send_edit(
@@ -46,7 +50,8 @@ async def send_edit(
     """Save a new revision of an item, detecting concurrent edits.
 
     Users never conflict with themselves. If this session has already edited `base_revision`, the changed
-    fields are merged into that edit, whether or not it has been committed.
+    fields are merged into that edit, whether or not it has been committed. After a restart, they are merged
+    into any edit that still waits in the outbox.
 
     Args:
         build_command: Builds the edit command from the revision to replace and the new content.
@@ -55,9 +60,10 @@ async def send_edit(
     Raises:
         EditConflictError: Someone else edited the item first. A retry applies the changes to their revision.
     """
+    queued = await find_queued_edit(session, f"revision/{item_id}", type(content))
     uncommitted = await session.uncommitted_ids()
     revisions = {row.revision: row.content for row in await list_revisions(session, type(content), item_id)}
-    replaces, newer = session.edits.get(base_revision, (base_revision, content))
+    replaces, newer = session.edits.get(base_revision, queued or (base_revision, content))
     if replaces not in uncommitted and replaces not in revisions:
         replaces, newer = base_revision, content
     base = revisions.get(base_revision)
@@ -67,6 +73,7 @@ async def send_edit(
         build_command(replaces, content), label=_("Changes to “{title}”").format(title=content.title)
     )
     session.edits[base_revision] = sent.record_id, content
+    await remember_edit(session, f"revision/{item_id}", sent, content)
     conflict = (await find_conflicts(session, (sent,))).get(sent.record_id)
     if conflict is not None:
         for row in await list_revisions(session, type(content), item_id):

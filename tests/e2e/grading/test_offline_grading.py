@@ -5,9 +5,10 @@ import time
 from collections.abc import Iterator
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
-from lms_desktop.client.courses import staff
+from lms_desktop.client.courses import course, staff
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule, store_scheme
 from lms_desktop.client.gradebook import editing
 from lms_desktop.client.gradebook.loading import load_gradebook
@@ -16,7 +17,7 @@ from lms_desktop.client.grading.grade_history import find_grade_conflict
 from lms_desktop.client.home.inbox import InboxItem, load_inbox
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from tests.e2e.gradebook.test_gradebook import add_column, release
+from tests.e2e.gradebook.test_gradebook import add_column, paste, percents, release
 from tests.e2e.lab import Classroom, new_assignment
 from tests.e2e.laptop import Laptop, add_laptop
 
@@ -148,5 +149,26 @@ def test_category_chosen_after_a_restart_keeps_the_queued_scheme(
         await save_item_rule(await laptop.restart_offline(), classroom.course, rule)
         await laptop.sync()
         assert await load_scheme(classroom.instructor, classroom.course) == scheme.with_rule(rule)
+
+    asyncio.run(run())
+
+
+def test_keeping_the_points_replaces_a_rescale_queued_before_a_restart(
+    classroom: Classroom, laptop: Laptop
+) -> None:
+    async def run() -> None:
+        await paste(classroom, "18")
+        await release(classroom, classroom.assignment)
+        await laptop.leave()
+        for points, rescale in ((1000, True), (4000, False)):
+            at_home = await laptop.restart_offline()
+            row = await course.get_assignment(at_home, classroom.assignment)
+            content = replace(row.content, points=points)
+            await course.edit_assignment(
+                at_home, assignment=row.assignment, replaces=row.revision, content=content, rescale=rescale
+            )
+        await laptop.sync()
+        assert await percents(classroom, classroom.students[0]) == [4500], "18 / 40, as previewed"
+        assert await conflict_notices(classroom.instructor) == []
 
     asyncio.run(run())
