@@ -31,6 +31,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.scores import Score
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
+from lms_desktop.school.deadlines import NO_DUE_DATE
 
 NO_GRADE = "–"
 
@@ -203,14 +204,17 @@ def set_assignment(item: int, content: Assignment) -> Edit:
 
 
 def add_assignment(content: Assignment, rule: GradeItemRule) -> Edit:
-    """Publish an assignment that counts according to `rule`."""
+    """Publish an assignment that counts according to `rule`. Former students do not owe it."""
+    owed, waived = GradebookCell(), GradebookCell(absences=((0, NO_DUE_DATE),))
 
     def edit(book: Gradebook) -> Gradebook:
         row = AssignmentRow(book.course.course, rule.item, rule.item, content, False, False, 0, 0, rule.item)
         return replace(
             book,
             columns=(GradeItem(content.title, content.points, rule, row), *book.columns),
-            lines=tuple(line._replace(cells=(GradebookCell(), *line.cells)) for line in book.lines),
+            lines=tuple(
+                line._replace(cells=(waived if line.former else owed, *line.cells)) for line in book.lines
+            ),
         )
 
     return edit

@@ -200,8 +200,8 @@ class AssignmentDialog(PublishDialog):
                 rescale=rescale,
             )
         else:
-            if not self.is_saving_draft:
-                await confirm_publication(self, self.context, self.course, content, rule)
+            if self.publish_at or not self.is_saving_draft:
+                await confirm_publication(self, self.context, self.course, content, rule, self.publish_at)
             rule = replace(rule, item=await self.publish_or_save(content, await validate_files(paths)))
         if is_moved:
             await save_item_rule(session, self.course, rule)

@@ -71,7 +71,7 @@ class PublishDialog(FormDialog):
         self.autosave_key = str(_get_item_id(item) or self.course)
         """Identifies this form's autosaved input on this machine."""
         self.is_saving_draft = False
-        self._publish_at: int | None = None
+        self.publish_at: int | None = None
         self.release_warning = ""
         """Shown before scheduling. It is set exactly while the form holds unreleased solutions."""
         self._save_as_draft: QWidget | None = None
@@ -108,7 +108,7 @@ class PublishDialog(FormDialog):
 
     def submit(self) -> None:
         """Publish immediately, or save a draft if the form holds unreleased solutions."""
-        self.is_saving_draft, self._publish_at = bool(self.release_warning), None
+        self.is_saving_draft, self.publish_at = bool(self.release_warning), None
         super().submit()
 
     def _save_draft(self, scheduled_at: int | None) -> None:
@@ -120,7 +120,7 @@ class PublishDialog(FormDialog):
 
     def _submit_as_draft(self, publish_at: int | None) -> None:
         if self.submit_button.isEnabled():  # disabled while a save is in progress
-            self.is_saving_draft, self._publish_at = True, publish_at
+            self.is_saving_draft, self.publish_at = True, publish_at
             super().submit()
 
     def schedule(self, publish_at: int) -> None:
@@ -139,7 +139,7 @@ class PublishDialog(FormDialog):
             The item's stable ID.
         """
         session, course, title = self.session, self.course, content.title
-        save = partial(api.save_draft, publish_at=self._publish_at) if self.is_saving_draft else api.publish
+        save = partial(api.save_draft, publish_at=self.publish_at) if self.is_saving_draft else api.publish
         sent = await save(
             session, course=course, content=content, files=files, draft=self.draft, on_progress=on_progress
         )
@@ -151,10 +151,10 @@ class PublishDialog(FormDialog):
                 _("Someone else changed or published “{title}” while you were editing.").format(title=title),
                 hint=_("Your changes were saved as a separate draft. Review both versions."),
             )
-        elif self._publish_at is None:
+        elif self.publish_at is None:
             self.messages.success(_("“{title}” saved as a draft").format(title=title))
         else:
-            formatted_time = format_datetime(self._publish_at, self.context.zone, now_ms())
+            formatted_time = format_datetime(self.publish_at, self.context.zone, now_ms())
             self.messages.success(
                 _("“{title}” scheduled for {time}").format(title=title, time=formatted_time)
             )

@@ -7,6 +7,7 @@ the user declines, they cancel the calling task, which leaves the form open with
 import asyncio
 from collections.abc import Callable, Sequence
 
+from msgspec.structs import replace
 from PySide6.QtWidgets import QRadioButton, QWidget
 from shiboken6 import isValid
 
@@ -26,7 +27,7 @@ from lms_desktop.client.gradebook.changes import (
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import Assignment
-from lms_desktop.school.deadlines import has_passed
+from lms_desktop.school.deadlines import MINUTE, has_passed
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, clear_layout, label, named, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
@@ -129,13 +130,26 @@ async def confirm_edits(
 
 
 async def confirm_publication(
-    parent: QWidget, context: PageContext, course: int, content: Assignment, rule: GradeItemRule
+    parent: QWidget,
+    context: PageContext,
+    course: int,
+    content: Assignment,
+    rule: GradeItemRule,
+    publish_at: int | None = None,
 ) -> None:
-    """Ask before publishing overdue work that would count as zero at once."""
-    if has_passed(content.due, await context.session.now_ms()):
-        await confirm_edits(
-            parent, context, course, add_assignment(content, rule), note=_("This due date is in the past.")
+    """Ask before publishing overdue work that would count as zero at once.
+
+    If it is scheduled for `publish_at` (Unix ms), the preview shows its effect on today's totals.
+    """
+    now = await context.session.now_ms()
+    if has_passed(content.due, max(now, publish_at or 0)):
+        note = (
+            _("This assignment will already be overdue when it is published.")
+            if publish_at
+            else _("This due date is in the past.")
         )
+        overdue = replace(content, due=now - MINUTE)
+        await confirm_edits(parent, context, course, add_assignment(overdue, rule), note=note)
 
 
 async def confirm_new_maximum(

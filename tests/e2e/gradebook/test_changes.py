@@ -4,18 +4,22 @@ import asyncio
 from pathlib import Path
 from typing import Any
 
+import pytest
 from msgspec.structs import replace
 
-from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
+from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, LatePolicy
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.gradebook import changes, editing, settings
 from lms_desktop.client.gradebook.history import load_change_history
+from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades, rubrics
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from tests.client import pdfs
@@ -189,5 +193,50 @@ def test_each_attempt_has_its_own_late_deduction(classroom: Classroom) -> None:
         await take(classroom, quiz, "Lisbon", student=1)
         assert await percents(classroom) == [10_000, 5000]
         assert await seen(classroom, quiz) == (key.points, key.points)
+
+    asyncio.run(scenario())
+
+
+def test_preview_of_overdue_work_leaves_out_former_students(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff, number = classroom.instructor, classroom.course
+        await set_scheme(classroom, GradingScheme(missing_as_zero=True))
+        await course.unenrol(staff, course=number, student=classroom.students[0].person.number)
+        before = await changes.load_baseline(staff, number)
+        row = await course.get_assignment(staff, await new_assignment(classroom, due_in_ms=-HOUR_MS))
+        (actual,) = changes.compare(before, await changes.load_baseline(staff, number))
+        publish = changes.add_assignment(row.content, GradeItemRule(row.stable_id))
+        assert changes.find_changes(before, [publish], await staff.now_ms()) == [actual]
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize("is_archived", [False, True])
+def test_exemption_in_a_past_course_survives_a_passphrase_reset(
+    classroom: Classroom, is_archived: bool
+) -> None:
+    async def scenario() -> None:
+        staff, admin, school, number = (
+            classroom.instructor,
+            classroom.admin,
+            classroom.school,
+            classroom.course,
+        )
+        (account,) = (row for row in await people.list_accounts(admin) if row.username == "mia")
+        await new_assignment(classroom, due_in_ms=-HOUR_MS)
+        await set_scheme(classroom, GradingScheme(missing_as_zero=True))
+        await paste(classroom, "EX\t18")
+        await release(classroom, classroom.assignment)
+        if is_archived:
+            await course.archive_course(staff, course=number)
+        else:
+            await course.unenrol(staff, course=number, student=account.person)
+        mia = await school.first_sign_in(school.nodes[0], await people.reinvite(admin, person=account))
+        await Rewrapper(staff).run()
+        for session in (staff, mia):
+            (line,) = (
+                await load_gradebook(session, course=number, student=account.person, former=True)
+            ).lines
+            assert line.percent == 9000
 
     asyncio.run(scenario())

@@ -4,12 +4,13 @@ from typing import Any
 
 from msgspec.structs import fields, replace
 
-from lms_desktop.assessment.grading_scheme import GradeItemRule
+from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
 from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.client.courses import copy, course, drafts, materials
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.gradebook.book import GradeItem
+from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.records import load_record
@@ -191,3 +192,22 @@ def test_archiving_is_previewed_and_graded_work_cannot_be_unpublished(omar) -> N
         assert previewed(omar) == ("18 / 20", "–", "88% (B)", "80% (B)")
         omar.press(f"grade_changes.{answer}")
         assert omar.run(course.get_assignment(omar.window.session, row.assignment)).archived == archived
+
+
+def test_scheduling_work_after_its_due_date_is_previewed(omar) -> None:
+    session, number, book = omar.window.session, omar.page.course_id, omar.page.table.rows.book
+    scheme = GradingScheme(missing_as_zero=True)
+    omar.run(save_scheme(session, course=number, scheme=scheme, replaces=book.scheme_record))
+    content = Assignment("Later", "", None, now_ms() + DAY, session.zone, 1000)
+    omar.run(drafts.save_draft(session, course=number, content=content))
+
+    def saved() -> drafts.Draft[Any]:
+        rows = omar.run(drafts.list_drafts(session, course=number))
+        return next(draft for draft in rows if draft.content.title == content.title)
+
+    open_form(omar, saved())
+    for answer, scheduled_at in (("cancel", None), ("ok", content.due + DAY)):
+        omar.dialog("assignment_dialog").schedule(content.due + DAY)
+        assert previewed(omar)[:2] == ("–", "0 / 10 (missing)")
+        omar.press(f"grade_changes.{answer}")
+        assert saved().row.scheduled_at == scheduled_at

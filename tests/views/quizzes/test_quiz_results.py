@@ -10,11 +10,14 @@ from msgspec.structs import replace
 from PySide6.QtCore import Qt
 from shiboken6 import isValid
 
+from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
-from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.course import edit_assignment, get_assignment, list_courses
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.gradebook.history import load_change_history
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.grading.grade_history import load_grade_history
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes import collecting
@@ -26,7 +29,7 @@ from lms_desktop.client.quizzes.submitting import upload_response_file
 from lms_desktop.client.session import Session
 from lms_desktop.demo.quizzes import seed_quizzes
 from lms_desktop.school.courses.assignments import list_assignments
-from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.submissions.submission_status import list_grading_summaries
 from lms_desktop.views.quizzes.monitor.students import MonitorRow
@@ -109,6 +112,34 @@ def test_exam_is_started_extended_ended_and_collected(omar: Actor, mia: Session)
     omar.press("monitor.end")
     confirm(omar, "end_exam")
     omar.wait_until(lambda: (mias_row(omar).status[0], mias_row(omar).points) == ("Collected", "2"))
+
+
+@pytest.mark.parametrize(("action", "dialog"), [("collect", "collect"), ("end", "end_exam")])
+def test_ending_an_attempt_that_counts_as_missing_is_previewed(
+    omar: Actor, mia: Session, action: str, dialog: str
+) -> None:
+    quiz, staff = publish(omar, "short_answer"), omar.window.session
+    row = omar.run(get_assignment(staff, quiz.assignment))
+    overdue = replace(row.content, due=row.published - DAY)
+    omar.run(edit_assignment(staff, assignment=row.assignment, replaces=row.revision, content=overdue))
+    saved = omar.run(load_gradebook(staff, course=quiz.course)).scheme_record
+    omar.run(
+        save_scheme(staff, course=quiz.course, scheme=GradingScheme(missing_as_zero=True), replaces=saved)
+    )
+    omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisbon").close())
+    omar.wait_until(lambda: mias_row(omar).is_disconnected)
+    omar.press(f"monitor.{action}")
+    omar.press(f"{dialog}.ok")
+    assert previewed(omar) == [("0 / 2 (missing)", "–")]
+    (change,) = omar.find("grade_changes.table").rows.rows
+    omar.press("grade_changes.cancel")
+    assert mias_row(omar).is_running
+    omar.press(f"{dialog}.ok")
+    confirm(omar, "grade_changes")
+    omar.wait_until(lambda: mias_row(omar).is_submitted)
+    assert (
+        omar.run(load_change_history(staff, course=quiz.course, student=change.student))[0].change == change
+    )
 
 
 def test_leaving_the_page_while_it_scores_reports_no_error(

@@ -2,11 +2,11 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from functools import partial
 
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook.changes import set_submitted
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults
@@ -15,8 +15,9 @@ from lms_desktop.client.quizzes.collecting import collect_attempts, load_attempt
 from lms_desktop.client.quizzes.proctoring import LiveAttempt
 from lms_desktop.client.quizzes.timing import load_extra_time
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.deadlines import MINUTE
+from lms_desktop.school.deadlines import MINUTE, has_passed
 from lms_desktop.school.machines.machines import list_machine_identities
+from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.quizzes.monitor.dialogs import (
     AddTimeDialog,
     ExtraTimeDialog,
@@ -318,8 +319,25 @@ class StudentMonitor(QWidget):
         page, quiz = self._page, self._results.quiz
         text = _("Attempts in progress are submitted as they are.")
         dialog = StudentActionDialog(page, "end_exam", _("End now"), text, self._targets(self._can_end))
-        dialog.on_submit = lambda: send(page, proctoring.end_sitting(page.session, quiz, dialog.students))
+
+        async def end() -> None:
+            await self._confirm_submission(dialog)
+            await send(page, proctoring.end_sitting(page.session, quiz, dialog.students))
+
+        dialog.on_submit = end
         dialog.open()
+
+    async def _confirm_submission(self, dialog: StudentActionDialog) -> None:
+        """Preview the totals of those whose open attempts may count as missing until they are submitted."""
+        quiz = self._results.quiz
+        overdue = {
+            row.grading.student
+            for row in self.table.rows.rows
+            if row.live and row.is_open and has_passed(row.grading.due, row.live.now)
+        }
+        if students := overdue.intersection(dialog.students):
+            edit = set_submitted(quiz.assignment, students, True)
+            await confirm_edits(dialog, self._page.context, quiz.course, edit)
 
     def _ask_reopen(self) -> None:
         ReopenDialog(self._page, self._results.quiz, self._targets(lambda row: row.is_submitted)).open()
@@ -339,7 +357,12 @@ class StudentMonitor(QWidget):
             "Their last saved answers are submitted. They can then no longer continue on another computer."
         )
         dialog = StudentActionDialog(self._page, "collect", _("Collect answers"), text, students)
-        dialog.on_submit = partial(self._collect_answers, students)
+
+        async def collect() -> None:
+            await self._confirm_submission(dialog)
+            await self._collect_answers(students)
+
+        dialog.on_submit = collect
         dialog.open()
 
     async def _collect_answers(self, students: Sequence[GradingRow]) -> None:
