@@ -24,6 +24,6 @@ async def find_queued_edit(session: Session, name: str, kind: type[C]) -> tuple[
     await session.wait_for_keys()
     if queued := await session.drafts.load(f"queued/{name}", _QueuedEdit):
         if queued.record in await session.uncommitted_ids():
-            return queued.record, decode(kind, queued.content)
+            return queued.record, decode(kind, queued.content, limit=len(queued.content))
         await session.drafts.delete(f"queued/{name}")
     return None
