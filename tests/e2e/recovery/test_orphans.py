@@ -214,7 +214,8 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
             "CourseUnenrol",
             "CourseSetGroup",
         ),
-        *("SittingStart", "SittingEnd", "AttemptStart", "AttemptExtend"),  # They take effect as they commit.
+        # These take effect as they commit.
+        *("SittingStart", "SittingEnd", "AttemptStart", "AttemptExtend", "AttemptReopen"),
         *("Purge", "Submission", "SubmissionWithdraw", "GradeSeen"),
     }
 
