@@ -217,10 +217,11 @@ class GradingForm(QWidget):
         """Set the assignment's grading type, rubric and regrade requests."""
         self._regrades = roster.regrades
         self._grading = roster.row.content.grading
-        self._can_return = roster.course.is_staff and roster.row.quiz is None
+        is_staff, quiz = roster.course.is_staff, roster.row.quiz
+        self._can_return = is_staff and not (quiz and quiz.practice)
         self._points_field.setVisible(self._grading is GradingType.POINTS)
         self._completion_field.setVisible(self._grading is GradingType.COMPLETION)
-        self.rubric_button.setVisible(self._can_return and self._grading is GradingType.POINTS)
+        self.rubric_button.setVisible(is_staff and quiz is None and self._grading is GradingType.POINTS)
         if roster.rubric != self.rubric.rubric:
             self.rubric.set_rubric(roster.rubric)
             relabel(self.rubric_button, _("Edit rubric") if roster.rubric else _("Add rubric"))
