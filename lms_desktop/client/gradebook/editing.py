@@ -19,6 +19,7 @@ from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, Gradeboo
 from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, MAX_CONCURRENT_WRITES
 from lms_desktop.client.grading.grades import GradingRow, load_grading_roster, save_grade_draft
 from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.records import load_records, release_records, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -212,6 +213,12 @@ async def _save_assignment_grade(session: Session, row: GradingRow | None, edit:
             return
     if not edit.mark.exempt:
         grade = row.latest_grade or GradeContent()
+        is_cleared = edit.mark.points is None and grade.points is not None
+        if is_cleared and rescore_grade(replace(grade, points=None), row.points).points == grade.points:
+            raise InvalidInputError(
+                _("These points come from a rubric or quiz."),
+                hint=_("Type other points, or EX to exempt the student."),
+            )
         if row.grade and (edit.is_undo or edit.mark.points is None):  # neither grades a newer version
             row = replace(row, submission=row.graded_submission)
         await save_grade_draft(

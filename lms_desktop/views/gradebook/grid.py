@@ -78,7 +78,7 @@ class GradebookModel(RowsModel[GradebookLine]):
     """A gradebook's lines. Emits `edited(CellEdit)` when the user changes a cell.
 
     Emits `reverted((student, item ID))` when a failed edit is replaced with the saved grade, and
-    `cleared(CellEdit)` with the argument for `take_undo` when an entry is deleted.
+    `cleared(edit, inverse)` instead of `edited` when an entry is deleted. `inverse` is for `take_undo`.
 
     Attributes:
         unsaved: Edits by (student, item ID), which are displayed until the ledger has them.
@@ -87,7 +87,7 @@ class GradebookModel(RowsModel[GradebookLine]):
 
     edited = Signal(object)
     reverted = Signal(object)
-    cleared = Signal(object)
+    cleared = Signal(object, object)
     book: Gradebook
 
     def __init__(self, parent: QWidget) -> None:
@@ -185,21 +185,27 @@ class GradebookModel(RowsModel[GradebookLine]):
         earlier = self.unsaved.pop((edit.student, edit.item.id), None)
         if edit.error or edit.is_change or (earlier and not earlier.error) or self.has_queued_edits:
             self.unsaved[edit.student, edit.item.id] = edit
-            self.edited.emit(edit)
             shown = earlier.mark if earlier and not earlier.error else edit.before.latest
-            if (inverse := edit.inverse(shown)).is_change and not shown.unreadable:
+            inverse = edit.inverse(shown)
+            if can_undo := inverse.is_change and not shown.unreadable:
                 self._undo.append(inverse)
-                if not edit.text:
-                    self.cleared.emit(inverse)
+            if can_undo and not edit.text:
+                self.cleared.emit(edit, inverse)
+            else:
+                self.edited.emit(edit)
         elif earlier:
             self.reverted.emit((edit.student, edit.item.id))
         self.dataChanged.emit(index, index)
+
+    def forget_undo(self, inverse: CellEdit) -> None:
+        """Remove a step from the undo history."""
+        self._undo = deque((step for step in self._undo if step is not inverse), MAX_UNDO)
 
     def take_undo(self, inverse: CellEdit | None = None) -> CellEdit | None:
         """Return the edit to save in order to undo the last entry, or `inverse` unless it has been used."""
         inverse = next((step for step in reversed(self._undo) if inverse is None or step is inverse), None)
         if inverse is not None:
-            self._undo = deque((step for step in self._undo if step is not inverse), MAX_UNDO)
+            self.forget_undo(inverse)
             self.unsaved[inverse.student, inverse.item.id] = inverse
         return inverse
 

@@ -86,7 +86,7 @@ class GradebookPage(Page):
         self.table.rows.edited.connect(self._on_edit)
         self.table.rows.reverted.connect(lambda key: context.messages.resolved.emit(f"gradebook.{key}"))
         self.table.open_requested.connect(self._open_cell)
-        self.table.rows.cleared.connect(self._offer_undo)
+        self.table.rows.cleared.connect(self._on_edit)
         self.table.student_clicked.connect(self._open_student)
         self.table.paste_requested.connect(lambda text: self.tasks.start(self._paste(text), key="action"))
         self._title = ElidedLabel("", "muted")
@@ -232,6 +232,11 @@ class GradebookPage(Page):
         dialog.accepted.connect(self.refresh)
         dialog.open()
 
+    def on_changes(self, changes: ChangeSet) -> None:
+        super().on_changes(changes)
+        if changes.areas & Changes.COURSES:  # an offer is a change in the course that it comes from
+            self.tasks.start(self._load_offers(), key="offers")
+
     async def apply_changes(self, changes: ChangeSet) -> None:
         """Reload only the lines of the students concerned, if possible."""
         if self._loader is None or changes.students is None or changes.areas not in _LINE_AREAS:
@@ -282,11 +287,11 @@ class GradebookPage(Page):
         await self._complete.wait()
         return replace(self.table.rows.book, lines=self.table.rows.rows)
 
-    def _on_edit(self, edit: CellEdit) -> None:
+    def _on_edit(self, edit: CellEdit, inverse: CellEdit | None = None) -> None:
         if immediate_edits([edit]):  # locking the window must not wait for its preview
-            self.context.run_in_background(self._save(edit))
+            self.context.run_in_background(self._save(edit, inverse))
         else:
-            self.context.run_save(self._save(edit))
+            self.context.run_save(self._save(edit, inverse))
 
     async def _confirm(self, edit: CellEdit) -> None:
         """Preview an exemption, and restore its cell if the user declines."""
@@ -300,8 +305,11 @@ class GradebookPage(Page):
                 self.table.viewport().update()
             raise
 
-    async def _save(self, edit: CellEdit) -> bool:
-        """Save one cell, even if the page closes meanwhile. A failed edit stays in its cell."""
+    async def _save(self, edit: CellEdit, inverse: CellEdit | None) -> bool:
+        """Save one cell, even if the page closes meanwhile. A failed entry stays in its cell.
+
+        A deletion comes with its `inverse`. If it fails, the cell shows its grade again.
+        """
         key, unsaved = (edit.student, edit.item.id), self.table.rows.unsaved
         try:
             async with self._cell_locks[key]:
@@ -319,9 +327,16 @@ class GradebookPage(Page):
             if unsaved.get(key, edit) is edit:
                 unsaved[key] = failure
             text = _("“{text}” was not saved for {name}.").format(text=edit.text, name=edit.name)
+            if inverse:
+                text = _("“{text}” was not deleted for {name}.").format(text=inverse.text, name=edit.name)
+                self.table.rows.forget_undo(inverse)
+                if unsaved[key] is failure:
+                    del unsaved[key]
             self.messages.error(InvalidInputError(text, hint=failure.error), source)
         if failed and isValid(self.table):
             self.table.viewport().update()
+        if inverse and not failed:
+            self._offer_undo(inverse)
         return not failed
 
     def _offer_undo(self, inverse: CellEdit) -> None:

@@ -52,9 +52,9 @@ def test_former_student_keeps_their_work_and_their_grades_follow(open_app) -> No
     omar.press("course_grades.transfer")
     omar.find("offer.course").setCurrentText("Science 8C (Ines Dahl)")
     assert find_label_problems(omar.dialog("offer")) == []
+    ines.press("course.gradebook")
     omar.press("offer.ok")
 
-    ines.press("course.gradebook")
     ines.choose_menu_item("gradebook.offers", "gradebook.offers.0")
     ines.settle()
     assert find_label_problems(ines.dialog("transfer")) == []

@@ -127,6 +127,16 @@ def test_deleting_and_overwriting_a_cell_can_be_undone(omar, title: str) -> None
     wait_for_points(original)
 
 
+def test_deleting_points_that_a_rubric_decides_says_why_they_stay(omar) -> None:
+    cells = zip(omar.page.table.rows.book.columns, mia(omar).cells, strict=True)
+    select(omar, next(item.title for item, cell in cells if cell.released.points == 1800))
+    omar.press_keys("Del")
+    omar.wait_for_text("come from a rubric or quiz")
+    assert "Deleted" not in omar.visible_text()
+    assert omar.page.table.currentIndex().data() == "18"
+    assert omar.page.table.rows.take_undo() is None
+
+
 def test_conflict_appears_before_release_and_the_inbox_leads_to_it(omar) -> None:
     session, colleague = omar.window.session, omar.run(sign_in(omar.school, "ines"))
     omar.run(
