@@ -12,6 +12,7 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_grade
 from lms_desktop.school.deadlines import days_late
+from lms_desktop.school.gradebook.gradebook import list_submission_times
 from lms_desktop.school.grading.grades import GradeRow
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 
@@ -64,3 +65,15 @@ async def load_own_grade(session: Session, row: GradeRow, status: SubmissionStat
         return grade
     late = (await load_scheme(session, status.course)).late
     return replace(grade, points=score.counted(status.scale, status.points, status.enforced_due, late)[0])
+
+
+async def load_late_penalty(session: Session, row: GradeRow, status: SubmissionStatusRow) -> int:
+    """Return the hundredths of a point that the total deducts from the grade of `load_own_grade`."""
+    stored = decrypt_own_grade(session, row)
+    times = await session.query(list_submission_times, (row.submission,)) if row.submission else []
+    score = Score.of(stored, stored.scale, times[0].submitted if times else None)
+    if score is None or status.exempt:
+        return 0
+    late = (await load_scheme(session, status.course)).late
+    points, days = score.counted(status.scale, status.points, status.enforced_due, late)
+    return late.penalty(points, status.points, days)

@@ -11,7 +11,7 @@ from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.due_dates import StudentDeadline
-from lms_desktop.client.submissions.scores import load_own_grade
+from lms_desktop.client.submissions.scores import load_late_penalty, load_own_grade
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import deadlines
@@ -49,6 +49,7 @@ class ReleasedGrade:
         content: If the grade cannot be decrypted, this has no points and its feedback explains why.
         is_regraded: The grade replaces one that was released earlier for the same submission.
         annotated_versions: The submissions that have released annotations, newest first.
+        late_penalty: The hundredths of a point that the course total deducts from `content.points`.
     """
 
     row: GradeRow
@@ -57,6 +58,7 @@ class ReleasedGrade:
     is_regraded: bool
     annotated_versions: tuple[SubmissionRow, ...]
     grading: GradingType = GradingType.POINTS
+    late_penalty: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -177,6 +179,7 @@ async def load_released_grade(session: Session, status: SubmissionStatusRow) -> 
                 row.correction or has_earlier_grade,
                 await _annotated_versions(session, status),
                 status.grading,
+                await load_late_penalty(session, row, status),
             )
     return None
 

@@ -471,7 +471,9 @@ class CopyCourseDialog(FormDialog):
             text = ngettext("{n} saved comment", "{n} saved comments", comments)
             parts.append(text.format(n=comments))
         self._counts.setText(
-            _("Copies {parts}. Enrolments and submissions are not copied.").format(parts=", ".join(parts))
+            _("Copies {parts}. Quizzes become drafts. Enrolments and submissions are not copied.").format(
+                parts=", ".join(parts)
+            )
         )
         notes = []
         if plan.draft_count:

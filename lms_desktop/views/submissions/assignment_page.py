@@ -379,6 +379,11 @@ def grade_card(grade: ReleasedGrade, context: PageContext, files: FileActions) -
         *([pill(_("Regraded"), "accent")] if grade.is_regraded else []),
     )
     card = Card(header, gap=8)
+    if content.points and grade.late_penalty:
+        counted = _("{points} of {maximum} after the late deduction").format(
+            points=format_points(content.points - grade.late_penalty), maximum=format_points(grade.max_points)
+        )
+        card.body.addWidget(Banner(counted, "warning"))
     if content.feedback:
         card.body.addLayout(ProseLayout(RichTextLabel("grade.feedback", _("Feedback"), content.feedback)))
     card.body.addWidget(label(byline, "small"))

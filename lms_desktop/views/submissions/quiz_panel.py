@@ -88,8 +88,14 @@ class QuizPanel(Card):
         self._heading.setText(
             _("Exam") if settings.exam_mode else _("Practice quiz") if settings.practice else _("Quiz")
         )
+        is_late = details.deadline.is_overdue and not (obstacle or open_attempts or settings.practice)
+        notice = (
+            details.deadline.late_policy_text()
+            if is_late and not details.deadline.status.exempt
+            else obstacle
+        )
         self._notice.set_message(
-            _("Your instructor reopened your attempt. Your answers are kept.") if reopened else obstacle
+            _("Your instructor reopened your attempt. Your answers are kept.") if reopened else notice
         )
         relabel(self._start, _("&Continue attempt") if open_attempts or reopened else _("&Start attempt"))
         self._start.setVisible(not obstacle)

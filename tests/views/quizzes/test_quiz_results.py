@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from PySide6.QtCore import Qt
 from shiboken6 import isValid
 
-from lms_desktop.assessment.grading_scheme import GradingScheme
+from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
 from lms_desktop.client.courses.course import edit_assignment, get_assignment, list_courses
@@ -31,7 +31,7 @@ from lms_desktop.demo.quizzes import seed_quizzes
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import QuizRow
-from lms_desktop.school.submissions.submission_status import list_grading_summaries
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_grading_summaries
 from lms_desktop.views.quizzes.monitor.students import MonitorRow
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH
@@ -259,7 +259,7 @@ def test_returned_quiz_can_be_started_again(omar: Actor, mia: Session, open_app)
     omar.wait_until(lambda: mias_row(omar).grading.saved_grade)
     omar.press("monitor.grade")
     omar.type("grading.feedback", "Try again")
-    omar.page.form.resubmit_button.click()
+    omar.press("grading.resubmit")
     omar.wait_for_text("one more attempt")
     confirm(omar, "resubmission")
     assert not omar.run(load_own_review(mia, quiz)).responses[0].result.review.solution
@@ -268,6 +268,28 @@ def test_returned_quiz_can_be_started_again(omar: Actor, mia: Session, open_app)
     student.wait_for_text("Attempts used: 1 of 2")
     student.press("quiz.start")
     assert student.find("item.0.answer").text() == ""
+
+
+def test_student_is_told_of_a_late_attempt_and_its_deduction(
+    omar: Actor, mia: Session, open_app, monkeypatch
+) -> None:
+    # Mia has only just enrolled, which would waive any past due date.
+    monkeypatch.setattr(SubmissionStatusRow, "enforced_due", property(lambda status: status.due))
+    quiz, staff = publish(omar, "algebraic"), omar.window.session
+    book = omar.run(load_gradebook(staff, course=quiz.course))
+    scheme = GradingScheme(late=LatePolicy(2500, 2500))
+    omar.run(save_scheme(staff, course=quiz.course, scheme=scheme, replaces=book.scheme_record))
+    row = omar.run(get_assignment(staff, quiz.assignment))
+    overdue = replace(row.content, due=row.content.due - 2 * DAY)
+    omar.run(edit_assignment(staff, assignment=row.assignment, replaces=row.revision, content=overdue))
+    student = open_app("B").sign_in("mia")
+    student.window.shell.navigate(Route("assignment", quiz.assignment))
+    student.wait_for_text("will be marked late")
+    omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "(x+1)(x+2)").submit())
+    omar.wait_until(lambda: mias_row(omar).points == "2")
+    omar.press("monitor.release")
+    confirm(omar, "release")
+    student.wait_for_text("1.5 of 2 after the late deduction")
 
 
 def test_reopened_attempt_continues_with_its_answers(omar: Actor, mia: Session, open_app) -> None:

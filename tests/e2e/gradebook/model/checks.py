@@ -18,6 +18,7 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.trust.grade_reports import GradeReport
 from tests.e2e.gradebook.model.oracle import Course, View
 
@@ -63,6 +64,10 @@ async def check_own_records(student: Session, book: Gradebook, line: GradebookLi
     for item, cell in zip(book.items, line.cells, strict=False):
         if item.assignment:
             _expect(f"own {item.title}", own.get(item.assignment.assignment), cell.released.points)
+            if cell.released.points is not None and (counted := predicted.grades[item.title]):
+                grade = (await load_assignment_details(student, assignment=item.assignment.assignment)).grade
+                assert grade is not None
+                _expect(f"own penalty in {item.title}", grade.late_penalty, cell.released.points - counted[0])
     if not line.former:
         total = predicted.total
         for past in await load_change_history(student, course=book.course.course, student=line.student):
