@@ -61,7 +61,10 @@ class ChangesTable(QWidget):
             table.set_rows(changes)
             table.fit_to_rows(self._max_rows)
             self._box.addWidget(table)
+            table.show()
         self.setVisible(bool(changes))
+        if changes and isinstance(dialog := self.window(), Dialog):
+            dialog.update_tab_order()
 
     async def preview(self, context: PageContext, course: int, *edits: Edit) -> None:
         """Show the result of `preview_changes`."""

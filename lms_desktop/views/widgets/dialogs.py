@@ -203,6 +203,7 @@ class Dialog(QDialog):
         """Add a widget, such as a progress bar, that stays in view when the body scrolls."""
         layout = cast(QBoxLayout, self.layout())
         layout.insertWidget(layout.indexOf(self.error_banner), widget)
+        widget.stackUnder(self.error_banner)  # `tab_order` follows the order of children
 
     def open(self) -> None:
         """Show the dialog and focus its first field or, if it has none and no `risk`, the submit button."""

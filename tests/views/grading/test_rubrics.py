@@ -16,7 +16,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.page import Route
 from tests.support.rubrics import RUBRIC, SPELLING, STRONG, WEAK, apply_items
-from tests.views.accessibility import find_label_problems
+from tests.views.accessibility import find_accessibility_problems, find_label_problems
 from tests.views.actor import Actor
 from tests.views.grading.test_grading_page import (
     GradingScenario,
@@ -111,6 +111,8 @@ def test_keys_grade_and_an_edit_rescores_after_a_preview(omar: Actor, scenario: 
         ("18.5", "19.5"),
         ("Draft: 9.5", "10.5"),
     ]
+    omar.settle()
+    assert find_accessibility_problems(omar.dialog("rubric")) == []
     omar.press("rubric.ok")
     omar.wait_until_closed("rubric")
     rows = committed_rows(omar, scenario)
