@@ -27,7 +27,6 @@ if TYPE_CHECKING:
 
 POLL_INTERVAL_MS = 1000
 WINDOW_EXIT_TIMEOUT_MS = 3000
-VISIBLE_ROWS = 8
 SEED_TASK = "seed"
 STATUS_LABELS = {
     "off": (N_("Powered off"), "danger"),
@@ -162,7 +161,7 @@ class DemoLauncherWindow(QWidget):
         super().__init__()
         self.setObjectName("launcher")
         self.setWindowTitle(_("LMS Desktop: demo school"))
-        self.resize(1040, 720)
+        self.resize(1040, 680)
         self.school = school
         self.messages = Notifier(self)
         self.tasks = TaskScope(self.messages)
@@ -188,7 +187,6 @@ class DemoLauncherWindow(QWidget):
             ],
             identity=lambda person: person.username,
         )
-        self.people.fit_to_rows(VISIBLE_ROWS)
         self.people.row_selected.connect(lambda person: self.copy.setEnabled(person is not None))
         self.people.row_activated.connect(lambda _: self._copy())
         self.banner = Banner(_(INTRODUCTION))
@@ -214,13 +212,12 @@ class DemoLauncherWindow(QWidget):
                 self.banner,
                 self.tutor_banner,
                 card_row,
-                8,
                 hbox(label(_("Demo accounts"), "section"), None, self.copy),
                 self.people,
                 label(_("In a real school, each passphrase is shown only to its owner."), "small"),
-                None,
-                gap=14,
-                margins=(28, 24, 28, 20),
+                gap=10,
+                margins=(28, 20, 28, 16),
+                stretch=5,
             )
         )
         self.toasts = ToastArea(self, self.messages)
@@ -284,7 +281,6 @@ class DemoLauncherWindow(QWidget):
             role = "starting" if card.machine.is_alive else "off"
         if len(self.people.rows.rows) < len(self.school.people):
             self.people.set_rows(self.school.people)
-            self.people.fit_to_rows(VISIBLE_ROWS)
         card.show_state("starting" if role == "off" and self.tasks.is_running(SEED_TASK) else role)
 
     def _copy(self) -> None:

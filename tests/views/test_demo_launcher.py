@@ -59,6 +59,14 @@ def test_users_can_sign_in_during_seeding(launcher: DemoLauncherWindow, run: Run
     assert not find(launcher, "machine.A.power").isEnabled(), "power-off must be disabled during seeding"
 
 
+def test_launcher_fits_a_laptop_screen_during_the_download(launcher: DemoLauncherWindow, run: Runner) -> None:
+    launcher.school.encoder_download.status = "40 %"
+    launcher.school.people += [demo.DemoPerson(name, name, demo.Role.STUDENT, "") for name in "abcdef"]
+    run.until(lambda: launcher.people.rows.rowCount() and launcher.tutor_banner.isVisible())
+    launcher.layout().activate()
+    assert launcher.height() <= 690  # 768 without a title bar and a taskbar
+
+
 def test_demo_does_not_wait_for_unavailable_tutor(run: Runner, monkeypatch) -> None:
     async def down(student, course: int) -> SimpleNamespace:
         return SimpleNamespace(state="down")
