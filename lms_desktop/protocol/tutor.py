@@ -33,6 +33,8 @@ SAMPLE_COURSE = 0
 """The built-in sample course, which administrators can use to test the tutor."""
 FAULT_PREFIX = "fault: "
 """Marks the line on a worker's stderr that locates a crash. That line contains no user content."""
+NO_ENCODER_STATUS = 69
+"""The exit status of a worker that cannot load its encoder (`EX_UNAVAILABLE`)."""
 
 QuestionId = Annotated[bytes, Meta(min_length=QUESTION_ID_BYTES, max_length=QUESTION_ID_BYTES)]
 MessageText = Annotated[str, Meta(max_length=MAX_QUESTION_LENGTH)]

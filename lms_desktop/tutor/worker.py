@@ -33,6 +33,7 @@ from lms_desktop.errors import Text, as_text, translatable
 from lms_desktop.protocol.tutor import (
     FAULT_PREFIX,
     MAX_FRAME_BYTES,
+    NO_ENCODER_STATUS,
     RECORD_LOOKUP_REASONS,
     SAMPLE_COURSE,
     AnswerFailed,
@@ -810,7 +811,7 @@ def main(arguments: Sequence[str]) -> int:
         worker = Worker(config)
     except EncoderError as error:
         print(f"{FAULT_PREFIX}{error}", file=sys.stderr, flush=True)
-        return 1
+        return NO_ENCODER_STATUS
     worker.run()
     return 0
 

@@ -32,7 +32,7 @@ from lms_desktop.node.tutoring.model_sync import ModelSync
 from lms_desktop.node.tutoring.relay import QuestionRelay
 from lms_desktop.node.tutoring.safety import SafetyChecks
 from lms_desktop.node.tutoring.streams import AnswerStream, wait_for_updates
-from lms_desktop.node.tutoring.supervisor import DOWN_MESSAGE, LOADING, WorkerKind, WorkerSupervisor
+from lms_desktop.node.tutoring.supervisor import LOADING, WorkerKind, WorkerSupervisor
 from lms_desktop.protocol import local
 from lms_desktop.protocol.local import TutorState
 from lms_desktop.protocol.peers import (
@@ -300,7 +300,7 @@ class TutorService:
             self._loads[other] += 1
             return other
         if self._supervisor.is_down:
-            raise PeerError("no_tutor", DOWN_MESSAGE)
+            raise PeerError("no_tutor", self._supervisor.down_message)
         self.dispatcher.submit(request.question, sender.machine)
         self.activate([question.course])
         return self.machine
@@ -411,7 +411,7 @@ class TutorService:
         self.safety.on_worker_exit()
         self.dispatcher.on_worker_exit(crashed)
         if self._supervisor.is_down and not (self.is_host and self._online_hosts()):
-            self.dispatcher.fail_all(DOWN_MESSAGE)
+            self.dispatcher.fail_all(self._supervisor.down_message)
         elif self._supervisor.is_down:
             self.dispatcher.release_all()
 

@@ -23,7 +23,15 @@ from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.transport.authenticator import Authenticator
 from lms_desktop.node.transport.sockets import Context
 from lms_desktop.node.tutoring.worker_process import WorkerProcess
-from lms_desktop.protocol.tutor import FAULT_PREFIX, Ping, Pong, Ready, WorkerCommand, WorkerReport
+from lms_desktop.protocol.tutor import (
+    FAULT_PREFIX,
+    NO_ENCODER_STATUS,
+    Ping,
+    Pong,
+    Ready,
+    WorkerCommand,
+    WorkerReport,
+)
 from lms_desktop.system import filesystem
 
 POLL_INTERVAL_S = 0.2
@@ -39,6 +47,9 @@ LOADING = "loading"
 """The engine name of a worker that accepts questions while its model is still loading."""
 RESTARTING_MESSAGE = translatable("The tutor on this computer stopped unexpectedly and is restarting.")
 DOWN_MESSAGE = translatable("The tutor failed to start on this computer. See the log files for details.")
+NO_ENCODER_MESSAGE = translatable(
+    "The tutor's files are missing, damaged or still downloading. Try again later, or tell an administrator."
+)
 DEGRADED_MESSAGE = translatable(
     "The language model crashed three times in five minutes, so the tutor will only quote course materials."
 )
@@ -94,6 +105,8 @@ class WorkerSupervisor:
         """The current worker's latest `Ready` message, or None while none accepts questions."""
         self.problem: Text = ""
         """A user-facing explanation of why the worker is down or degraded, or ""."""
+        self.down_message: Text = DOWN_MESSAGE
+        """What to tell users while `is_down`."""
 
     # --- Control ---
 
@@ -172,7 +185,7 @@ class WorkerSupervisor:
             fault = await self._run_worker(self._desired)
             if fault:
                 self._crashes.append(time.monotonic())
-                self.problem = DOWN_MESSAGE if self.is_down else RESTARTING_MESSAGE
+                self.problem = self.down_message if self.is_down else RESTARTING_MESSAGE
                 delays = self._timeouts.worker_restart_backoff_s
                 wait = delays[min(self._backoff_level, len(delays) - 1)]
                 self._backoff_level += 1
@@ -201,6 +214,7 @@ class WorkerSupervisor:
         except zmq.ZMQError as error:
             fault = f"could not be reached: {error}"
         finally:
+            self.down_message = NO_ENCODER_MESSAGE if worker.exit_code == NO_ENCODER_STATUS else DOWN_MESSAGE
             started = self.ready is not None
             self._failed_starts = self._failed_starts + 1 if fault and not started else 0
             self._worker, self.ready = None, None

@@ -208,10 +208,23 @@ def test_worker_over_memory_limit_is_restarted_with_backoff(
     run(scenario())
 
 
+@pytest.mark.parametrize(
+    ("script", "reason"),
+    [
+        ("raise SystemExit('broken')", "failed to start"),
+        (
+            "import sys; from lms_desktop.tutor import worker; "
+            "from lms_desktop.tutor.retrieval import encoder; "
+            "encoder.MINILM_FOLDER /= 'missing'; sys.exit(worker.main([]))",
+            "still downloading",
+        ),
+    ],
+    ids=["crash", "no encoder"],
+)
 def test_worker_that_cannot_start_fails_questions_quickly(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, script: str, reason: str
 ) -> None:
-    broken = [sys.executable, "-c", "raise SystemExit('no encoder here')"]
+    broken = [sys.executable, "-c", script]
     monkeypatch.setattr(process_module, "subprocess_command", lambda *_: broken)
     timeouts = Timeouts(worker_restart_backoff_s=(0.1,))
 
@@ -226,6 +239,7 @@ def test_worker_that_cannot_start_fails_questions_quickly(
             with pytest.raises(PeerError) as caught:
                 await workstation.tutoring.relay.submit(cluster.make_question().raw)
             assert caught.value.code == "no_tutor"
+            assert reason in str(workstation.tutoring.state().message)
 
             monkeypatch.undo()  # as when the encoder's download ends
             await eventually(lambda: workstation.tutoring._supervisor.ready is not None)
