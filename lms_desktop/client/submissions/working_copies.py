@@ -327,6 +327,7 @@ def restore(session: Session) -> None:
             if not files or (vault / "signed-out").exists():
                 continue
             session.private_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
+            is_new = not folder.exists()
             _move_skeleton(vault / "skeleton", folder)
             original, reported = _recorded(folder, "original"), _recorded(folder, "unreadable")
             for encrypted in files:  # the latest save first
@@ -338,12 +339,17 @@ def restore(session: Session) -> None:
                         _record(folder, "unreadable", encrypted.name)
                 except OSError as error:
                     failure = error
+            # A key reset renames the folders, and editors would go on offering the old, empty one.
+            if is_new and not any(_documents(folder)):
+                _move_skeleton(folder, vault / "skeleton")
         if has_unreadable:
             raise FileWriteError(
-                _("Files that you edited here before your passphrase was reset can no longer be opened.")
+                _("Files kept only on this computer before your passphrase was reset cannot be opened.")
                 if was_reset
                 else _("A file that you edited on this computer is damaged and cannot be opened."),
-                hint=_("Submitted work is not affected. Tell your instructor if you need more time."),
+                hint=_(
+                    "Submitted and synced work is not affected. Tell your instructor if you need more time."
+                ),
             )
         if failure is not None:
             raise failure

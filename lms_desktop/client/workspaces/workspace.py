@@ -116,7 +116,12 @@ class Workspace:
         return [name for name in self.state.by_name if CONFLICT_MARKER in name]
 
     async def exists(self) -> bool:
-        """Return whether the student has started on any computer."""
+        """Return whether the student has started on any computer, and bring `warning` up to date."""
+        if self.is_open and self.warning:
+            async with self._lock:
+                if self.warning:  # `open` may have cleared it meanwhile
+                    await self._read_saved(thorough=False)
+                    self._ask_to_reopen()
         if self.is_open:
             return True
         saved, history = await self._read_saved(thorough=False)
@@ -128,6 +133,19 @@ class Workspace:
 
     async def open(self, on_progress: Progress | None = None) -> None:
         """Create or update the folder from the student's work on all computers and the starter files."""
+        try:
+            await self._pull(on_progress)
+        except (asyncio.CancelledError, ClientError):
+            self._ask_to_reopen()
+            raise
+        with contextlib.suppress(ClientError):  # `error` reports it, and the student can work meanwhile
+            await self.sync()
+
+    def _ask_to_reopen(self) -> None:
+        if self.is_open and not self.warning:
+            self.warning = _("Some of your work may not be in this folder yet. Choose Open folder to get it.")
+
+    async def _pull(self, on_progress: Progress | None) -> None:
         session = self.session
         async with self._lock:
             self.row = await get_assignment(session, self.row.assignment)
@@ -165,8 +183,6 @@ class Workspace:
                 received.value for received, state in saved.values if merged.has_seen(state.dot)
             )
             await asyncio.to_thread(self.folder.make_folders, self.starter.folders)
-        with contextlib.suppress(ClientError):  # `error` reports it, and the student can work meanwhile
-            await self.sync()
 
     async def sync(self, *, checkpoint: bool = False, wait_s: float = 3.0) -> None:
         """Replicate the folder's changes, waiting up to `wait_s` for them to be durable.

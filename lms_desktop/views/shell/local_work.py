@@ -36,6 +36,7 @@ class Reminders:
     edited_files: list[str]
     has_edits: bool  # some changes outside workspaces, in open or closed files, exist only on this computer
     sync_problems: list[str]  # why workspace files are not synced
+    is_synced: bool  # all of this work can be continued on another computer
 
     def __bool__(self) -> bool:
         return bool(self.assignments or self.open_files or self.edited_files)
@@ -43,10 +44,12 @@ class Reminders:
 
 async def load_reminders(session: Session, workspaces: Sequence[Workspace]) -> Reminders:
     """Return what the user should know before leaving. An unreachable node does not prevent sign-out."""
-    assignments = {}
+    assignments: dict[int, str] = {}
+    is_synced = False
     with contextlib.suppress(ClientError, TimeoutError):
         async with asyncio.timeout(NODE_TIMEOUT_S):
             assignments = await unsubmitted.assignment_titles(session)
+            is_synced = await unsubmitted.is_all_synced(session)
     still_open = await asyncio.to_thread(lambda: probably_open(working_copies.modification_times(session)))
     edited = await asyncio.to_thread(working_copies.list_edited_files, session)
     folders = {workspace.folder.path for workspace in workspaces}
@@ -56,6 +59,7 @@ async def load_reminders(session: Session, workspaces: Sequence[Workspace]) -> R
         [file.name for file in edited if file.needs_reminder and file.path not in still_open],
         any(file.needs_reminder and folders.isdisjoint(file.path.parents) for file in edited),
         sorted({reason for workspace in workspaces for reason in workspace.listing.problems.values()}),
+        is_synced and not still_open and not any(file.needs_reminder for file in edited),
     )
 
 
@@ -96,7 +100,10 @@ class ReminderDialog(Dialog):
             self.add(label(reason, wrap=True))
         if pending.has_edits:
             self.add(label(_next_step(context.session), wrap=True))
-        self.add(label(_("You can continue the next time you sign in on this computer."), wrap=True))
+        if pending.is_synced:
+            self.add(label(_("Saved. You can continue on any computer."), wrap=True))
+        else:
+            self.add(label(_("You can continue the next time you sign in on this computer."), wrap=True))
         if pending.assignments:
             route = Route("assignment", *next(iter(pending.assignments.items())))
             self.cancel_button.clicked.connect(lambda: context.navigate(route))

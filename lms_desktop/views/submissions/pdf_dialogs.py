@@ -18,7 +18,17 @@ from lms_desktop.i18n import N_, _, format_integer, ngettext
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.submissions.answer_editor import AnswerSync
-from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, plain_tooltip, shortcut, vbox
+from lms_desktop.views.widgets.common import (
+    Banner,
+    button,
+    hbox,
+    label,
+    named,
+    plain_tooltip,
+    relabel,
+    shortcut,
+    vbox,
+)
 from lms_desktop.views.widgets.dialogs import Dialog, choose_files, form_field
 from lms_desktop.views.widgets.formatting import format_size
 
@@ -199,6 +209,7 @@ class TextEntryDialog(_CreatePdfDialog):
         self.text.setTabChangesFocus(False)
         self.text.textChanged.connect(self._update_character_count)
         self._characters = label("", "muted")
+        relabel(self.cancel_button, _("Close"))  # the text is kept
         sync = AnswerSync(self.text, context, assignment)
         self.add(sync.banner, form_field(_("&Your work"), self.text), sync, self._characters, self.busy)
         sync.attach(submitted)

@@ -303,6 +303,8 @@ class SubmitPanel(Card):
                 self.tasks.start(self._find_typed_answer())
         if self._details and self._details.current_version is None and details.current_version:
             self._picker.hide()  # Staff have collected the work, or it was submitted on another computer.
+            if not self._editor.isHidden():
+                self._title.setText(_("Submit again if you change your answer"))
         self._details = details
         self.refresh_edited_files()
         self._show_required_files(details.row.content)
@@ -435,6 +437,8 @@ class SubmitPanel(Card):
 
     async def _offer_edited(self) -> None:
         edited = await asyncio.to_thread(working_copies.list_edited_files, self.session)
+        if all(file.generated for file in edited):  # such as .git in a synced workspace
+            edited = []
         self._edited_menu.clear()
         for file in edited[:MAX_EDITED_SHOWN]:
             late = [_("saved after you signed out")] if file.saved_into else []

@@ -48,7 +48,7 @@ class WorkspacePanel(Card):
         self._page, self._assignment, self._submit_panel = page, assignment, submit_panel
         self.workspace: Workspace
         self._reporter: PresenceReporter
-        self._is_loaded = self._exists = self._can_submit = self._needs_folder = False
+        self._is_loaded = self._exists = self._can_submit = False
         self._submitted: PreparedSubmission | None = None
         self._unsubmitted = Banner()
         self._task: asyncio.Task[Any] | None = None
@@ -72,7 +72,7 @@ class WorkspacePanel(Card):
             icon_name="flag",
             on_click=lambda: page.tasks.start(self._toggle_hand(), busy=self._hand),
         )
-        more = attach_menu(
+        self._more = attach_menu(
             icon_button("more", "workspace.more", _("More workspace actions")),
             "workspace",
             (
@@ -108,14 +108,11 @@ class WorkspacePanel(Card):
         self._progress = wrap_layout(hbox(self._bar, cancel, stretch=0))
         self._code = CodeButtons(page, assignment, self.read_files)
         self._code.tested.connect(self.report_tests)
-        header = hbox(label(_("Workspace"), "section"), None, self._hand, more)
+        self._title, self._notice = label(_("Workspace"), "section"), label("", "small", wrap=True)
+        header = hbox(self._title, None, self._hand, self._more)
         add_to_layout(self.body, (header, self._queued, self._status, self._warning, self._unsubmitted))
-        notice = _(
-            "Course staff can see that you are here and how many tests you pass, and can collect these "
-            "files. They cannot see your screen."
-        )
         actions = FlowLayout(self._open, self._submit), hbox(None, self._code)
-        add_to_layout(self.body, (*actions, self._progress, label(notice, "small", wrap=True)))
+        add_to_layout(self.body, (*actions, self._progress, self._notice))
         for widget in (self._progress, self._submit, self._code):
             widget.hide()
 
@@ -123,13 +120,10 @@ class WorkspacePanel(Card):
         """Show the status, and report the student as present."""
         self.workspace, self._reporter = await self._page.context.workspaces.attend(self._assignment)
         self._can_submit = details.deadline.accepts_submissions
-        # The page reports presence and hands for a typed answer too, but it needs no folder.
-        takes_files = details.row.content.submission_type is SubmissionType.FILES
-        self._needs_folder = takes_files or details.row.content.files is not None
         self._code.refresh()
-        if not self._is_loaded:
+        if not self._is_loaded or self.workspace.warning:
             self._is_loaded = True
-            self._page.tasks.start(self._find_earlier_work())
+            self._page.tasks.start(self._find_earlier_work(), key="workspace_earlier")
         self._page.tasks.start(self._load_submitted(details), key="workspace_submitted")
         self.update_status()
 
@@ -160,8 +154,7 @@ class WorkspacePanel(Card):
             )
         else:
             action, status = _("Start &working"), self._status.text()
-        for widget in (self._open, self._status):
-            widget.setVisible(self._needs_folder or is_started)
+        self._show_folder_controls(is_started)
         relabel(self._open, action)
         relabel(self._hand, _("Lower hand") if self._reporter.hand else _("Raise hand"))
         self._queued.set_message(
@@ -173,6 +166,24 @@ class WorkspacePanel(Card):
         self._submit.setVisible(is_started and self._can_submit)
         self._code.set_file_names(list(workspace.listing.files))
         self._code.setVisible(is_started)
+
+    def _show_folder_controls(self, is_started: bool) -> None:
+        """A typed answer needs no folder, but the card still reports presence and raised hands."""
+        content = self.workspace.row.content
+        has_folder = (
+            is_started or content.submission_type is SubmissionType.FILES or content.files is not None
+        )
+        for widget in (self._open, self._status, self._more):
+            widget.setVisible(has_folder)
+        self._title.setText(_("Workspace") if has_folder else _("In class"))
+        self._notice.setText(
+            _(
+                "Course staff can see that you are here and how many tests you pass, and can collect these "
+                "files. They cannot see your screen."
+            )
+            if has_folder
+            else _("Course staff can see that you are here. They cannot see your screen.")
+        )
 
     async def read_files(self) -> dict[str, bytes]:
         """Return the files as they are on disk now, by relative POSIX path."""

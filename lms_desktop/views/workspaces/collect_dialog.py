@@ -108,8 +108,12 @@ class CollectDialog(Dialog):
 
 
 def _describe(work: CollectableWork) -> str:
-    count, current = len(work.files), work.row.current_version
-    parts = [work.skip_reason or ngettext("{n} file", "{n} files", count).format(n=count), work.note]
+    count, current = sum(file.key != b"" for file in work.files), work.row.current_version
+    contents = (
+        _("Typed answer") if count < len(work.files) else "",
+        ngettext("{n} file", "{n} files", count).format(n=count) if count else "",
+    )
+    parts = [work.skip_reason, work.note] if work.skip_reason else [*contents, work.note]
     if current is not None and not work.skip_reason:
         parts.append(_("Replaces version {number}").format(number=current.number))
     return " · ".join(filter(None, parts))

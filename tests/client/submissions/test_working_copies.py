@@ -207,6 +207,7 @@ def test_edits_that_a_key_reset_made_unreadable_are_reported_once(tmp_path: Path
     with pytest.raises(FileWriteError, match="passphrase was reset"):
         working_copies.restore(reset)
     assert restored(reset) == {}
+    assert not sheet.parents[1].exists(), "an editor would offer this folder, which no longer syncs"
 
 
 def test_edits_after_a_key_reset_are_encrypted_to_the_new_key(tmp_path: Path, sheet: Path) -> None:

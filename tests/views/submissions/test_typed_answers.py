@@ -24,6 +24,14 @@ def start_typing(zofia: Actor) -> int:
     return assignment
 
 
+def reset_passphrase(zofia: Actor) -> None:
+    school = zofia.school
+    ines = zofia.run(sign_in(school, "ines"))
+    (account,) = [row for row in zofia.run(people.list_accounts(ines)) if row.username == "zofia"]
+    school.people[:] = [person for person in school.people if person.username != "zofia"]
+    zofia.run(school.first_sign_in(school.nodes[0], zofia.run(people.reinvite(ines, person=account))))
+
+
 def test_typed_answer_follows_the_student_and_is_collected(open_app: OpenApp) -> None:
     zofia = open_app("A").sign_in("zofia")
     assignment = start_typing(zofia)
@@ -36,10 +44,22 @@ def test_typed_answer_follows_the_student_and_is_collected(open_app: OpenApp) ->
     omar.wait_for_text("1 started")
     omar.press("live.collect")
     omar.wait_until(omar.dialog("collect").submit_button.isEnabled)
+    listed = omar.dialog("collect").table.rows.index(0, 2).data()
     omar.press("collect.ok")
     zofia.wait_for_text("Collected by staff")
+    assert (listed, "Not submitted yet" in zofia.visible_text(zofia.page)) == ("Typed answer", False)
     (version,) = zofia.run(zofia.window.session.query(list_assignment_submissions, assignment))
     assert zofia.run(load_typed_answer(zofia.window.session, version)) == "Mars and Venus"
+
+
+def test_typed_answer_is_not_described_as_files_on_this_computer(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    start_typing(zofia)
+    zofia.wait_for_text("Saved. You can continue on any computer.")
+    page = zofia.visible_text()
+    sign_out(zofia, "You can continue on any computer.")
+    assert "these files" not in page
+    assert "Workspace" not in page
 
 
 def test_typed_answer_reappears_when_access_is_restored(open_app: OpenApp) -> None:
@@ -47,10 +67,7 @@ def test_typed_answer_reappears_when_access_is_restored(open_app: OpenApp) -> No
     assignment, school = start_typing(zofia), zofia.school
     zofia.wait_for_text("Saved. You can continue on any computer.")
     sign_out(zofia, "Not submitted yet")
-    ines = zofia.run(sign_in(school, "ines"))
-    (account,) = [row for row in zofia.run(people.list_accounts(ines)) if row.username == "zofia"]
-    school.people[:] = [person for person in school.people if person.username != "zofia"]
-    zofia.run(school.first_sign_in(school.nodes[0], zofia.run(people.reinvite(ines, person=account))))
+    reset_passphrase(zofia)
     navigate(zofia.sign_in("zofia"), "assignment", assignment)
     zofia.wait_for_text("is kept, but cannot be opened yet")
     zofia.run(Rewrapper(zofia.run(sign_in(school, "omar"))).run())

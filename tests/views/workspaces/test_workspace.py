@@ -7,9 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.client.grading.rewrap import Rewrapper
+from tests.e2e.lab import sign_in
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.screen.test_unsaved_work import OpenApp, navigate, publish, sign_out, write
+from tests.views.submissions.test_typed_answers import reset_passphrase
 
 
 def start_working(actor: Actor, assignment: int) -> Path:
@@ -43,6 +46,42 @@ def test_work_follows_the_student_and_is_submitted_in_one_click(
     zofia.press("workspace_history.ok")
     zofia.wait_until_closed("workspace_history")
     assert zofia.run(zofia.page.workspace_panel.read_files()) == {"main.py": b"content"}
+
+
+def test_student_is_told_when_access_is_restored(open_app: OpenApp, opened: list[Path]) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia)
+    write(start_working(zofia, assignment) / "main.py", "print(1)")
+    sign_out(zofia)
+    reset_passphrase(zofia)
+    start_working(zofia.sign_in("zofia"), assignment)
+    zofia.wait_for_text("cannot be opened yet")
+    zofia.run(Rewrapper(zofia.run(sign_in(zofia.school, "omar"))).run())
+    zofia.wait_for_text("may not be in this folder yet")
+    assert (start_working(zofia, assignment) / "main.py").read_text() == "print(1)"
+    assert "may not be in this folder yet" not in zofia.visible_text()
+
+
+def test_half_opened_workspace_says_that_files_are_missing(
+    open_app: OpenApp, tmp_path: Path, opened: list[Path], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia, [write(tmp_path / "a.py"), write(tmp_path / "b.py", "b")])
+    navigate(zofia, "assignment", assignment)
+    panel = zofia.page.workspace_panel
+    monkeypatch.setattr(panel, "_show_progress", lambda *_: panel._task.cancel())
+    zofia.press("workspace.open")
+    zofia.wait_until(lambda: not zofia.page.tasks.is_running("workspace"))
+    assert not opened
+    assert "may not be in this folder yet" in zofia.visible_text()
+
+
+def test_generated_files_alone_are_not_offered_as_edited(open_app: OpenApp, opened: list[Path]) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    write(start_working(zofia, publish(zofia)) / ".git" / "HEAD")
+    zofia.page.on_files_edited()
+    zofia.settle()
+    assert not zofia.page.submit_panel._edited.isVisible()
 
 
 def test_student_is_told_about_changes_since_submitting(open_app: OpenApp, opened: list[Path]) -> None:
