@@ -212,7 +212,7 @@ class GradingPage(Page):
         self._rubric_actions = RubricActions(self, self.form, self.menu.button.menu())
         self._code_actions = CodeActions(self, self.file, self.menu.button.menu(), self._save_form)
         self.form.rubric.scope_changed.connect(self.refresh)
-        self.form.resubmit_button.clicked.connect(lambda: toggle_resubmission(self, self.form))
+        self.form.resubmit_button.clicked.connect(self._toggle_resubmission)
         self.form.edited.connect(self._on_edit)
         self.form.next_requested.connect(self.save_and_next)
         self.form.escape_pressed.connect(self.list.setFocus)
@@ -442,6 +442,10 @@ class GradingPage(Page):
         self.form.mark_clean()
         self.autosaver.queue_save(student, self.form.value(), undoing=self._undoing)
         self._undoing = False
+
+    def _toggle_resubmission(self) -> None:
+        self._save_form()  # a later autosave could replace the draft while it is being released
+        toggle_resubmission(self, self.form)
 
     def _on_saved(self, student: GradingRow, conflict: GradeConflict | None) -> bool:
         self.on_changes(ChangeSet.unscoped(Changes.GRADES))

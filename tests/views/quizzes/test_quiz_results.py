@@ -259,7 +259,8 @@ def test_returned_quiz_can_be_started_again(omar: Actor, mia: Session, open_app)
     omar.wait_until(lambda: mias_row(omar).grading.saved_grade)
     omar.press("monitor.grade")
     omar.type("grading.feedback", "Try again")
-    omar.press("grading.resubmit")
+    omar.press("grading.resubmit", settle=False)
+    assert not omar.page.form.is_dirty, "an autosave during the release would make it fail"
     omar.wait_for_text("one more attempt")
     confirm(omar, "resubmission")
     assert not omar.run(load_own_review(mia, quiz)).responses[0].result.review.solution
