@@ -31,6 +31,7 @@ from lms_desktop.views.viewer.pdf_canvas import PdfCanvas
 from lms_desktop.views.widgets.common import ElidedLabel
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.focus import tab_order
+from lms_desktop.views.widgets.notifications import Toast
 from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH, MEASURED_ROWS, PADDING, TONE_ROLE, Table
 from lms_desktop.views.widgets.theme import PALETTES, theme
 from tests.views.contrast import MIN_CONTRAST, contrast_ratio
@@ -87,12 +88,14 @@ def find_mnemonic_clashes(root: QWidget) -> list[str]:
 def find_label_problems(root: QWidget) -> list[str]:
     """Report missing or duplicate object names, bad accessible names or roles, and mnemonic clashes."""
     problems = []
-    names: Counter[str] = Counter()
+    names: Counter[tuple[int, str]] = Counter()
+    toasts = root.findChildren(Toast)  # they stack, so each is its own scope for object names
     for widget in find_interactive_widgets(root):
         description = f"{type(widget).__name__} {widget.objectName()!r}"
         if not widget.objectName():
             problems.append(f"{description} in {widget.parentWidget().objectName()!r}: no objectName")
-        names[widget.objectName()] += 1
+        scope = next((index for index, toast in enumerate(toasts) if toast.isAncestorOf(widget)), -1)
+        names[scope, widget.objectName()] += 1
         accessible = QAccessible.queryAccessibleInterface(widget)
         if accessible is None or not accessible.text(QAccessible.Text.Name).strip():
             problems.append(f"{description}: no accessible name")
@@ -100,7 +103,9 @@ def find_label_problems(root: QWidget) -> list[str]:
             problems.append(f"{description}: accessible name contains a mnemonic marker")
         elif accessible.role() in GENERIC_ROLES and not isinstance(widget, ROLE_EXEMPT_WIDGETS):
             problems.append(f"{description}: generic accessible role {accessible.role().name}")
-    problems += [f"{name!r} names {count} widgets" for name, count in names.items() if name and count > 1]
+    problems += [
+        f"{name!r} names {count} widgets" for (_scope, name), count in names.items() if name and count > 1
+    ]
     return problems + find_mnemonic_clashes(root)
 
 
