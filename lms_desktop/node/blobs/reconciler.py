@@ -1,6 +1,6 @@
 """Background blob maintenance: prefetching, repair and garbage collection.
 
-Downloads run in four independent lanes: submissions and other blobs, each for first attempts and for retries.
+Downloads run in four separate queues: submissions and other blobs, each for first attempts and for retries.
 Blobs that nobody can deliver therefore cannot starve the rest.
 """
 
@@ -20,8 +20,8 @@ from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.peer_selector import PeerSupplier
 from lms_desktop.trust.manifest import Manifest
 
-FETCHES_PER_LANE = 2
-LANE_BATCH_SIZE = 32
+FETCHES_PER_QUEUE = 2
+QUEUE_BATCH_SIZE = 32
 MAX_BACKOFF_FACTOR = 32
 OVERDUE_AFTER_INTERVALS = 2
 REINDEX_DELAY_S = 30.0
@@ -97,7 +97,7 @@ class BlobReconciler:
         self._complete: set[bytes] = set()
         self._missing: dict[bytes, _MissingBlob] = {}
         self._materials: dict[bytes, None] = {}
-        self._lanes: dict[tuple[bool, bool], asyncio.Task[None]] = {}
+        self._queues: dict[tuple[bool, bool], asyncio.Task[None]] = {}
         self._online: set[int] = set()
         self._scanned_index = 0
         self._must_rescan = False
@@ -116,7 +116,7 @@ class BlobReconciler:
 
     async def close(self) -> None:
         """Stop the background tasks."""
-        await cancel_and_wait(*self._tasks, *self._lanes.values())
+        await cancel_and_wait(*self._tasks, *self._queues.values())
 
     def wake(self) -> None:
         """Check for missing blobs now. Call this when the ledger references new ones."""
@@ -183,7 +183,7 @@ class BlobReconciler:
                 self._scan()
                 await self._find_stored()
                 self._prune_missing()
-                self._start_lanes()
+                self._start_queues()
             except Exception:  # the loop must survive, or downloads would stop for good
                 _log.exception("could not check for missing blobs")
             with contextlib.suppress(TimeoutError):
@@ -219,8 +219,8 @@ class BlobReconciler:
         self.discard((digest,))
         self._complete.add(digest)
 
-    def _start_lanes(self) -> None:
-        """Give each idle lane a batch. A peer that comes online ends every backoff."""
+    def _start_queues(self) -> None:
+        """Give each idle queue a batch. A peer that comes online ends every backoff."""
         now, online = time.monotonic(), set(self._sources())
         has_new_peer, self._online = not online <= self._online, online
         cutoff = now - OVERDUE_AFTER_INTERVALS * self._timeouts.blob_retry_interval_s
@@ -236,18 +236,18 @@ class BlobReconciler:
                 blob.retry_at = 0
             if blob.is_looked_up and blob.retry_at <= now:
                 due.setdefault((blob.index > 0, blob.failures > 0), []).append(digest)
-        for lane in due.keys() - self._lanes.keys():
-            batch = sorted(due[lane], key=lambda digest: self._missing[digest].failures)[:LANE_BATCH_SIZE]
-            self._lanes[lane] = asyncio.create_task(self._run_lane(lane, iter(batch)))
+        for queue in due.keys() - self._queues.keys():
+            batch = sorted(due[queue], key=lambda digest: self._missing[digest].failures)[:QUEUE_BATCH_SIZE]
+            self._queues[queue] = asyncio.create_task(self._run_queue(queue, iter(batch)))
 
-    async def _run_lane(self, lane: tuple[bool, bool], batch: Iterator[bytes]) -> None:
+    async def _run_queue(self, queue: tuple[bool, bool], batch: Iterator[bytes]) -> None:
         async def work() -> None:
             for digest in batch:
                 if digest in self._missing:
                     await self._fetch_blob(digest, self._missing[digest])
 
-        await asyncio.gather(*(work() for _ in range(FETCHES_PER_LANE)))
-        del self._lanes[lane]
+        await asyncio.gather(*(work() for _ in range(FETCHES_PER_QUEUE)))
+        del self._queues[queue]
         self.wake()
 
     async def _fetch_blob(self, digest: bytes, blob: _MissingBlob) -> None:
