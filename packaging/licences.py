@@ -32,6 +32,7 @@ of the licence is listed.
 
 Qt for Python and Qt are used under the LGPL 3, as shared libraries in `_internal/PySide6`: you may replace
 them by your own builds of the same version. Their source is at https://download.qt.io/official_releases/.
+So is FFmpeg (LGPL 2.1 or later), in the same folder: https://ffmpeg.org/download.html.
 So are libheif and libde265, in `_internal/pi_heif.libs`: https://github.com/strukturag/.
 ziamath includes the font STIX Two Math, under the SIL Open Font License 1.1: https://www.stixfonts.org/.
 

@@ -15,6 +15,7 @@ class FileType(Enum):
     PDF = "pdf"
     OFFICE = "docx pptx xlsx odt odp ods"
     IMAGE = "png jpg jpeg jpe gif bmp tif tiff webp avif heic heif ico pnm pbm pgm ppm"
+    MEDIA = "mp4 m4v mov webm mkv avi wmv mpg mpeg ogv flv 3gp mp3 m4a aac ogg oga opus wav flac wma"
     MARKDOWN = "md markdown rmd qmd"
     HTML = "html htm xhtml"
     NOTEBOOK = "ipynb"
@@ -90,7 +91,7 @@ def file_type(name: str) -> FileType:
 
 def is_indexable(name: str) -> bool:
     """Return whether the tutor reads files of this type."""
-    return file_type(name) not in (FileType.RAW_MARKUP, FileType.OTHER)
+    return file_type(name) not in (FileType.MEDIA, FileType.RAW_MARKUP, FileType.OTHER)
 
 
 def is_paginated(name: str) -> bool:

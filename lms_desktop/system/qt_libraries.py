@@ -7,15 +7,17 @@ import ctypes
 import sys
 
 # System libraries that the PySide6 wheels need, with their Debian and Ubuntu packages. From ldd on PySide6
-# 6.11: QtWidgets, QtPrintSupport, QtSvg, QtPdf and the xcb and offscreen platform plugins.
+# 6.11: QtWidgets, QtPrintSupport, QtSvg, QtMultimedia and the xcb and offscreen platform plugins.
 _DEBIAN_PACKAGES = {
     "libEGL.so.1": "libegl1",
     "libGL.so.1": "libgl1",
     "libX11-xcb.so.1": "libx11-xcb1",
+    "libXrandr.so.2": "libxrandr2",
     "libdbus-1.so.3": "libdbus-1-3",
     "libfontconfig.so.1": "libfontconfig1",
     "libglib-2.0.so.0": "libglib2.0-0",
     "libgssapi_krb5.so.2": "libgssapi-krb5-2",
+    "libpulse.so.0": "libpulse0",
     "libxcb-cursor.so.0": "libxcb-cursor0",
     "libxcb-icccm.so.4": "libxcb-icccm4",
     "libxcb-image.so.0": "libxcb-image0",
