@@ -4,9 +4,9 @@ import re
 from html import escape, unescape
 from typing import Final
 
-from lms_desktop.formats.markdown import markdown_to_html
+from lms_desktop.formats.markdown import content_to_html
 
-_BLOCK_START: Final = re.compile(r"\A(\d+(?=[.)](?: |$))|(?=>|(?:[-+*_]+|#+)(?: |$)))")
+_BLOCK_START: Final = re.compile(r"\A((?:\d+|[a-zA-Z]|[ivxIVX]+)(?=[.)](?: |$))|(?=>|(?:[-+*_]+|#+)(?: |$)))")
 _ORDINARY: Final = re.compile(r"(?:[^\W_]|[ ,.;:?!'\"()/=%+°’“”-])*")
 
 
@@ -21,7 +21,7 @@ def item_html(text: str) -> str:
         return f"<p>{text}</p>" if text else ""
     if "\n" not in text:
         text = _BLOCK_START.sub(r"\1\\", text)
-    return markdown_to_html(text, keep_line_breaks=True).strip()
+    return content_to_html(text).strip()
 
 
 def item_plain_text(text: str) -> str:
@@ -50,5 +50,5 @@ def literal_text(text: str) -> str:
     )
     if "\n" in text:
         text = re.sub(r"(?m)^[ \t]+", lambda indent: "&nbsp;" * len(indent[0].expandtabs(4)), text)
-        text = re.sub(r"(?m)^(\d*)([-+=.)])", r"\1\\\2", text)
+        text = re.sub(r"(?m)^(\d*|[a-zA-Z]|[ivxIVX]+)([-+=.)])", r"\1\\\2", text)
     return text

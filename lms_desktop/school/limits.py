@@ -20,6 +20,10 @@ MAX_REQUIRED_FILES = 20
 MAX_FILE_PATTERNS = 32
 MAX_UPLOAD_BYTES = 200_000_000
 """The largest file that the app accepts."""
+MAX_IMAGE_BYTES = 5_000_000
+"""An image in course content, after it has been scaled down."""
+MAX_IMAGES = 20_000
+"""Per course."""
 MAX_BLOB_BYTES = 1 << 32
 STUDENT_QUOTA_BYTES = 20_000_000_000
 """Total size of one student's submissions on each storage node: 100 maximum-size files."""

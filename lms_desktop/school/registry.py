@@ -12,6 +12,7 @@ from lms_desktop.school.courses import (
     assignments,  # noqa: F401
     courses,  # noqa: F401
     drafts,  # noqa: F401
+    images,  # noqa: F401
     materials,  # noqa: F401
     overrides,  # noqa: F401
     sections,  # noqa: F401

@@ -10,6 +10,7 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
+from lms_desktop.formats.markdown import IMAGE_URL, read_image_url
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
@@ -41,6 +42,7 @@ CREATE TABLE IF NOT EXISTS school_revisions (
     max_bytes INTEGER,
     manifest BLOB,
     blob_bytes INTEGER,
+    images BLOB,
     solves INTEGER,
     author INTEGER NOT NULL,
     timestamp INTEGER NOT NULL,
@@ -60,10 +62,12 @@ def _columns(content: Record) -> dict[str, Any]:
     files, solutions = getattr(content, "files", None), getattr(content, "solutions", None)
     scale = getattr(content, "scale", None)
     denormalised = {name: getattr(content, name, None) for name in _DENORMALISED_FIELDS}
+    images = [read_image_url(url)[0] for url in IMAGE_URL.findall(getattr(content, "text", ""))]
     return {
         "content": encode_compact(content),
         "manifest": None if files is None else files.manifest,
         "blob_bytes": None if files is None else min(files.size, limits.MAX_BLOB_BYTES),
+        "images": encode(images) if images else None,
         "solves": None if solutions is None or solutions.opened else solutions.assignment,
         "scale": None if scale is None else encode(scale),
         **denormalised,

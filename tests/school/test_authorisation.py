@@ -36,6 +36,7 @@ from lms_desktop.school.courses.courses import (
     GroupKeyGeneration,
 )
 from lms_desktop.school.courses.drafts import DraftDelete, DraftSave
+from lms_desktop.school.courses.images import ImageUpload
 from lms_desktop.school.courses.materials import (
     Material,
     MaterialArchive,
@@ -215,6 +216,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     SchoolEdit: ("administrator",),
     AnnouncementPublish: STAFF,
     AnnouncementEdit: STAFF,
+    ImageUpload: STAFF,
     AnnouncementWithdraw: STAFF,
     AnnouncementSeen: ("student", "instructor", "assistant", "other assistant"),
     Purge: ("administrator",),
@@ -386,6 +388,7 @@ def _build_scenario() -> Scenario:
         AnnouncementEdit(announcement, announcement, Announcement("No class", "On Monday.")),
         AnnouncementWithdraw(announcement, True),
         AnnouncementSeen(announcement),
+        ImageUpload(course, seed("image"), 100),
         Purge((announced_at,), "Said in error"),
         Checkpoint(2, world.index, seed(f"head {world.index}")),
         world.make_claim(classroom.ann, "ann", assignment),

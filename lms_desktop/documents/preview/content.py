@@ -43,17 +43,29 @@ class ImageOutput(_Record, frozen=True):
 
 
 class AttachedImage(_Record, frozen=True):
-    """An image that is expected among the same attachments, at a path relative to the document."""
+    """An image that the view loads.
+
+    Attributes:
+        path: Of an attachment, relative to the document, or the URL of a stored image.
+        width: In pixels, or 0 for its own.
+    """
 
     path: str
     description: str
+    width: int = 0
 
 
 class Formula(_Record, frozen=True):
-    """`text` is `$inline$` or `$$display$$` TeX. If `mathml` is set, it is only the text alternative."""
+    """A formula to typeset.
+
+    Attributes:
+        text: `$inline$` or `$$display$$` TeX. If `mathml` is set, it is only the text alternative.
+        spoken: The author's wording for screen readers, if any.
+    """
 
     text: str
     mathml: str = ""
+    spoken: str = ""
 
 
 class FormulaImage(_Record, frozen=True):

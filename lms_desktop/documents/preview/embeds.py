@@ -17,7 +17,13 @@ from lms_desktop.documents.preview.content import (
     RichText,
 )
 from lms_desktop.documents.preview.document import PREVIEW_LIMITS, open_file
-from lms_desktop.documents.preview.messages import EmbedRequest, RenderedPage, RenderRequest
+from lms_desktop.documents.preview.messages import (
+    EmbedRequest,
+    PreviewRequest,
+    RenderedPage,
+    RenderRequest,
+    ShrinkImageRequest,
+)
 from lms_desktop.system.limited_process import LimitedProcess
 
 IDLE_TIMEOUT_S: Final = 60.0
@@ -47,7 +53,12 @@ class _SharedProcess:
 
 
 _shared: Final = _SharedProcess()
-_decoder: Final[Any] = msgspec.msgpack.Decoder(FormulaImage | Markup | None)
+
+
+async def _request(request: PreviewRequest, response_type: Any) -> Any:
+    encoded = msgspec.msgpack.encode(request)
+    response = await asyncio.get_running_loop().run_in_executor(_shared.executor, _shared.call, encoded)
+    return msgspec.msgpack.decode(response, type=response_type)
 
 
 async def render_embed(embed: Formula | CodeBlock) -> FormulaImage | Markup | None:
@@ -56,9 +67,13 @@ async def render_embed(embed: Formula | CodeBlock) -> FormulaImage | Markup | No
     Raises:
         ResourceLimitError: The subprocess crashed or exceeded a limit.
     """
-    request = msgspec.msgpack.encode(EmbedRequest(embed))
-    response = await asyncio.get_running_loop().run_in_executor(_shared.executor, _shared.call, request)
-    result: FormulaImage | Markup | None = _decoder.decode(response)
+    result: FormulaImage | Markup | None = await _request(EmbedRequest(embed), FormulaImage | Markup | None)
+    return result
+
+
+async def shrink_image_file(data: bytes) -> bytes | None:
+    """Convert an image to a small PNG or JPEG file, or return None. Raises like `render_embed`."""
+    result: bytes | None = await _request(ShrinkImageRequest(data), bytes | None)
     return result
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
+from xml.etree import ElementTree
 
 from PIL import ExifTags, Image
 
@@ -31,6 +32,8 @@ CACHE_PIXELS: Final = (
 MAX_PAGES: Final = 1_000
 POINTS_PER_PIXEL: Final = 0.75  # 96 dpi
 MAX_SIDE_PT: Final = 1_400.0  # larger images are scaled down
+MAX_CONTENT_PIXELS: Final = 2_500_000
+MAX_PNG_BYTES: Final = 500_000  # a larger one is probably a photograph
 
 
 class ImageHandler:
@@ -100,3 +103,31 @@ def open_image(data: bytes, formats: tuple[str, ...]) -> Image.Image:
         return Image.open(io.BytesIO(data), formats=formats)
     except Image.DecompressionBombError as error:
         raise PreviewError("large") from error
+
+
+def shrink_image(data: bytes) -> bytes | None:
+    """Return an image as a PNG or JPEG file of at most `MAX_CONTENT_PIXELS`, or None if it is unreadable.
+
+    Metadata, such as where a photograph was taken, is left out.
+    """
+    try:
+        source = (
+            _open_svg(data) if data.lstrip(b"\xef\xbb\xbf \r\n")[:1] == b"<" else open_image(data, FORMATS)
+        )
+        image = normalize_image(source, MAX_CONTENT_PIXELS)
+        image.info.clear()
+        if source.format != "JPEG":
+            image.save(png := io.BytesIO(), "PNG")
+            if png.tell() <= MAX_PNG_BYTES:
+                return png.getvalue()
+        image.save(jpeg := io.BytesIO(), "JPEG", quality=88)
+    except Exception:  # a malicious file can make a decoder raise anything
+        return None
+    return jpeg.getvalue()
+
+
+def _open_svg(data: bytes) -> Image.Image:
+    from lms_desktop.documents.preview.svg import rasterize_svg  # imported lazily: it loads Qt
+
+    image = rasterize_svg(ElementTree.fromstring(data), MAX_CONTENT_PIXELS)
+    return Image.frombytes("RGB", (image.width(), image.height()), bytes(image.constBits()), "raw", "BGRX")

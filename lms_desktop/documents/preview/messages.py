@@ -70,6 +70,12 @@ class EmbedRequest(msgspec.Struct, tag=True):
     embed: Formula | CodeBlock
 
 
+class ShrinkImageRequest(msgspec.Struct, tag=True):
+    """Convert an image for use in course content. The response is a PNG or JPEG file, or None."""
+
+    data: bytes
+
+
 class ExportRequest(msgspec.Struct, tag=True):
     """Export the file with an encoded list of `Annotation`. The response is a PDF, as `bytes`."""
 
@@ -85,6 +91,7 @@ PreviewRequest = (
     | SelectRequest
     | ExtractRequest
     | EmbedRequest
+    | ShrinkImageRequest
     | ExportRequest
 )
 

@@ -22,7 +22,7 @@ from lms_desktop.documents.preview.content import (
     RichText,
 )
 from lms_desktop.documents.text.markup import is_hidden, parse_html, read_element
-from lms_desktop.formats.markdown import TEX, markdown_to_html, read_tex
+from lms_desktop.formats.markdown import IMAGE_URL, TEX, content_to_html, markdown_to_html, read_tex
 
 MAX_SOURCE_CHARS: Final = 5_000_000  # including embedded images
 MAX_VISIBLE_CHARS: Final = 100_000
@@ -54,16 +54,22 @@ _ATTRIBUTES: Final = {
     "rowspan": re.compile("[0-9]{1,2}"),
     "start": re.compile("[0-9]{1,9}"),
     "type": re.compile("[1aAiI]"),
-    "href": re.compile("(https?://|mailto:|#).{0,2000}", re.IGNORECASE),
+    "href": re.compile("(https?://|mailto:|item:|#).{0,2000}", re.IGNORECASE),
 }
 _ALIGNMENT: Final = re.compile(r"text-align:\s*(\w+)")
+_PIXELS: Final = re.compile(r"([0-9]{1,4})(?:px)?")
 _LANGUAGE: Final = re.compile(r"language-\{?([\w+#.-]+)")
 _DATA_URL: Final = re.compile(r";base64,[\w+/=]+")
 
 
 def render_message(text: str) -> RichText:
-    """Render instructions, feedback, an answer or a quote. Decodes no images, so it may run in the app."""
+    """Render feedback, an answer or a quote. Decodes no images, so it may run in the app."""
     return _Sanitizer(lambda _url: None, find_tex=False).run(markdown_to_html(text, is_message=True))
+
+
+def render_content(text: str) -> RichText:
+    """Render a page, instructions or an announcement. Decodes no images, so it may run in the app."""
+    return _Sanitizer(lambda _url: None, find_tex=False).run(content_to_html(text))
 
 
 def render_markdown(text: str, decode_image: ImageDecoder) -> RichText:
@@ -138,9 +144,10 @@ class _Sanitizer:
                 text = f"${tex}$" if tex else read_element(element).strip()
                 return self._formula(Formula(self._take(text), _to_xml(element)), element)
             case "span" if "math" in element.classes and (tex := TEX.fullmatch(element.text or "")):
-                return self._formula(Formula(self._take(read_tex(tex))), element)
+                spoken = element.get("data-spoken", "")
+                return self._formula(Formula(self._take(read_tex(tex)), spoken=spoken), element)
             case "img":
-                return self._image(element.get("src", ""), element.get("alt", ""))
+                return self._image(element.get("src", ""), element.get("alt", ""), element.get("width", ""))
             case "svg":
                 svg = _to_xml(element).replace(" viewbox=", " viewBox=")  # HTML ignores case
                 return self._image(f"data:image/svg+xml,{quote(svg)}", "")
@@ -156,13 +163,15 @@ class _Sanitizer:
             parent.set("align", "center")
         return self._embed(formula)
 
-    def _image(self, url: str, description: str) -> str:
+    def _image(self, url: str, description: str, width: str = "") -> str:
         if url.startswith(("data:", "attachment:")):
             return self._embed(self._decode_image(url) or OmittedContent("image", self._take(description)))
-        description = self._take(description or url[:200])
-        if ":" in url or url.startswith(("/", "\\")):
-            return self._embed(OmittedContent("image", description))
-        return self._embed(AttachedImage(unquote(url), description))
+        if (":" in url or url.startswith(("/", "\\"))) and not IMAGE_URL.fullmatch(url):
+            return self._embed(OmittedContent("image", self._take(description or url[:200])))
+        pixels = _PIXELS.fullmatch(width)
+        return self._embed(
+            AttachedImage(unquote(url), self._take(description), int(pixels[1]) if pixels else 0)
+        )
 
     def _text(self, text: str | None, parent: Any) -> str:
         text = self._take(re.sub(r"[ \t\n]+", " ", text or ""))
@@ -190,7 +199,8 @@ def _attributes(element: Any) -> str:
     values = dict(element.attrib)
     if alignment := _ALIGNMENT.search(values.get("style", "")):
         values["align"] = alignment[1]
-    return "".join(
+    suffix = " style=\"-qt-list-number-suffix: ')'\"" if values.get("data-suffix") == ")" else ""
+    return suffix + "".join(
         f' {name}="{escape(values[name])}"'
         for name, pattern in _ATTRIBUTES.items()
         if pattern.fullmatch(values.get(name, ""))

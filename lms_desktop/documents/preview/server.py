@@ -19,6 +19,7 @@ from lms_desktop.documents.preview.messages import (
     OpenResult,
     PreviewError,
     PreviewRequest,
+    ShrinkImageRequest,
 )
 from lms_desktop.documents.preview.pdf_render import PdfHandler
 from lms_desktop.system.pipe_server import serve_requests
@@ -56,6 +57,10 @@ def main(preload_suffix: str = "") -> int:
             return export_annotated(file, handler, result, request)
         if isinstance(request, EmbedRequest):
             return _render_embed(request.embed)
+        if isinstance(request, ShrinkImageRequest):
+            from lms_desktop.documents.preview.image_render import shrink_image
+
+            return shrink_image(request.data)
         if not isinstance(request, OpenRequest):
             return handler.handle(request)
         handler, file = None, request  # free the previous file's memory first

@@ -90,7 +90,7 @@ CREATE TABLE IF NOT EXISTS school_announcements_seen (
 """)
 
 
-def _require_publisher(db: Database, course: int | None, ctx: CommandContext) -> None:
+def require_publisher(db: Database, course: int | None, ctx: CommandContext) -> None:
     """Require staff of an active course, or an administrator if `course` is None."""
     if course is None:
         require_administrator(db, ctx)
@@ -158,7 +158,7 @@ def _apply_announcement_publish(
 )
 def _apply_announcement_edit(db: Database, command: AnnouncementEdit, ctx: CommandContext) -> RuleResult:
     course = _require_announcement(db, command.announcement)
-    _require_publisher(db, course, ctx)
+    require_publisher(db, course, ctx)
     conflicting = add_revision(
         db, "announcement", command.announcement, command.replaces, command.content, ctx
     )
@@ -182,7 +182,7 @@ def _apply_announcement_withdraw(
     db: Database, command: AnnouncementWithdraw, ctx: CommandContext
 ) -> RuleResult:
     course = _require_announcement(db, command.announcement)
-    _require_publisher(db, course, ctx)
+    require_publisher(db, course, ctx)
     title, subject_index = db.execute(
         "SELECT r.title, r.position FROM school_announcements a "
         "JOIN school_revisions r ON r.revision = a.revision WHERE a.announcement = ?",

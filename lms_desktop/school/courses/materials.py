@@ -34,7 +34,7 @@ from lms_desktop.school.schema import (
     Trait,
 )
 from lms_desktop.trust.receipts import MAX_FILES, FileEntries, FileEntry
-from lms_desktop.wire import Count, Hash, Record
+from lms_desktop.wire import Count, Hash, Record, decode
 
 
 class Preview(Record):
@@ -394,19 +394,21 @@ def manifest_published_at(db: Database, index: int) -> bytes | None:
     """Return the manifest hash of the course files that were first published at this log index, if any."""
     sql = """
         SELECT manifest FROM school_revisions r WHERE position = ? AND manifest NOT NULL AND NOT EXISTS (
-            SELECT 1 FROM school_revisions WHERE manifest = r.manifest AND position < r.position)"""
-    row = db.execute(sql, (index,)).fetchone()
+            SELECT 1 FROM school_revisions WHERE manifest = r.manifest AND position < r.position)
+        UNION ALL SELECT manifest FROM school_images WHERE position = ?"""
+    row = db.execute(sql, (index, index)).fetchone()
     return None if row is None else row[0]
 
 
 def material_manifests(db: Database) -> list[bytes]:
-    """Return the manifest hashes of all material and assignment files, in publication order.
+    """Return the manifest hashes of all course files and images, in publication order.
 
     Storage nodes store these blobs. Old revisions and archived items are included, because they can still be
     opened.
     """
     cursor = db.execute(
         "SELECT manifest FROM (SELECT manifest, position FROM school_revisions WHERE manifest NOT NULL "
+        "UNION ALL SELECT manifest, position FROM school_images WHERE manifest <> zeroblob(32) "
         "UNION ALL SELECT quiz_manifest, position FROM school_assignments "
         "WHERE quiz_manifest <> zeroblob(32)) "
         "GROUP BY manifest ORDER BY min(position)"
@@ -419,6 +421,8 @@ def material_blob_sizes(db: Database, after: int) -> list[tuple[bytes, int, int]
     return db.execute(
         "SELECT manifest, position, blob_bytes FROM school_revisions "
         "WHERE position > :after AND manifest NOT NULL UNION ALL "
+        "SELECT manifest, position, size FROM school_images "
+        "WHERE position > :after AND manifest <> zeroblob(32) UNION ALL "
         "SELECT quiz_manifest, position, :quiz_bytes FROM school_assignments "
         "WHERE position > :after AND quiz_manifest <> zeroblob(32)",
         {"after": after, "quiz_bytes": limits.MAX_UPLOAD_BYTES},
@@ -435,14 +439,23 @@ def current_file_sizes(db: Database, courses: Collection[int] | None) -> dict[by
     """
     rows = db.execute(
         """
-        SELECT r.manifest, r.blob_bytes
+        SELECT r.manifest, r.blob_bytes, r.images
         FROM (SELECT course, revision FROM school_materials WHERE NOT archived
+              UNION ALL SELECT course, revision FROM school_sections
+              UNION ALL SELECT course, revision FROM school_announcements WHERE NOT withdrawn
               UNION ALL SELECT course, revision FROM school_assignments WHERE NOT archived) item
         JOIN school_courses c ON c.course = item.course
         JOIN school_revisions r ON r.revision = item.revision
-        WHERE r.manifest NOT NULL AND NOT c.archived AND (? OR c.course IN (SELECT value FROM json_each(?)))
+        WHERE coalesce(r.manifest, r.images) NOT NULL AND NOT c.archived
+            AND (? OR c.course IN (SELECT value FROM json_each(?)))
         ORDER BY r.position DESC
         """,
         (courses is None, str(list(courses or ()))),
     )
-    return dict(rows)
+    sizes = {}
+    for manifest, size, images in rows.fetchall():
+        if manifest is not None:
+            sizes[manifest] = size
+        for image in decode(tuple[bytes, ...], images) if images else ():
+            sizes.update(db.execute("SELECT manifest, size FROM school_images WHERE manifest = ?", (image,)))
+    return sizes

@@ -254,8 +254,8 @@ class RichTextView(QTextBrowser):
                 return html
             case Formula(text) | CodeBlock(text):
                 return escape(text)
-            case AttachedImage(description=description):
-                return self._embed_html(OmittedContent("image", description))
+            case AttachedImage(path, description):
+                return self._embed_html(OmittedContent("image", description or path[:200]))
             case OmittedContent(kind, description):
                 note = " – ".join(filter(None, (_(OMISSION_LABELS[kind]), description)))
                 return f'<i class="comment">[{escape(note)}]</i>'
