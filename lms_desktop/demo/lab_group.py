@@ -19,7 +19,7 @@ async def seed_lab_group(instructor: Session, course: int, assistant: int, stude
         instructor, course=course, group=None, title="Tuesday lab", students=students, assistants=[assistant]
     )
     await save_comment(instructor, course=course, text="Give an example to support this.")
-    section = await materials.add_section(instructor, course=course, title="Looking back")
+    await materials.add_section(instructor, course=course, title="Looking back")
     content = Assignment(
         "Reflection",
         "In a few sentences: what surprised you most, and what is still unclear?",
@@ -29,6 +29,5 @@ async def seed_lab_group(instructor: Session, course: int, assistant: int, stude
         200,
         grading=GradingType.COMPLETION,
         submission_type=SubmissionType.TEXT,
-        section=section.record_id,
     )
     await add_assignment(instructor, course=course, content=content)

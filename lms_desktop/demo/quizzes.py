@@ -6,12 +6,10 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import MAX_ATTEMPTS, FixedQuestion, QuizPlan, QuizSettings
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
-from lms_desktop.client.quizzes.bank.quiz_drafts import build_key, save_quiz_draft
-from lms_desktop.client.quizzes.publishing import publish_quiz
+from lms_desktop.client.quizzes.bank.quiz_drafts import build_key, publish_quiz_draft
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.quizzes.bank import QuizDraft
 
 ESSAYS = (
@@ -34,9 +32,8 @@ async def seed_quizzes(
     ):
         plan = QuizPlan(tuple(map(FixedQuestion, bank.items)), settings)
         key = await build_key(bank, plan)
-        content = Assignment(title, "Answer all questions on your own.", None, due, instructor.zone, 0)
-        published.append(await publish_quiz(instructor, course, content, key))
-        await save_quiz_draft(bank, random_id(), QuizDraft(title, content.text, due, plan, published[-1]))
+        draft = QuizDraft(title, "Answer all questions on your own.", due, plan)
+        published.append(await publish_quiz_draft(bank, random_id(), draft))
     exam, quiz, _practice = published
     for mistakes, (student, essay) in enumerate(zip(students, ESSAYS, strict=True), 1):
         attempt = await start_attempt(student, quiz)

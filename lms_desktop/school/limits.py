@@ -51,8 +51,11 @@ MAX_OVERRIDE_BYTES = 2_088
 MAX_COMMENTS = 500
 """Per comment bank."""
 MAX_COMMENT_BYTES = 8_232
-MAX_DRAFTS = 200
+MAX_DRAFTS = 2_000
 """Per course."""
+MAX_PLAN_ENTRIES = 7_000
+"""Per course, including deleted ones. One command can name them all."""
+COURSE_COLOURS = 8
 MAX_SCHEDULE_RECIPIENTS = 16
 """Storage nodes that can decrypt a scheduled draft."""
 MAX_ANNOUNCEMENT_LENGTH = 8_000

@@ -102,6 +102,7 @@ class Outcome(IntEnum):
     COHORT_FULL = 362
     SUBMISSION_TOO_LARGE = 112
     UNKNOWN_SECTION = 113
+    PLAN_FULL = 430
 
     # Drafts.
     UNKNOWN_DRAFT = 115
@@ -237,6 +238,7 @@ _MESSAGES: dict[Outcome, str] = {
     ),
     Outcome.STAFF_MISMATCH: N_("The staff list is not valid for this course. Check it and try again."),
     Outcome.UNKNOWN_MATERIAL: N_("Material not found in this course."),
+    Outcome.PLAN_FULL: N_("This course cannot hold more items. Continue in a new course."),
     Outcome.UNKNOWN_SECTION: N_("Section not found in this course."),
     Outcome.UNKNOWN_ASSIGNMENT: N_("Assignment not found in this course."),
     Outcome.ASSIGNMENT_ARCHIVED: N_("This assignment is archived and no longer accepts submissions."),

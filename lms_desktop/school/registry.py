@@ -15,6 +15,7 @@ from lms_desktop.school.courses import (
     images,  # noqa: F401
     materials,  # noqa: F401
     overrides,  # noqa: F401
+    plan_items,  # noqa: F401
     sections,  # noqa: F401
     year_end,  # noqa: F401
 )

@@ -45,8 +45,8 @@ from lms_desktop.school.courses.materials import (
     MaterialRead,
 )
 from lms_desktop.school.courses.overrides import Override
+from lms_desktop.school.courses.plan import PlanMove
 from lms_desktop.school.courses.sections import (
-    MaterialMove,
     Section,
     SectionEdit,
     SectionPublish,
@@ -169,7 +169,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     SectionPublish: STAFF,
     SectionEdit: STAFF,
     SectionRemove: STAFF,
-    MaterialMove: STAFF,
+    PlanMove: STAFF,
     AssignmentPublish: STAFF,
     AssignmentEdit: STAFF,
     AssignmentArchive: STAFF,
@@ -339,7 +339,7 @@ def _build_scenario() -> Scenario:
         SectionPublish(course, Section("Week 2")),
         SectionEdit(section, section, Section("Week 1 and 2")),
         SectionRemove(section),
-        MaterialMove(material, None),
+        PlanMove(course, (material,)),
         AssignmentPublish(course, Assignment("Essay 2", "", None, START + DAY, ZONE, 1_000)),
         AssignmentEdit(assignment, assignment, Assignment("Essay", "", None, START, ZONE, 1_000)),
         AssignmentArchive(assignment, True),

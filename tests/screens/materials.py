@@ -59,10 +59,10 @@ async def material_screens(camera: Camera, school: DemoSchool, window: AppWindow
         camera.capture("materials-staff", window)
         details = await courses_api.load_course_details(session, course=course)
         context, rows = shell.context, {row.content.title: row for row in details.materials}
-        chosen = MaterialFilesDialog(window, context, course, None, lambda: None)
+        chosen = MaterialFilesDialog(window, context, course, lambda: None)
         chosen.add_paths((*_write_sample_files(Path(folder)), Path(folder) / "gone.sb3"))
         await camera.capture_dialog("materials-files-dialog", window, chosen)
-        empty = MaterialFilesDialog(window, context, course, None, lambda: None)
+        empty = MaterialFilesDialog(window, context, course, lambda: None)
         await camera.capture_dialog("materials-files-empty", window, empty)
         dialogs: dict[str, QDialog] = {
             "change": EditFilesDialog(window, context, course, rows["Maze project"], lambda: None),

@@ -152,7 +152,7 @@ def load_machines(actor: Actor) -> machines_api.MachinesOverview:
 DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
     "school": ("ines", lambda a: SchoolSettingsDialog(a.window, a.page.context, lambda: None)),
     "course": ("omar", lambda a: CourseDialog(a.window, a.page.context, None, lambda: None)),
-    "new files": ("omar", lambda a: MaterialFilesDialog(a.window, a.page.context, 1, None, lambda: None)),
+    "new files": ("omar", lambda a: MaterialFilesDialog(a.window, a.page.context, 1, lambda: None)),
     "other files": (
         "omar",
         lambda a: EditFilesDialog(a.window, a.page.context, 1, first_course(a).materials[0], lambda: None),

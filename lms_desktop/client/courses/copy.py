@@ -21,6 +21,7 @@ from lms_desktop.client.courses.drafts import (
     get_solved_assignment,
     list_drafts,
 )
+from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.encryption import Recipient, create_key_generation
@@ -48,6 +49,7 @@ from lms_desktop.school.courses.materials import (
     Solutions,
     list_materials,
 )
+from lms_desktop.school.courses.plan import PlanMove, list_plan_entries
 from lms_desktop.school.courses.sections import Section, SectionPublish, list_sections
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
 from lms_desktop.school.grading.comment_bank import BankComment
@@ -69,11 +71,13 @@ class Visibility:
         is_draft: Students do not see it at first.
         publish_at: When the draft is published automatically, in ms UTC.
         source: The original, if that is a draft.
+        plan_id: The original's plan ID. Keeping it keeps the item's position and the links to it.
     """
 
     is_draft: bool = False
     publish_at: int | None = None
     source: Draft[Content] | None = None
+    plan_id: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,15 +107,17 @@ class CopyPreview:
         unreadable_comments: Number of comment bank entries skipped because they cannot be decrypted.
         records: Rubrics and other records whose policy says that they are copied.
         source: The original course's ID.
+        order: The plan IDs of what is copied, in order.
     """
 
     content: Course
-    contents: tuple[tuple[Content | Section, Visibility], ...]
+    contents: tuple[tuple[Content, Visibility], ...]
     assignments: tuple[CopiedAssignment, ...]
     tutor: dict[int, TutorSettingRow]
     unreadable_comments: int
     records: tuple[LoadedRecord[RecordContent], ...] = ()
     source: int | None = None
+    order: tuple[int, ...] = ()
 
     @property
     def comments(self) -> tuple[BankComment, ...]:
@@ -161,6 +167,8 @@ async def preview_copy(
     materials = await session.query(list_materials, course, session.person.number)
     assignments = await session.query(list_assignments, course)
     comment_rows = await session.query(list_records, BankComment.TYPE, session.person.number, course)
+    entries = await session.query(list_plan_entries, course)
+    plan_ids = {entry.record: entry.plan_id for entry in entries}
     records = await _load_course_records(session, course, assignments)
     now = await session.now_ms()
     start = min([now, *(row.published for row in materials), *(row.published for row in assignments)])
@@ -174,12 +182,13 @@ async def preview_copy(
         return record
 
     def get_visibility(row: MaterialRow | AssignmentRow) -> Visibility:
+        plan_id = plan_ids.get(row.material if isinstance(row, MaterialRow) else row.assignment)
         if get_solved_assignment(row.content) is not None:
-            return Visibility(is_draft=True)
+            return Visibility(is_draft=True, plan_id=plan_id)
         publish_at = shift_by_days(row.published, days, session.zone)[0]
         if setup_ms is None or row.published <= start + setup_ms:
-            return Visibility()
-        return Visibility(True, publish_at if publish_at > now else None)
+            return Visibility(plan_id=plan_id)
+        return Visibility(True, publish_at if publish_at > now else None, plan_id=plan_id)
 
     def copy_assignment(
         content: Assignment, number: int, stable_id: int, visibility: Visibility
@@ -194,33 +203,39 @@ async def preview_copy(
         for row in assignments
         if not row.archived and row.quiz is None  # Quizzes are copied unpublished, with the question bank.
     ]
-    positioned: list[tuple[int, Content | Section, Visibility]] = [
-        *((row.sort_order, row.content, get_visibility(row)) for row in materials if not row.archived),
+    contents: list[tuple[Content, Visibility]] = [
         *(
-            (row.sort_order, replace(row.content, origin=row.stable_id), Visibility())
+            (row.content, Visibility(plan_id=row.plan_id))
             for row in await session.query(list_sections, course)
         ),
+        *((row.content, get_visibility(row)) for row in materials if not row.archived),
     ]
     for draft in await list_drafts(session, course=course):
         publish_at = None if get_solved_assignment(draft.content) else shift_optional(draft.row.scheduled_at)
-        hidden = Visibility(True, publish_at if publish_at is not None and publish_at > now else None, draft)
+        hidden = Visibility(
+            True,
+            publish_at if publish_at is not None and publish_at > now else None,
+            draft,
+            plan_ids.get(draft.number),
+        )
         if isinstance(draft.content, Assignment):
             copied.append(copy_assignment(draft.content, draft.number, draft.row.stable_id, hidden))
         else:
-            positioned.append((draft.row.sort_order or limits.MAX_NUMBER, draft.content, hidden))
+            contents.append((draft.content, hidden))
     tutor = {
         row.assignment: replace(row, starts=shift_optional(row.starts), ends=shift_optional(row.ends))
         for row in await session.query(list_stored_tutor_settings, course)
     }
-    contents = tuple(item[1:] for item in sorted(positioned, key=lambda item: item[0]))
+    quizzes = {record.row.slot for record in records if isinstance(record.content, QuizDraft)}
     return CopyPreview(
         original.content,
-        contents,
+        tuple(contents),
         tuple(copied),
         tutor,
         len({row.item for row in comment_rows} - {record.row.item for record in records}),
         tuple(map(shift_record, records)),
         course,
+        tuple(entry.plan_id for entry in entries if entry.record or entry.plan_id in quizzes),
     )
 
 
@@ -374,6 +389,8 @@ class _Copier:
             return CourseCreate(content, generation, self._plan.source)
 
         self.course = await self.send(build_command, content.title)
+        if self._plan.order:
+            await self.send(PlanMove(self.course, self._plan.order), content.title)
         await self.copy_tutor_setting(0, None)
 
     async def send(self, command: Command | Callable[[CommandRef], Command], name: str) -> int:
@@ -381,15 +398,18 @@ class _Copier:
         self._sent.append((name, sent))
         return sent.record_id
 
-    async def add(self, content: Content | Section, visibility: Visibility) -> int | None:
+    async def add(self, content: Content, visibility: Visibility) -> int | None:
         """Add an item and return its number, or None if it could not be copied."""
+        plan_id = visibility.plan_id
         match content:
-            case Section():
-                return await self.send(SectionPublish(self.course, content), content.title)
+            case Section() if not visibility.is_draft:
+                return await self.send(SectionPublish(self.course, content, plan_id=plan_id), content.title)
             case Material() if not visibility.is_draft:
-                return await self.send(MaterialPublish(self.course, content), content.title)
+                return await self.send(MaterialPublish(self.course, content, plan_id=plan_id), content.title)
             case Assignment() if not visibility.is_draft:
-                return await self.send(AssignmentPublish(self.course, content), content.title)
+                return await self.send(
+                    AssignmentPublish(self.course, content, plan_id=plan_id), content.title
+                )
         # A draft has a client session of its own, so it could overtake the writes before it.
         await wait_for_all(self._session, self._sent[-1:])
         try:
@@ -399,6 +419,7 @@ class _Copier:
                 content=content,
                 source=visibility.source,
                 publish_at=visibility.publish_at,
+                place=None if plan_id is None else Placement(plan_id),
             )
         except (CannotDecryptError, NodeRequestError, CommandRejectedError) as error:
             self._failed.append((content.title, str(error)))

@@ -13,6 +13,7 @@ from typing import Any, Generic, TypeVar
 
 from msgspec.structs import replace
 
+from lms_desktop.client.courses.placement import Placement, reserve
 from lms_desktop.client.courses.previews import make_previews
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.encryption import encrypt_item
@@ -41,6 +42,7 @@ from lms_desktop.school.courses.drafts import (
     schedule_commitment,
 )
 from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish, Preview
+from lms_desktop.school.courses.sections import Section, SectionPublish
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.schema import AttachedBlob, encode_compact
@@ -49,7 +51,7 @@ from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.wire import decode
 
-Content = Assignment | Material | Announcement
+Content = Assignment | Material | Announcement | Section
 C = TypeVar("C", bound=Content, covariant=True)
 PUBLISH_GRACE_MS = 60_000
 """How long storage nodes have to publish a scheduled draft before a staff client does it instead."""
@@ -57,6 +59,7 @@ _KEY_BYTES = 32
 _PUBLISH_COMMANDS: dict[type[Any], type[Any]] = {
     Assignment: AssignmentPublish,
     Material: MaterialPublish,
+    Section: SectionPublish,
     Announcement: AnnouncementPublish,
 }
 _CONTENT_TYPES = {command.KIND: content for content, command in _PUBLISH_COMMANDS.items()}
@@ -145,21 +148,25 @@ async def publish(
     files: Sequence[CheckedFile] = (),
     draft: Draft[Content] | None = None,
     on_progress: Progress | None = None,
+    place: Placement | None = None,
 ) -> WriteResult:
-    """Publish an assignment, material or announcement to a course's students.
+    """Publish an assignment, material, section or announcement to a course's students.
 
     New solutions are saved as a draft instead. Publishing that draft releases them.
 
     Args:
         files: If not empty, these replace the content's attachments.
         draft: The draft being published, which is then deleted.
+        place: Where a new item goes in the plan.
 
     Raises:
         InvalidFileError, InvalidInputError: A file or field is invalid.
         CommandRejectedError: The command was rejected.
     """
     if draft is None and get_solved_assignment(content) is not None:
-        return await save_draft(session, course=course, content=content, files=files, on_progress=on_progress)
+        return await save_draft(
+            session, course=course, content=content, files=files, on_progress=on_progress, place=place
+        )
     if files:
         content = _with_files(content, await upload_unencrypted(session, files, on_progress))
     elif draft is not None and draft.files is not None and _has_files(content):
@@ -167,10 +174,13 @@ async def publish(
         await copy_blob(session.link, draft.files.manifest, key.decrypt_chunk, PLAIN_CHUNK_BYTES)
     origin = None if draft is None else DraftReference(draft.number, draft.payload.nonce)
     label = _("New: “{title}”").format(title=content.title)
-    return await session.send(_PUBLISH_COMMANDS[type(content)](course, content, origin), label=label)
+    command = _PUBLISH_COMMANDS[type(content)](course, content, origin)
+    if draft is None and not isinstance(content, Announcement):
+        command = replace(command, plan_id=await reserve(session, course, place))
+    return await session.send(command, label=label)
 
 
-async def save_draft(
+async def save_draft(  # noqa: PLR0913
     session: Session,
     *,
     course: int,
@@ -179,6 +189,7 @@ async def save_draft(
     publish_at: int | None = None,
     draft: Draft[Content] | None = None,
     on_progress: Progress | None = None,
+    place: Placement | None = None,
 ) -> WriteResult:
     """Save content as a draft that is encrypted to the course staff.
 
@@ -186,6 +197,7 @@ async def save_draft(
         files: If not empty, these replace the content's attachments.
         publish_at: When the storage nodes should publish it, in ms UTC. None leaves it unscheduled.
         draft: The draft to replace.
+        place: Where a new item goes in the plan.
 
     Raises:
         InvalidFileError, InvalidInputError: A file or field is invalid.
@@ -204,7 +216,13 @@ async def save_draft(
         content = _with_files(content, _build_file_set(plaintext_manifest, files, previews))
         blob = AttachedBlob(manifest, _total_size(files) + len(trailer))
     return await _send_draft(
-        session, course, content, (payload, blob), publish_at, None if draft is None else draft.number
+        session,
+        course,
+        content,
+        (payload, blob),
+        publish_at,
+        None if draft is None else draft.number,
+        place=None if draft else place,
     )
 
 
@@ -245,8 +263,9 @@ async def copy_as_draft(
     content: Content,
     source: Draft[Content] | None = None,
     publish_at: int | None = None,
+    place: Placement | None = None,
 ) -> WriteResult:
-    """Save stored content as a new draft that reserves its position at the end of the course.
+    """Save stored content as a new draft.
 
     Args:
         source: The draft that holds the content's files, in any course. None if they are published.
@@ -257,7 +276,7 @@ async def copy_as_draft(
         CommandRejectedError: The draft was rejected.
     """
     encrypted = await _reencrypt_files(session, course, content, source)
-    return await _send_draft(session, course, content, encrypted, publish_at, None, reserves_position=True)
+    return await _send_draft(session, course, content, encrypted, publish_at, None, place=place)
 
 
 async def _reencrypt_files(
@@ -267,7 +286,7 @@ async def _reencrypt_files(
     payload = DraftContent(
         _PUBLISH_COMMANDS[type(content)].KIND, b"", random_bytes(_KEY_BYTES), random_bytes(_KEY_BYTES)
     )
-    if isinstance(content, Announcement) or content.files is None:
+    if isinstance(content, Announcement | Section) or content.files is None:
         return payload, None
 
     def encrypt(number: int, chunk: bytes, /, *, last: bool) -> bytes:
@@ -318,7 +337,7 @@ async def _send_draft(
     publish_at: int | None,
     replaces: int | None,
     *,
-    reserves_position: bool = False,
+    place: Placement | None = None,
 ) -> WriteResult:
     """Send a draft in its own client session, so that other commands do not wait for its files."""
     payload, files = encrypted
@@ -326,7 +345,9 @@ async def _send_draft(
         content = replace(content, solutions=replace(content.solutions, opened=False))
     command_id = session.new_command_id()
     ciphertext, schedule = await encrypt_draft(session, course, content, payload, publish_at, command_id)
-    command = DraftSave(course, replaces, ciphertext, schedule, files, reserves_position)
+    plan_id = None if isinstance(content, Announcement) else await reserve(session, course, place)
+    is_section = isinstance(content, Section) and not content.is_subheading
+    command = DraftSave(course, replaces, ciphertext, schedule, files, plan_id, is_section)
     label = _("Draft of “{title}”").format(title=content.title)
     envelope = session.sign(session.keys, command_id, command)
     item = await session.enqueue(envelope, None if files is None else files.manifest, label)
@@ -368,7 +389,7 @@ async def encrypt_draft(
 
 
 def decode_content(draft: DraftContent) -> Content:
-    """Decode the assignment, material or announcement in a decrypted draft."""
+    """Decode the assignment, material, section or announcement in a decrypted draft."""
     content: Content = decode(_CONTENT_TYPES[draft.kind], draft.content)
     return content
 
@@ -378,9 +399,9 @@ def _total_size(files: Sequence[CheckedFile]) -> int:
 
 
 def _has_files(content: Content) -> bool:
-    return not isinstance(content, Announcement) and content.files is not None
+    return not isinstance(content, Announcement | Section) and content.files is not None
 
 
 def _with_files(content: Content, files: FileSet) -> Content:
-    assert not isinstance(content, Announcement)
+    assert not isinstance(content, Announcement | Section)
     return replace(content, files=files)

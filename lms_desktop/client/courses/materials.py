@@ -9,7 +9,9 @@ from pathlib import Path, PurePosixPath
 from msgspec.structs import replace
 
 from lms_desktop.client.batch import BatchResult, BatchWrite, send_all
+from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.drafts import upload_unencrypted
+from lms_desktop.client.courses.placement import Placement, new_plan_id
 from lms_desktop.client.courses.versions import send_edit
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.files.blobs import Progress
@@ -18,14 +20,12 @@ from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.materials import Material, MaterialPublish, MaterialRow
+from lms_desktop.school.courses.plan import PlanMove, order_after_move
 from lms_desktop.school.courses.sections import (
-    MaterialMove,
     Section,
     SectionEdit,
-    SectionPublish,
     SectionRemove,
     SectionRow,
-    order_after_move,
 )
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.receipts import MAX_FILES
@@ -98,13 +98,13 @@ async def publish(
     *,
     course: int,
     materials: Sequence[NewMaterial],
-    before: int | None = None,
+    place: Placement | None = None,
     on_progress: Progress | None = None,
 ) -> tuple[tuple[int, ...], BatchResult]:
     """Upload and publish several materials. Nothing is published if any file is unreadable.
 
     Args:
-        before: Id of the material or section to insert them before. None appends them.
+        place: Where they go in the plan. Each gets a new plan ID.
 
     Returns:
         The ids of the new materials, and the result of the writes.
@@ -117,9 +117,9 @@ async def publish(
     command_ids: list[CommandRef] = []
     total, done = sum(material.size for material in materials), 0
 
-    def build_command(content: Material, command_id: CommandRef) -> Command:
+    def build_command(content: Material, plan_id: int, command_id: CommandRef) -> Command:
         command_ids.append(command_id)
-        return MaterialPublish(course, content)
+        return MaterialPublish(course, content, plan_id=plan_id)
 
     def report_progress(offset: int, size: int, uploaded: int, _blob_size: int) -> None:
         if on_progress is not None:
@@ -131,15 +131,12 @@ async def publish(
         )
         done += material.size
         label = _("Material “{title}”").format(title=material.title)
-        writes.append(
-            BatchWrite(partial(build_command, Material(material.title, files)), label, material.title)
-        )
-        if before is not None:
+        plan_id, content = new_plan_id(), Material(material.title, files)
+        if place is not None:
             writes.append(
-                BatchWrite(
-                    lambda _command_id: MaterialMove(command_ids[-1].reference, before), label, material.title
-                )
+                BatchWrite(PlanMove(course, (plan_id,), place.section, place.before), label, material.title)
             )
+        writes.append(BatchWrite(partial(build_command, content, plan_id), label, material.title))
     batch = await send_all(session, writes)
     return tuple(command_id.reference for command_id in command_ids), batch
 
@@ -186,7 +183,7 @@ def preview_move(outline: Sequence[OutlineItem], item_id: int, before: int | Non
     """Return the outline as it will be after the corresponding `move` commits."""
     by_id = {get_item_id(entry): entry for entry in outline}
     order = order_after_move(
-        [(entry, isinstance(by_id[entry], SectionRow)) for entry in by_id], item_id, before
+        {entry: isinstance(by_id[entry], SectionRow) for entry in by_id}, [item_id], None, before
     )
     return [
         replace(by_id[entry], sort_order=previous.sort_order)
@@ -194,15 +191,9 @@ def preview_move(outline: Sequence[OutlineItem], item_id: int, before: int | Non
     ]
 
 
-async def move(session: Session, *, item_id: int, before: int | None) -> WriteResult:
-    """Move a material or a whole section before another item, or to the end if `before` is None."""
-    return await session.send(MaterialMove(item_id, before), label=_("Reorder materials"))
-
-
-async def add_section(session: Session, *, course: int, title: str) -> WriteResult:
-    """Append a section to a course."""
-    label = _("Section “{title}”").format(title=title)
-    return await session.send(SectionPublish(course, Section(title)), label=label)
+async def add_section(session: Session, *, course: int, title: str, text: str = "") -> WriteResult:
+    """Append a published section to a course. `text` is its summary."""
+    return await drafts.publish(session, course=course, content=Section(title, text))
 
 
 async def rename_section(session: Session, *, section: SectionRow, title: str) -> WriteResult:

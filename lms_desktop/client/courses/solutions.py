@@ -6,12 +6,14 @@ from msgspec.structs import replace
 
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.drafts import Content, Draft
+from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses.materials import Material, MaterialArchive, MaterialRow
 from lms_desktop.school.courses.overrides import Accommodations
+from lms_desktop.school.courses.plan import list_plan_entries
 
 
 def get_last_deadlines(
@@ -64,9 +66,11 @@ async def withhold(
         InvalidFileError: A file cannot be read.
         CommandRejectedError: A command was rejected.
     """
+    entries = await session.query(list_plan_entries, row.course)
+    place = Placement(before=next((entry.plan_id for entry in entries if entry.record == row.material), None))
     if files:
-        sent = await drafts.save_draft(session, course=row.course, content=content, files=files)
+        sent = await drafts.save_draft(session, course=row.course, content=content, files=files, place=place)
     else:
-        sent = await drafts.copy_as_draft(session, course=row.course, content=content)
+        sent = await drafts.copy_as_draft(session, course=row.course, content=content, place=place)
     await session.send(MaterialArchive(row.material, True), label=_("Archive or unarchive material"))
     return sent

@@ -40,7 +40,9 @@ class QuizPaper:
         return self.content.draw(keyed_hash(self.content_key, _SEED_TAG, encode((student, number))))
 
 
-async def publish_quiz(session: Session, course: int, content: Assignment, key: QuizKey) -> int:
+async def publish_quiz(
+    session: Session, course: int, content: Assignment, key: QuizKey, plan_id: int | None = None
+) -> int:
     """Publish a quiz and return its assignment ID. Its points are `key`'s, scaled, or 0 for practice.
 
     Every computer downloads the encrypted questions. An exam stays locked until `start_sitting`; any other
@@ -67,6 +69,7 @@ async def publish_quiz(session: Session, course: int, content: Assignment, key: 
             grading=GradingType.UNGRADED if settings.practice else GradingType.POINTS,
         ),
         quiz=QuizDefinition(settings, manifest, len(ciphertext), None if settings.exam_mode else content_key),
+        plan_id=plan_id,
     )
 
     records: list[tuple[RecordContent, bytes | None]] = [(answer_key, answer_key.blob.manifest)]

@@ -25,7 +25,7 @@ from lms_desktop.school.audit.audit import AuditRow
 from lms_desktop.school.courses.courses import CourseCreate, CourseSetGroup, CourseSetStaff, KeyGeneration
 from lms_desktop.school.courses.drafts import DraftContent, DraftSave
 from lms_desktop.school.courses.overrides import Override
-from lms_desktop.school.courses.sections import MaterialMove
+from lms_desktop.school.courses.plan import PlanMove
 from lms_desktop.school.discussions.discussions import ThreadCreate, ThreadPost
 from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft
@@ -79,7 +79,7 @@ class LostChange:
             return self.details.label
         if isinstance(self.command, RecordSave):
             return record_label(self.command.type)
-        if isinstance(self.command, MaterialMove):
+        if isinstance(self.command, PlanMove):
             return _("Course materials were reordered.")
         if isinstance(self.command, TutorConfigure):
             return _("Tutor settings were changed.")

@@ -96,7 +96,6 @@ class Assignment(Record):
         required_files: Checked by the app. The rules cannot check them, because file names are encrypted.
         required_files_only: The app accepts no other files.
         max_bytes: Maximum size of one submission.
-        section: The stable ID of the section that lists it. An unknown or removed section counts as none.
         scale: The product of all rescales of its grades.
     """
 
@@ -113,7 +112,6 @@ class Assignment(Record):
     max_bytes: Annotated[int, Meta(ge=1, le=limits.MAX_SUBMISSION_BYTES)] = limits.DEFAULT_SUBMISSION_BYTES
     grading: GradingType = GradingType.POINTS
     submission_type: SubmissionType = SubmissionType.FILES
-    section: Number | None = None
     scale: PointScale = UNSCALED
 
 
@@ -140,6 +138,7 @@ class AssignmentPublish(Command):
     content: Assignment
     draft: DraftReference | None = None
     quiz: QuizDefinition | None = None
+    plan_id: Number | None = None
 
     def attached_blob(self) -> AttachedBlob | None:
         files = self.quiz or self.content.files
@@ -310,7 +309,9 @@ def _erase_publication(db: Database, positions: Sequence[int]) -> None:
 def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: CommandContext) -> RuleResult:
     quiz = command.quiz
     require(quiz is None or command.draft is None, Outcome.INVALID)  # A schedule does not commit to a quiz.
-    assignment, scheduled_by, stable_id, _ = publish_to_course(db, command, command.course, ctx)
+    assignment, scheduled_by, stable_id = publish_to_course(
+        db, command, command.course, ctx, command.plan_id or ctx.record_id
+    )
     insert(
         db,
         "school_assignments",

@@ -8,6 +8,8 @@ key generations, and its students' items are encrypted to them. ``school_staff``
 from collections.abc import Collection
 from typing import Annotated, Any
 
+from msgspec import Meta
+
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.encrypted_items import WrappedKey, WrappedKeyBytes
@@ -71,11 +73,12 @@ class KeyGeneration(Record):
 
 
 class Course(Record):
-    """The title, code and description of a course."""
+    """The details of a course. ``colour`` indexes the app's course colours; None lets the app choose."""
 
     title: Title
     code: Annotated[str, single_line(limits.MAX_COURSE_CODE_LENGTH, allow_empty=True), Erasable("")]
     description: Text
+    colour: Annotated[int, Meta(ge=0, lt=limits.COURSE_COLOURS)] | None = None
 
 
 class CourseCreate(Command):

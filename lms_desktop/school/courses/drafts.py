@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import require_active_course, require_instructor
+from lms_desktop.school.courses.plan import clear_plan_record, require_plan_id, set_plan_record
 from lms_desktop.school.encrypted_items import (
     ITEM_COLUMNS,
     EncryptedItem,
@@ -118,8 +119,8 @@ class DraftSave(Command):
     that it has no student activity. If it no longer exists, the draft is saved as conflicting and is not
     scheduled.
 
-    With ``reserves_sort_order``, a material is later published at the current end of the course's list, ahead
-    of anything added in between.
+    It takes over the plan entry of what it replaces, or else gets ``plan_id``. That is None for an
+    announcement.
     """
 
     TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
@@ -129,7 +130,8 @@ class DraftSave(Command):
     content: EncryptedItem
     schedule: PublishSchedule | None = None
     files: AttachedBlob | None = None
-    reserves_sort_order: bool = False
+    plan_id: Number | None = None
+    is_section: bool = False
 
     def attached_blob(self) -> AttachedBlob | None:
         return self.files
@@ -159,7 +161,6 @@ CREATE TABLE IF NOT EXISTS school_drafts (
     schedule_commitment BLOB,
     wrapped_keys BLOB,
     stable_id INTEGER NOT NULL,
-    sort_order INTEGER,
     {ORIGIN_COLUMNS}
 );
 CREATE INDEX IF NOT EXISTS school_drafts_course ON school_drafts (course, position);
@@ -179,8 +180,9 @@ _ACTIVITY_QUERIES = {
         UNION ALL SELECT 1 FROM school_threads WHERE course = :course AND assignment = :id""",
     "material": "SELECT 1 FROM school_reads WHERE material = :id",
     "announcement": "SELECT 1 WHERE 0",
+    "section": "SELECT 1 WHERE 0",
 }
-"""For each item type, a query for activity that prevents unpublishing. Announcements have none."""
+"""For each item type, a query for activity that prevents unpublishing."""
 
 
 @rule(
@@ -203,7 +205,10 @@ def _apply_draft_save(db: Database, command: DraftSave, ctx: CommandContext) -> 
         draft_count = select_int(db, "SELECT count(*) FROM school_drafts WHERE course = ?", (command.course,))
         require(draft_count < limits.MAX_DRAFTS, Outcome.TOO_MANY_DRAFTS)
     draft = require_new_item(db, ctx)
-    stable_id, sort_order = _carry_over(db, command.course, command.replaces, draft)
+    if command.plan_id is not None:
+        plan_id = require_plan_id(db, command.course, command.replaces, command.plan_id)
+        set_plan_record(db, command.course, plan_id, draft, is_section=command.is_section)
+    stable_id = _carry_over(db, command.course, command.replaces, draft)
     if item_type:
         _unpublish(db, item_type, command.replaces)
     if replaced is not None:
@@ -217,7 +222,6 @@ def _apply_draft_save(db: Database, command: DraftSave, ctx: CommandContext) -> 
         draft=draft,
         course=command.course,
         stable_id=stable_id,
-        sort_order=ctx.index if command.reserves_sort_order else sort_order,
         conflicting=conflicting,
         scheduled_at=None if schedule is None else schedule.at,
         schedule_commitment=None if schedule is None else schedule.commitment,
@@ -253,8 +257,8 @@ def _find_unpublishable(db: Database, item: int | None, course: int) -> tuple[st
     return "", "", None
 
 
-def _carry_over(db: Database, course: int, old: int | None, new: int) -> tuple[int, int | None]:
-    """Move the tutor settings of an item to its new ID, and return its stable ID and sort order.
+def _carry_over(db: Database, course: int, old: int | None, new: int) -> int:
+    """Move the tutor settings of an item to its new ID, and return its stable ID.
 
     An item gets a new ID each time it is saved as a draft, published or unpublished.
     """
@@ -264,17 +268,16 @@ def _carry_over(db: Database, course: int, old: int | None, new: int) -> tuple[i
             f"UPDATE {table} SET assignment = :new WHERE course = :course AND assignment = :old", params
         )
     sql = """
-        SELECT stable_id, sort_order FROM school_drafts WHERE draft = :old AND course = :course
-        UNION ALL SELECT stable_id, NULL FROM school_assignments WHERE assignment = :old AND course = :course
-        UNION ALL SELECT material, sort_order FROM school_materials
-            WHERE material = :old AND course = :course"""
-    stable_id, sort_order = db.execute(sql, params).fetchone() or (new, None)
-    return stable_id, sort_order
+        SELECT stable_id FROM school_drafts WHERE draft = :old AND course = :course
+        UNION ALL SELECT stable_id FROM school_assignments WHERE assignment = :old AND course = :course"""
+    (stable_id,) = db.execute(sql, params).fetchone() or (new,)
+    return int(stable_id)
 
 
 def _delete_draft(db: Database, draft: int) -> None:
     db.execute("DELETE FROM school_drafts WHERE draft = ?", (draft,))
     discard_item(db, draft)
+    clear_plan_record(db, draft)
 
 
 def _unpublish(db: Database, item_type: str, item: int | None) -> None:
@@ -308,7 +311,7 @@ PUBLISHERS = (PrincipalKind.PERSON, PrincipalKind.MACHINE)
 
 
 class PublishCommand(Protocol):
-    """A command that publishes an assignment, material or announcement."""
+    """A command that publishes an assignment, material, section or announcement."""
 
     KIND: ClassVar[int]
 
@@ -324,14 +327,24 @@ class Publication(NamedTuple):
     number: int
     scheduled_by: int | None
     stable_id: int
-    sort_order: int
 
 
-def publish_to_course(db: Database, command: PublishCommand, course: int, ctx: CommandContext) -> Publication:
+def publish_to_course(
+    db: Database,
+    command: PublishCommand,
+    course: int,
+    ctx: CommandContext,
+    plan_id: int | None = None,
+    *,
+    is_section: bool = False,
+) -> Publication:
     """Authorise a publish command, store the item's first revision and delete its draft.
 
     A scheduled item is published even if its author has since left the course or changed keys, because the
     remaining staff could have deleted it.
+
+    Args:
+        plan_id: Its entry in the plan, unless its draft has one. None keeps it out of the plan.
     """
     signer = ctx.signer or get_principal(db, ctx.author)
     scheduled_by, draft = None, command.draft
@@ -346,12 +359,15 @@ def publish_to_course(db: Database, command: PublishCommand, course: int, ctx: C
         if draft is not None:
             sql = "SELECT 1 FROM school_drafts WHERE draft = ? AND course = ?"
             require_row(db, Outcome.UNKNOWN_DRAFT, sql, (draft.draft, course))
-    item = add_first_revision(db, command.content, ctx)
-    if draft is None:
-        return Publication(item, scheduled_by, item, ctx.index)
-    stable_id, sort_order = _carry_over(db, course, draft.draft, item)
-    _delete_draft(db, draft.draft)
-    return Publication(item, scheduled_by, stable_id, sort_order or ctx.index)
+    if plan_id is not None:
+        plan_id = require_plan_id(db, course, None if draft is None else draft.draft, plan_id)
+    stable_id = item = add_first_revision(db, command.content, ctx)
+    if plan_id is not None:
+        set_plan_record(db, course, plan_id, item, is_section=is_section)
+    if draft is not None:
+        stable_id = _carry_over(db, course, draft.draft, item)
+        _delete_draft(db, draft.draft)
+    return Publication(item, scheduled_by, stable_id)
 
 
 def _require_due(
@@ -384,7 +400,6 @@ class DraftRow(EncryptedRow):
         scheduled_at: When it will be published, as Unix time in ms, or None.
         wrapped_keys: See `PublishSchedule`.
         stable_id: See `AssignmentRow`.
-        sort_order: Its reserved position among the course's materials, if any.
     """
 
     draft: int
@@ -395,7 +410,6 @@ class DraftRow(EncryptedRow):
     manifest: bytes | None
     size: int | None
     stable_id: int
-    sort_order: int | None
 
 
 _DRAFTS = f"""

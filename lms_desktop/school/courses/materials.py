@@ -121,6 +121,7 @@ class MaterialPublish(Command):
     course: Number
     content: Material
     draft: DraftReference | None = None
+    plan_id: Number | None = None
 
     def attached_blob(self) -> AttachedBlob | None:
         files = self.content.files
@@ -166,8 +167,7 @@ CREATE TABLE IF NOT EXISTS school_materials (
     revision INTEGER NOT NULL,
     archived INTEGER NOT NULL,
     timestamp INTEGER NOT NULL,
-    position INTEGER NOT NULL,
-    sort_order INTEGER NOT NULL
+    position INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_materials_course ON school_materials (course);
 CREATE TABLE IF NOT EXISTS school_reads (
@@ -211,7 +211,9 @@ def require_material(db: Database, material: int) -> _MaterialInfo:
     erase=revision_eraser(Material),
 )
 def _apply_material_publish(db: Database, command: MaterialPublish, ctx: CommandContext) -> RuleResult:
-    material, scheduled_by, _, sort_order = publish_to_course(db, command, command.course, ctx)
+    material, scheduled_by, _ = publish_to_course(
+        db, command, command.course, ctx, command.plan_id or ctx.record_id
+    )
     insert(
         db,
         "school_materials",
@@ -221,7 +223,6 @@ def _apply_material_publish(db: Database, command: MaterialPublish, ctx: Command
         archived=False,
         timestamp=ctx.timestamp,
         position=ctx.index,
-        sort_order=sort_order,
     )
     return RuleResult(
         (command.course, material),
@@ -329,13 +330,14 @@ class MaterialRow(Row):
 
 
 _MATERIALS = """
-SELECT m.*, t.title AS course_title, r.content, r.timestamp, m.timestamp AS published,
+SELECT m.*, t.title AS course_title, r.content, r.timestamp, m.timestamp AS published, p.sort_order,
     (SELECT d.revision FROM school_reads d WHERE d.material = m.material AND d.student = :person) AS read,
     (SELECT count(*) FROM school_reads d JOIN school_enrolments e
         ON e.course = m.course AND e.student = d.student AND e.active
         WHERE d.material = m.material) AS readers
 FROM school_materials m JOIN school_revisions r ON r.revision = m.revision
 JOIN school_courses c ON c.course = m.course JOIN school_revisions t ON t.revision = c.revision
+JOIN school_plan p ON p.record = m.material
 """
 
 
@@ -345,7 +347,7 @@ def list_materials(db: Database, course: int, person: int) -> list[MaterialRow]:
     return fetch_rows(
         MaterialRow,
         db.execute(
-            _MATERIALS + "WHERE m.course = :course ORDER BY m.sort_order",
+            _MATERIALS + "WHERE m.course = :course ORDER BY p.sort_order",
             {"course": course, "person": person},
         ),
     )

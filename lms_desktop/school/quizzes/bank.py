@@ -9,7 +9,7 @@ from lms_desktop.assessment.quiz import MAX_BANK_ITEMS, QuizPlan
 from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
-from lms_desktop.school.schema import Number, Points, Text, Timestamp, Title
+from lms_desktop.school.schema import Points, Text, Timestamp, Title
 from lms_desktop.wire import Count, Record
 
 MAX_BANK_BATCHES: Final = 2 * MAX_BANK_ITEMS
@@ -53,10 +53,11 @@ class BankBatch(RecordContent):
 class QuizDraft(RecordContent):
     """A quiz as its author edits it. It is kept after publishing, for retakes and course copies.
 
+    Its slot is its plan ID.
+
     Attributes:
         published_as: The assignment that it last became, or 0.
         points: The points possible to which scores are scaled, or 0 for the sum of the questions.
-        section: See `Assignment`.
     """
 
     TYPE = "quiz-draft"
@@ -76,4 +77,3 @@ class QuizDraft(RecordContent):
     plan: QuizPlan = QuizPlan()
     published_as: Count = 0
     points: Points = 0
-    section: Number | None = None

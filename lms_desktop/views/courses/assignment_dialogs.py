@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 
 from msgspec.structs import replace
@@ -26,7 +25,6 @@ from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType, SubmissionType
-from lms_desktop.school.courses.sections import list_sections
 from lms_desktop.school.deadlines import has_passed
 from lms_desktop.views.courses.base import FilesField, FormDialog
 from lms_desktop.views.courses.file_requirements import FileRequirementFields
@@ -91,7 +89,6 @@ class AssignmentDialog(PublishDialog):
         self.add(
             hbox(
                 form_field(_("&Title"), self.title),
-                self._section_field,
                 self._category_field,
                 gap=16,
                 stretch=0,
@@ -118,7 +115,6 @@ class AssignmentDialog(PublishDialog):
             self.requirements,
         )
         self._update_fields()
-        self._sections_loaded = self.tasks.start(self._load_sections(old.section), on_error=self.show_error)
         FormAutosave(self, context, self.autosave_key)
         if isinstance(item, AssignmentRow):
             self.tasks.start(self._load(item.assignment, note))
@@ -133,11 +129,6 @@ class AssignmentDialog(PublishDialog):
             choice.setEnabled(not self._is_quiz)
             choice.currentIndexChanged.connect(self._update_fields)
         self._points_field = form_field(_("Po&ints"), self.points)
-        self.section = DropDown(f"{name}.section", _("Section"))
-        self.section.setFixedWidth(180)
-        self.section.addItem(_("No section"))
-        self._section_field = form_field(_("Section"), self.section)
-        self._section_field.hide()
 
     def _update_fields(self) -> None:
         for field in (self._points_field, self._category_field):
@@ -145,18 +136,11 @@ class AssignmentDialog(PublishDialog):
         self.requirements.setVisible(self.submission_type.currentIndex() == SubmissionType.FILES)
         self.fit_if_visible()
 
-    async def _load_sections(self, selected: int | None) -> None:
-        sections = await self.session.query(list_sections, self.course)
-        self.section.replace_items((row.content.title, row.stable_id) for row in sections)
-        self.section.setCurrentIndex(max(self.section.findData(selected), 0))
-        self._section_field.setVisible(bool(sections))
-
     async def _load(self, assignment: int, note: DueDateNotice) -> None:
         note.set_roster(await load_roster(self.session, assignment=assignment))
 
     async def submit_form(self) -> None:
         title = self.require_text(self.title, _("a title"))
-        await asyncio.wait([self._sections_loaded])
         grading = GradingType(self.grading.currentIndex())
         submission_type = SubmissionType(self.submission_type.currentIndex())
         is_graded = grading is not GradingType.UNGRADED
@@ -184,7 +168,6 @@ class AssignmentDialog(PublishDialog):
             max_bytes=max_bytes,
             grading=grading,
             submission_type=submission_type,
-            section=self.section.currentData(),
         )
         rule, scheme = await self.category.value()
         is_moved = rule != scheme.rule_for(rule.item)

@@ -191,8 +191,6 @@ class AssignmentsTab(CourseTab):
         due = format_due(status.due if status else content.due, zone, now)
         due += " " + _("(extended)") if status and status.reason is DeadlineSource.EXTENSION else ""
         summary = [due, format_grading(content)]
-        if not in_section:
-            summary += [row.content.title for row in details.sections if row.stable_id == content.section]
         if item.timestamp != item.published:
             summary.append(_("edited {time}").format(time=format_time_ago(item.timestamp, zone, now)))
         state = courses_api.format_assignment_status(item, status, now, zone)

@@ -74,11 +74,9 @@ class MaterialFilesDialog(PublishDialog):
         parent: QWidget,
         context: PageContext,
         course: int,
-        before: int | None,
         on_done: Callable[[], None],
     ) -> None:
         super().__init__(parent, context, "material_dialog", _("Add files"), (course, None), on_done)
-        self._before = before
         self._materials: list[api.NewMaterial] = []
         self._titles: list[QLineEdit] = []
         drop = DropZone(
@@ -221,12 +219,13 @@ class MaterialFilesDialog(PublishDialog):
             for material in materials:
                 content = Material(material.title, solutions=self.solutions.value)
                 await self.publish_or_save(content, material.files, self._on_progress)
+                self.place = self.place.for_another_item()
             return
         numbers, batch = await api.publish(
             session,
             course=self.course,
             materials=materials,
-            before=self._before,
+            place=self.place,
             on_progress=self._on_progress,
         )
         if batch.rejected:

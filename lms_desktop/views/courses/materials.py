@@ -24,11 +24,13 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts as drafts_api
 from lms_desktop.client.courses import materials as api
 from lms_desktop.client.courses.drafts import Draft
+from lms_desktop.client.courses.placement import move
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.courses.materials import Material, MaterialRow
+from lms_desktop.school.courses.plan import list_plan_entries
 from lms_desktop.school.courses.sections import SectionRow
 from lms_desktop.views.courses.base import CourseTab, format_file_set, format_unpublished_message
 from lms_desktop.views.courses.index_status import IndexStatusLabels
@@ -143,7 +145,6 @@ class MaterialsTab(CourseTab):
         self._index_status.clear()
         clear_layout(self._cards)
         rows: DividedRows | None = None
-        sections: dict[int | None, DividedRows] = {}
         for item in self._outline:
             if isinstance(item, SectionRow) or rows is None:
                 rows = DividedRows(columns=False)
@@ -151,11 +152,6 @@ class MaterialsTab(CourseTab):
                 self._cards.addWidget(Card(*heading, rows, gap=0, padding=6))
             if isinstance(item, MaterialRow):
                 rows.box.addWidget(self._build_row(details, item))
-            else:
-                sections[item.stable_id] = rows
-        for assignment in details.assignments:
-            if (rows := sections.get(assignment.content.section)) is not None:
-                rows.box.addWidget(self._build_assignment_row(details, assignment))
         if not self._outline:
             message = _("Files, pages and links for this course will appear here.")
             if details.can_edit:
@@ -287,7 +283,7 @@ class MaterialsTab(CourseTab):
 
     def add_paths(self, paths: Sequence[Path], before: int | None = None) -> None:
         """Open the upload dialog for `paths`, to insert them before the item `before` or at the end."""
-        dialog = MaterialFilesDialog(self, self.context, self.course, before, self.page.refresh)
+        dialog = MaterialFilesDialog(self, self.context, self.course, self.page.refresh)
         dialog.open()
         if paths:
             dialog.add_paths(paths)
@@ -318,8 +314,8 @@ class MaterialsTab(CourseTab):
         }
 
     def _move_by_one(self, item: api.OutlineItem, direction: int) -> None:
-        if move := api.plan_move(self._outline, item, direction):
-            self._move_item(*move)
+        if step := api.plan_move(self._outline, item, direction):
+            self._move_item(*step)
 
     def _move_item(self, item_id: int, before: int | None) -> None:
         """Move an item optimistically, so that another move can follow before this one commits."""
@@ -330,7 +326,12 @@ class MaterialsTab(CourseTab):
 
         async def send_move() -> None:
             try:
-                await api.move(self.session, item_id=item_id, before=before)
+                ids = {
+                    e.record or 0: e.plan_id for e in await self.session.query(list_plan_entries, self.course)
+                }
+                await move(
+                    self.session, course=self.course, items=[ids[item_id]], before=ids.get(before or -1)
+                )
             finally:
                 self._pending_moves -= 1
             if not self._pending_moves:

@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.courses import drafts as api
 from lms_desktop.client.courses import solutions
 from lms_desktop.client.courses.course import CourseDetails, load_course_details
+from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress
@@ -70,6 +71,8 @@ class PublishDialog(FormDialog):
         super().__init__(parent, context, name, title, _("&Save") if is_published else _("&Publish"), on_done)
         self.autosave_key = str(_get_item_id(item) or self.course)
         """Identifies this form's autosaved input on this machine."""
+        self.place = Placement()
+        """Where a new item goes in the plan."""
         self.is_saving_draft = False
         self.publish_at: int | None = None
         self.release_warning = ""
@@ -141,7 +144,13 @@ class PublishDialog(FormDialog):
         session, course, title = self.session, self.course, content.title
         save = partial(api.save_draft, publish_at=self.publish_at) if self.is_saving_draft else api.publish
         sent = await save(
-            session, course=course, content=content, files=files, draft=self.draft, on_progress=on_progress
+            session,
+            course=course,
+            content=content,
+            files=files,
+            draft=self.draft,
+            on_progress=on_progress,
+            place=self.place,
         )
         if not self.is_saving_draft:
             undo = partial(api.undo_publish, session, course=course, sent=sent, kind=type(content))

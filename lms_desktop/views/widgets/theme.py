@@ -17,6 +17,7 @@ from PySide6.QtCore import QObject, Qt, Signal
 from PySide6.QtGui import QColor, QFont, QFontDatabase, QPalette
 from PySide6.QtWidgets import QApplication, QWidget
 
+from lms_desktop.i18n import N_
 from lms_desktop.resources import resource
 
 POINT_SIZE = 10.5
@@ -147,6 +148,24 @@ class Theme(QObject):
 
 
 theme = Theme()
+
+COURSE_COLOURS = (
+    (N_("Blue"), "#1d5fc2", "#86b4ff"),
+    (N_("Teal"), "#0b7073", "#5fd0cd"),
+    (N_("Green"), "#2d7231", "#86d189"),
+    (N_("Olive"), "#756300", "#d9c35a"),
+    (N_("Orange"), "#ac4a08", "#ffab70"),
+    (N_("Pink"), "#b32a6b", "#ff96c4"),
+    (N_("Purple"), "#7442c4", "#c3a3ff"),
+    (N_("Slate"), "#4d6178", "#a9bdd4"),
+)
+"""The name of each `Course.colour`, and its value in the light and the dark theme."""
+
+
+def course_colour(course: int, colour: int | None) -> str:
+    """Return a course's colour in the current theme as "#rrggbb". It is readable as text."""
+    _name, light, dark = COURSE_COLOURS[course % len(COURSE_COLOURS) if colour is None else colour]
+    return dark if theme.palette.name == DARK.name else light
 
 
 def make_application() -> QApplication:

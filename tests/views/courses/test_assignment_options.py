@@ -68,7 +68,7 @@ def test_typed_answer_without_a_due_date_is_marked_complete(
     grader.press("course.add_assignment")
     grader.type("assignment_dialog.title", "Reflection")
     grader.find("assignment_dialog.due.none").click()
-    for field in ("grading", "submission_type", "section"):
+    for field in ("grading", "submission_type"):
         QTest.keyClick(grader.find(f"assignment_dialog.{field}"), Qt.Key.Key_Down)
     assert find_label_problems(grader.dialog("assignment_dialog")) == []
     grader.press("assignment_dialog.ok")
@@ -185,17 +185,13 @@ def test_reused_assignment_is_a_draft_with_its_rubric(grader: Actor, scenario: G
     assert run(load_rubric(omar, course=other, assignment=draft.number)) == RUBRIC
 
 
-def test_course_copy_keeps_sections_and_absent_due_dates(scenario: GradingScenario, run) -> None:
+def test_course_copy_keeps_absent_due_dates(scenario: GradingScenario, run) -> None:
     omar, source = scenario.classroom.instructor, scenario.classroom.course
-    section = run(materials.add_section(omar, course=source, title="Week 1")).record_id
-    content = replace(JOURNAL, section=section)
-    run(course.add_assignment(omar, course=source, content=content))
+    run(course.add_assignment(omar, course=source, content=JOURNAL))
     plan = run(copy.preview_copy(omar, course=source, days=180))
     copied, _batch = run(copy.copy_course(omar, plan=plan, content=plan.content))
-    (heading,) = run(course.load_course_details(omar, course=copied)).sections
-    run(materials.rename_section(omar, section=heading, title="Start"))
     details = run(course.load_course_details(omar, course=copied))
-    assert (details.assignments[-1].content, details.sections[0].stable_id) == (content, section)
+    assert details.assignments[-1].content == JOURNAL
 
 
 def test_student_view_hides_drafts_and_cannot_submit(grader: Actor, scenario: GradingScenario) -> None:

@@ -7,7 +7,7 @@ from msgspec.structs import fields, replace
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
 from lms_desktop.assessment.scaling import PointScale
-from lms_desktop.client.courses import copy, course, drafts, materials
+from lms_desktop.client.courses import copy, course, drafts
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.gradebook.book import GradeItem
 from lms_desktop.client.gradebook.settings import save_scheme
@@ -109,7 +109,6 @@ def test_unchanged_saves_and_copies_keep_every_field_of_an_assignment(omar) -> N
         required_files_only=True,
         max_bytes=1_234_567,
         grading=GradingType.COMPLETION,
-        section=run(materials.add_section(session, course=number, title="Unit")).record_id,
         scale=PointScale(7, 2),
     )
     defaults = [field.name for field in fields(content) if getattr(content, field.name) == field.default]
@@ -157,7 +156,7 @@ def test_quiz_keeps_its_category_and_later_edits_in_a_course_copy(omar) -> None:
     run(bank.load())
     question = next(key for key, item in bank.items.items() if item.points)
     questions = QuizPlan((FixedQuestion(question),), QuizSettings(attempts=3, counted_attempt="latest"))
-    draft = QuizDraft("Check", "Text", now_ms() // DAY * DAY + 9 * DAY, questions, points=700, section=5)
+    draft = QuizDraft("Check", "Text", now_ms() // DAY * DAY + 9 * DAY, questions, points=700)
     QuizDialog(omar.page, omar.page.context, bank, draft, slot).open()
     omar.settle()
     omar.find("quiz_dialog.category").setCurrentIndex(1)

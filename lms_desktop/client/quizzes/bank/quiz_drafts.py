@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizKey, QuizPlan, build_quiz
 from lms_desktop.assessment.scaling import UNSCALED
+from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.errors import ClientError, InvalidInputError, as_input_error
 from lms_desktop.client.quizzes.bank.bank import ItemBank
@@ -17,6 +18,7 @@ from lms_desktop.client.session import WriteResult
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.plan import list_plan_entries
 from lms_desktop.school.quizzes.bank import QuizDraft
 
 
@@ -27,12 +29,17 @@ async def build_key(bank: ItemBank, plan: QuizPlan) -> QuizKey:
         return await asyncio.to_thread(build_quiz, plan, bank.items, secrets.token_bytes())
 
 
-async def save_quiz_draft(bank: ItemBank, slot: int, draft: QuizDraft) -> WriteResult:
-    """Store a draft, which need not be complete. `slot` identifies it within the course."""
+async def save_quiz_draft(
+    bank: ItemBank, slot: int, draft: QuizDraft, place: Placement | None = None
+) -> WriteResult:
+    """Store a draft, which need not be complete. `slot` is its plan ID, and `place` positions a new one."""
     if len(draft.text) > limits.MAX_TEXT_LENGTH:
         raise InvalidInputError(
             _("The instructions are too long."), hint=_("Move part of them to a text-only question.")
         )
+    if all(entry.plan_id != slot for entry in await bank.session.query(list_plan_entries, bank.course)):
+        place = place or Placement()
+        await move(bank.session, course=bank.course, items=[slot], section=place.section, before=place.before)
     return await save_record(bank.session, draft, course=bank.course, slot=slot)
 
 
@@ -40,12 +47,12 @@ def as_assignment(draft: QuizDraft, key: QuizKey, zone: str) -> Assignment:
     """Return the assignment that a draft becomes."""
     scale = UNSCALED.rescaled(key.points, draft.points)
     points = 0 if key.settings.practice else scale.apply(key.points)
-    return Assignment(
-        draft.title, draft.text, None, draft.due, zone, points, section=draft.section, scale=scale
-    )
+    return Assignment(draft.title, draft.text, None, draft.due, zone, points, scale=scale)
 
 
-async def publish_quiz_draft(bank: ItemBank, slot: int, draft: QuizDraft) -> int:
+async def publish_quiz_draft(
+    bank: ItemBank, slot: int, draft: QuizDraft, place: Placement | None = None
+) -> int:
     """Save a draft, publish it as a new assignment and return that assignment's ID."""
     key = await build_key(bank, draft.plan)
     if not 0 < key.points <= limits.MAX_POINTS:
@@ -55,10 +62,13 @@ async def publish_quiz_draft(bank: ItemBank, slot: int, draft: QuizDraft) -> int
             ),
             hint=_("Change the points of its questions."),
         )
-    await save_quiz_draft(bank, slot, draft)
+    await save_quiz_draft(bank, slot, draft, place)
     content = as_assignment(draft, key, bank.session.zone)
     scheme = await load_scheme(bank.session, bank.course)
-    assignment = await publish_quiz(bank.session, bank.course, content, key)
+    # Publishing a draft again makes a second quiz, which needs its own entry in the plan.
+    assignment = await publish_quiz(
+        bank.session, bank.course, content, key, None if draft.published_as else slot
+    )
     with suppress(ClientError):  # reporting a failure now would invite publishing twice
         rule = replace(scheme.rule_for(slot, draft.published_as), item=assignment)
         if rule != scheme.rule_for(assignment):

@@ -1,0 +1,58 @@
+"""Positions in a course's plan: where a new item goes, and moves."""
+
+import secrets
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.plan import PlanMove
+from lms_desktop.school.courses.sections import list_sections
+
+
+def new_plan_id() -> int:
+    """Return a random plan ID."""
+    return secrets.randbits(62) + 1
+
+
+@dataclass(frozen=True, slots=True)
+class Placement:
+    """A new item's plan ID and position, by default at the end. See `order_after_move`."""
+
+    plan_id: int = field(default_factory=new_plan_id)
+    section: int | None = None
+    before: int | None = None
+
+    def for_another_item(self) -> "Placement":
+        """Return the same destination with a new plan ID."""
+        return Placement(section=self.section, before=self.before)
+
+
+async def move(
+    session: Session,
+    *,
+    course: int,
+    items: Sequence[int],
+    section: int | None = None,
+    before: int | None = None,
+) -> WriteResult:
+    """Move items by plan ID, as `order_after_move` describes. Unknown IDs reserve a place for new items."""
+    return await session.send(PlanMove(course, tuple(items), section, before), label=_("Reorder course"))
+
+
+async def reserve(session: Session, course: int, place: Placement | None) -> int:
+    """Reserve a new item's position and return its plan ID. The item may commit before or after this."""
+    place = place or Placement()
+    if place.section is not None or place.before is not None:
+        await move(session, course=course, items=[place.plan_id], section=place.section, before=place.before)
+    return place.plan_id
+
+
+async def match_placement(session: Session, place: Placement, *, source: int, target: int) -> Placement:
+    """Translate a placement to a parallel course: into its copy of the section, or one of the same title."""
+    sections = await session.query(list_sections, source)
+    titles = {row.content.title.casefold() for row in sections if row.plan_id == place.section}
+    for row in await session.query(list_sections, target):
+        if not row.content.is_subheading and row.content.title.casefold() in titles:
+            return Placement(place.plan_id, row.plan_id, place.before)
+    return place

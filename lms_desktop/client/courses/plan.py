@@ -1,0 +1,238 @@
+"""Loads a course's plan with the user's drafts or progress."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.courses.drafts import Draft
+from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.records import LoadedRecord, load_records
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.courses.plan import NO_SECTION, order_after_move
+from lms_desktop.school.courses.plan_items import (
+    ItemKind,
+    ItemSummary,
+    PlanItemRow,
+    list_plan_items,
+    summarise,
+)
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_student_statuses
+
+AnyDraft = Draft[Any] | LoadedRecord[QuizDraft]
+
+
+class PlanItem(NamedTuple):
+    """An item of a plan.
+
+    Attributes:
+        section: The plan ID of the section that holds it, its own for a section, or `NO_SECTION`.
+        draft: None if it is published, or the user cannot read it.
+        status: A student's own status in an assignment or quiz.
+    """
+
+    row: PlanItemRow
+    summary: ItemSummary
+    section: int = NO_SECTION
+    draft: AnyDraft | None = None
+    status: SubmissionStatusRow | None = None
+
+    @property
+    def plan_id(self) -> int:
+        return self.row.plan_id
+
+    @property
+    def kind(self) -> ItemKind:
+        return self.summary.kind
+
+    @property
+    def title(self) -> str:
+        return self.summary.title
+
+    @property
+    def archived(self) -> bool:
+        return self.row.archived
+
+    @property
+    def record(self) -> int:
+        """The ID of the published section, material or assignment, or 0 for a draft."""
+        return 0 if self.row.summary is None else self.row.record
+
+    @property
+    def is_heading(self) -> bool:
+        return self.summary.kind <= ItemKind.SUBHEADING
+
+    @property
+    def is_coursework(self) -> bool:
+        return self.summary.kind >= ItemKind.ASSIGNMENT
+
+    @property
+    def due(self) -> int:
+        """The user's own due date, as Unix time in ms, or `NO_DUE_DATE`."""
+        return (self.status or self.summary).due
+
+    @property
+    def solves(self) -> int | None:
+        """For unreleased solutions, the stable ID of their assignment."""
+        return drafts.get_solved_assignment(self.draft.content) if isinstance(self.draft, Draft) else None
+
+    @property
+    def is_done(self) -> bool:
+        """Whether the student has opened this material, or has submitted or been graded for this work."""
+        if (status := self.status) is None:
+            return self.row.is_read
+        return bool(status.submission or status.released) and not status.needs_resubmission
+
+    @property
+    def counts_for_progress(self) -> bool:
+        """False for headings, and for undone work that the student need not do."""
+        if self.status is None:
+            return not self.is_heading
+        return self.is_done or not (self.status.exempt or self.status.is_waived)
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The items of a course that the user sees, in order."""
+
+    course: CourseRow
+    items: tuple[PlanItem, ...]
+
+    @cached_property
+    def _by_id(self) -> dict[int, PlanItem]:
+        return {item.plan_id: item for item in self.items}
+
+    @cached_property
+    def contents(self) -> dict[int, list[PlanItem]]:
+        """The items in `NO_SECTION` and in each section, in order."""
+        contents: dict[int, list[PlanItem]] = {NO_SECTION: []}
+        for item in self.items:
+            if item.row.is_section:
+                contents[item.section] = []
+            else:
+                contents[item.section].append(item)
+        return contents
+
+    @property
+    def can_edit(self) -> bool:
+        return self.course.is_staff and not self.course.archived
+
+    def find(self, plan_id: int) -> PlanItem | None:
+        """Return an item, or None if it is deleted or hidden from the user."""
+        return self._by_id.get(plan_id)
+
+    def with_contents(self, items: Iterable[PlanItem]) -> list[PlanItem]:
+        """Return `items` and the contents of the sections among them, in order."""
+        ids = {item.plan_id for item in items}
+        return [item for item in self.items if item.plan_id in ids or item.section in ids]
+
+    def next_item(self, now: int) -> PlanItem | None:
+        """Return the first item that the student has yet to do and still can at `now` (Unix ms)."""
+        todo = (item for item in self.items if item.counts_for_progress and not item.is_done)
+        return next((item for item in todo if not item.status or item.status.accepts_submissions(now)), None)
+
+    def neighbours(self, record: int) -> tuple[PlanItem | None, PlanItem | None]:
+        """Return the published items before and after a material or assignment, skipping headings."""
+        steps = [None, *(i for i in self.items if i.record and not (i.is_heading or i.archived)), None]
+        for index, item in enumerate(steps):
+            if item is not None and item.record == record:
+                return steps[index - 1], steps[index + 1]
+        return None, None
+
+    def after_move(self, items: Sequence[int], section: int | None, before: int | None) -> "Plan":
+        """Return the plan as it will be once the corresponding `placement.move` commits."""
+        entries = {item.plan_id: item.row.is_section for item in self.items}
+        moved, current = [], NO_SECTION
+        for plan_id in order_after_move(entries, [i for i in items if i in entries], section, before):
+            current = plan_id if entries[plan_id] else current
+            moved.append(self._by_id[plan_id]._replace(section=current))
+        return replace(self, items=tuple(moved))
+
+    def step(self, items: Sequence[PlanItem], direction: int) -> tuple[int | None, int | None] | None:
+        """Return the (section, before) that moves items up (-1) or down (1), or None if they cannot move.
+
+        Args:
+            items: In order, and either all sections or none.
+        """
+        edge, sections = items[0 if direction < 0 else -1], list(self.contents)
+        section = None if edge.row.is_section else edge.section
+        siblings = sections[1:] if section is None else [item.plan_id for item in self.contents[section]]
+        passed = siblings.index(edge.plan_id) + direction
+        if 0 <= passed < len(siblings):
+            return section, [*siblings, None][passed + (direction > 0)]
+        if section is None or not 0 <= (index := sections.index(section) + direction) < len(sections):
+            return None
+        contents = self.contents[sections[index]]
+        return sections[index], contents[0].plan_id if contents and direction > 0 else None
+
+
+def count_progress(items: Iterable[PlanItem]) -> tuple[int, int]:
+    """Return how many of these items a student has done, and out of how many."""
+    done = [item.is_done for item in items if item.counts_for_progress]
+    return sum(done), len(done)
+
+
+async def load_plan(session: Session, course: int) -> Plan:
+    """Load a course's plan. Only its instructors get drafts and archived items.
+
+    Raises:
+        InvalidInputError: The course has not been replicated to this machine.
+    """
+    row = await get_course(session, course)
+    return await (_load_with_drafts if row.is_staff else load_published_plan)(session, row)
+
+
+async def load_published_plan(session: Session, course: CourseRow) -> Plan:
+    """Load the plan as students see it. A draft section appears, unnamed, only if it has published items."""
+    user, statuses = session.person.number, {}
+    if course.is_student:
+        own = await session.query(list_student_statuses, user, await load_accommodations(session))
+        statuses = {status.assignment: status for status in own}
+    items, section = [], NO_SECTION
+    for row in await session.query(list_plan_items, course.course, user):
+        if row.is_section:
+            section = row.plan_id
+            items.append(
+                PlanItem(row, row.summary or ItemSummary(ItemKind.SECTION, _("Other items")), section)
+            )
+        elif row.summary is not None and not row.archived:
+            items.append(PlanItem(row, row.summary, section, None, statuses.get(row.record)))
+    used = {item.section for item in items if item.record}
+    return Plan(course, tuple(item for item in items if item.section in used))
+
+
+async def _load_with_drafts(session: Session, course: CourseRow) -> Plan:
+    rows = await session.query(list_plan_items, course.course, session.person.number)
+    readable: dict[int, Draft[Any]] = {
+        draft.number: draft for draft in await drafts.list_drafts(session, course=course.course)
+    }
+    records = {row.record for row in rows if row.record}
+    quizzes = {
+        quiz.row.slot: quiz
+        for quiz in await load_records(session, QuizDraft, course=course.course)
+        if quiz.content.published_as not in records
+    }
+    placed = {row.plan_id for row in rows}
+    items, section = [], NO_SECTION
+    for row in (*rows, *(PlanItemRow(slot) for slot in quizzes if slot not in placed)):
+        section = row.plan_id if row.is_section else section
+        if row.summary is not None:
+            items.append(PlanItem(row, row.summary, section))
+        elif draft := readable.get(row.record):
+            items.append(PlanItem(row, summarise(draft.content), section, draft))
+        elif row.record:
+            kind = ItemKind.SECTION if row.is_section else ItemKind.PAGE
+            items.append(PlanItem(row, ItemSummary(kind, _("Draft not available")), section))
+        elif quiz := quizzes.get(row.plan_id):
+            content = quiz.content
+            summary = ItemSummary(
+                ItemKind.QUIZ, content.title, due=content.due or NO_DUE_DATE, points=content.points
+            )
+            items.append(PlanItem(row, summary, section, quiz))
+    return Plan(course, tuple(items))

@@ -1,0 +1,130 @@
+"""What the course plan lists about each item, without the text of pages and instructions."""
+
+from enum import IntEnum
+
+from lms_desktop.school.courses.assignments import Assignment, GradingType
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.courses.sections import Section
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.queries import Row, query
+from lms_desktop.school.schema import Database
+from lms_desktop.wire import decode
+
+
+class ItemKind(IntEnum):
+    SECTION = 0
+    SUBHEADING = 1
+    PAGE = 2
+    FILE = 3
+    LINK = 4
+    ASSIGNMENT = 5
+    QUIZ = 6
+
+
+class ItemSummary(Row):
+    """An item's content, reduced to what a list shows.
+
+    Attributes:
+        text: A heading's Markdown summary, a link's URL, or the name of the largest file.
+        size: Of all ``files``, in bytes.
+        due: See `Assignment`, as for ``points`` and ``grading``.
+    """
+
+    kind: ItemKind
+    title: str
+    text: str = ""
+    files: int = 0
+    size: int = 0
+    due: int = NO_DUE_DATE
+    points: int = 0
+    grading: GradingType = GradingType.POINTS
+
+
+def summarise(content: Section | Material | Assignment) -> ItemSummary:
+    """Return the summary of a draft's or a published item's content."""
+    title = content.title
+    if isinstance(content, Section):
+        return ItemSummary(
+            ItemKind.SUBHEADING if content.is_subheading else ItemKind.SECTION, title, content.text
+        )
+    if isinstance(content, Assignment):
+        return ItemSummary(
+            ItemKind.ASSIGNMENT, title, due=content.due, points=content.points, grading=content.grading
+        )
+    if content.link:
+        return ItemSummary(ItemKind.LINK, title, content.link)
+    if content.text or content.files is None:
+        return ItemSummary(ItemKind.PAGE, title)
+    files = content.files.files
+    largest = max(files, key=lambda file: file.size)
+    return ItemSummary(ItemKind.FILE, title, largest.name, len(files), content.files.files_size)
+
+
+class PlanItemRow(Row):
+    """An entry of a plan as one person sees it.
+
+    Attributes:
+        record: A section, material, assignment or draft, or 0.
+        summary: None unless it is published.
+        is_read: The person has opened this material. ``is_updated`` if it has been edited since.
+    """
+
+    plan_id: int
+    record: int = 0
+    is_section: bool = False
+    summary: ItemSummary | None = None
+    archived: bool = False
+    closed: bool = False
+    is_read: bool = False
+    is_updated: bool = False
+
+
+@query
+def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]:
+    """Return all entries of a course's plan in order."""
+    sql = """
+        SELECT p.plan_id, p.record, p.is_section, s.section, a.assignment, a.quiz NOT NULL, r.content,
+            r.title, r.due, r.points, r.grading,
+            coalesce(m.archived, a.archived), a.closed, d.revision, d.revision <> m.revision
+        FROM school_plan p
+        LEFT JOIN school_sections s ON s.section = p.record
+        LEFT JOIN school_materials m ON m.material = p.record
+        LEFT JOIN school_assignments a ON a.assignment = p.record
+        LEFT JOIN school_revisions r ON r.revision = coalesce(s.revision, m.revision, a.revision)
+        LEFT JOIN school_reads d ON d.material = p.record AND d.student = ?
+        WHERE p.course = ? ORDER BY p.sort_order"""
+    rows = []
+    for plan_id, record, is_section, section, assignment, is_quiz, content, *rest in db.execute(
+        sql, (person, course)
+    ):
+        title, due, points, grading, *flags = rest
+        summary = None
+        if assignment:
+            kind = ItemKind.QUIZ if is_quiz else ItemKind.ASSIGNMENT
+            summary = ItemSummary(kind, title, due=due, points=points, grading=GradingType(grading))
+        elif content:
+            summary = summarise(decode(Section, content) if section else decode(Material, content))
+        rows.append(PlanItemRow(plan_id, record or 0, bool(is_section), summary, *map(bool, flags)))
+    return rows
+
+
+class CompletionRow(Row):
+    """How many enrolled students have read a material or submitted an assignment."""
+
+    record: int
+    students: int
+
+
+@query
+def list_completions(db: Database, course: int) -> list[CompletionRow]:
+    """Return the counts of a course's items, omitting those that nobody has completed."""
+    sql = """
+        SELECT record, count(*) FROM (
+            SELECT m.material AS record, d.student FROM school_materials m
+            JOIN school_reads d ON d.material = m.material WHERE m.course = :course
+            UNION ALL SELECT a.assignment, t.student FROM school_assignments a
+            JOIN school_submission_status t ON t.assignment = a.assignment
+            WHERE a.course = :course AND t.submission NOT NULL)
+        WHERE student IN (SELECT student FROM school_enrolments WHERE course = :course AND active)
+        GROUP BY record"""
+    return [CompletionRow(*row) for row in db.execute(sql, {"course": course})]
