@@ -172,7 +172,9 @@ def test_whatever_is_lost_is_noted() -> None:
     )
     assert source.startswith("$a<b$")
     assert "SECRET" not in source
-    assert all(word in note for word, note in zip(("a.png", "video", r"\ce"), texts.notes, strict=True))
+    assert all(
+        word in note for word, note in zip(("a.png", "video", "Hidden", r"\ce"), texts.notes, strict=True)
+    )
 
 
 def test_fifty_malformed_questions_among_five_thousand_are_listed() -> None:

@@ -1,0 +1,126 @@
+"""The little CSS that carries meaning in pasted and exported HTML."""
+
+import re
+from typing import Any, Final, NamedTuple
+
+Css = dict[str, str]
+"""Lower-case values by property."""
+
+_TAG_MARKS: Final = {
+    **dict.fromkeys(("b", "strong", "mark", "dt", "summary"), "b"),
+    **dict.fromkeys(("i", "em", "var", "cite", "dfn"), "i"),
+    **dict.fromkeys(("code", "kbd", "samp", "tt", "pre"), "code"),
+    **dict.fromkeys(("s", "del", "strike"), "s"),
+    **dict.fromkeys(("u", "ins"), "u"),
+    "sup": "sup",
+    "sub": "sub",
+}
+_CSS_MARKS: Final = (
+    ("b", "font-weight", "bold|[6-9]00"),
+    ("i", "font-style", "italic|oblique"),
+    ("u", "text-decoration", "underline"),
+    ("s", "text-decoration", "line-through"),
+    ("sup", "vertical-align", "super"),
+    ("sub", "vertical-align", "sub"),
+    ("code", "font-family", r"mono\b|monospace|courier|consolas|menlo"),
+)
+_ALIASES: Final = {
+    "face": "font-family",
+    "bgcolor": "background",
+    "background-color": "background",
+    "text-decoration-line": "text-decoration",
+    "list-style": "list-style-type",
+}
+_NO_COLOUR: Final = re.compile(
+    r"|none\b.*|transparent.*|initial|inherit|unset|auto|currentcolor|(var|url)\(.*|rgba\(.*, *0\).*"
+)
+_WHITE: Final = (255, 255, 255)
+
+
+class TextStyle(NamedTuple):
+    """What text inherits from the elements around it.
+
+    Attributes:
+        marks: Any of "b", "i", "u", "s", "sup", "sub" and "code".
+        keeps_spaces: Line breaks and indentation in the source are displayed.
+        is_symbol: The font is Symbol, which draws Latin letters as Greek ones.
+    """
+
+    marks: frozenset[str] = frozenset()
+    href: str = ""
+    keeps_spaces: bool = False
+    is_symbol: bool = False
+
+    def inside(self, tag: str, css: Css) -> "TextStyle":
+        """Return the style of a child element's text."""
+        marks = {*self.marks, _TAG_MARKS.get(tag, "")} - {""}
+        for mark, name, pattern in _CSS_MARKS if css else ():
+            if re.search(pattern, css.get(name, "")):
+                marks.add(mark)
+            elif css.get(name) in ("normal", "400"):  # Google Docs wraps everything in such a <b>
+                marks.discard(mark)
+        spacing, font = css.get("white-space", "pre" * (tag == "pre")), css.get("font-family")
+        return TextStyle(
+            frozenset(marks),
+            self.href,
+            spacing.startswith(("pre", "break")) if spacing else self.keeps_spaces,
+            font.split(",")[0].strip("\"' ") == "symbol" if font else self.is_symbol,
+        )
+
+
+class StyleSheet:
+    """A document's `.class` and `tag.class` rules. Spreadsheets put all their formatting there."""
+
+    def __init__(self, source: str) -> None:
+        self._rules: dict[str, Css] = {}
+        source = re.sub(r"(?s)/\*.*?(\*/|\Z)|<!--|@media.*?(\}\s*\}|\Z)", "", source)
+        for rule in source.split("}"):
+            selectors, _brace, body = rule.partition("{")
+            declarations = _declarations(body[:2_000])
+            for selector in selectors.split(","):
+                self._rules.setdefault(selector.strip(), {}).update(declarations)
+
+    def css(self, element: Any) -> Css:
+        """Return what an lxml element's attributes, classes and inline style declare."""
+        names = ("color", "bgcolor", "face", "width")
+        css = {_ALIASES.get(name, name): value.lower() for name, value in element.items() if name in names}
+        for name in element.get("class", "").split():
+            css |= self._rules.get(f".{name}", {}) | self._rules.get(f"{element.tag}.{name}", {})
+        return css | _declarations(element.get("style", ""))
+
+
+def _declarations(source: str) -> Css:
+    pairs = (part.split(":", 1) for part in source.lower().split(";") if ":" in part)
+    return {
+        _ALIASES.get(name.strip(), name.strip()): value.partition("!")[0].strip() for name, value in pairs
+    }
+
+
+def is_coloured(css: Css) -> bool:
+    """Return whether text is coloured, highlighted or white. Word processors' greys do not count."""
+    text, background = _rgb(css.get("color", "")), _rgb(css.get("background", ""))
+    return text == _WHITE or any(max(rgb) - min(rgb) > 80 for rgb in (text, background) if rgb)
+
+
+def is_shaded(css: Css) -> bool:
+    return min(_rgb(css.get("background", "")) or _WHITE) < 225
+
+
+def _rgb(colour: str) -> tuple[int, ...]:
+    """Return () for no colour. Names are only told apart as white, grey or vivid."""
+    if _NO_COLOUR.fullmatch(colour):
+        return ()
+    if match := re.search(r"\b([0-9a-f]{6})\b|#([0-9a-f]{3})\b", colour):
+        return tuple(bytes.fromhex(match[1] or "".join(digit * 2 for digit in match[2])))
+    if match := re.search(r"rgba?\((\d{1,3})[, ]+(\d{1,3})[, ]+(\d{1,3})", colour):
+        return tuple(map(int, match.groups()))
+    if "white" in colour:
+        return _WHITE
+    return (0, 0, 0) if re.search("black|gr[ae]y|silver|text", colour) else (255, 0, 0)
+
+
+def pixels(length: str) -> int:
+    """Convert a CSS length, taking a page to be 800 pixels wide. Returns 0 if there is none."""
+    scales = {"": 1, "px": 1, "pt": 96 / 72, "in": 96, "cm": 96 / 2.54, "mm": 96 / 25.4, "em": 16, "%": 8}
+    match = re.fullmatch(r"(\d{0,4}\.?\d{1,20}) *([a-z%]*)", length.strip())
+    return min(round(float(match[1]) * scales.get(match[2], 0)), 4_000) if match else 0
