@@ -31,6 +31,7 @@ from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.assessment.types.true_false import TrueFalse
+from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
 from lms_desktop.wire import Count, Int64, Record, WireError, decode, encode
 
@@ -93,7 +94,11 @@ class QuizItem(Record):
     @property
     def title(self) -> str:
         """The name, or else the start of the text."""
-        return self.name or BLANK_MARKER.sub("____", item_plain_text(self.text))[:120] or _(self.body.LABEL)
+        return (
+            replace_tex(self.name)
+            or BLANK_MARKER.sub("____", item_plain_text(self.text))[:120]
+            or _(self.body.LABEL)
+        )
 
     def validate(self) -> None:
         """Raise `InvalidItemError` unless the question can be stored, answered and scored."""

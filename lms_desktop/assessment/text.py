@@ -5,6 +5,7 @@ from html import escape, unescape
 from typing import Final
 
 from lms_desktop.formats.markdown import content_to_html
+from lms_desktop.formats.tex_text import format_script, replace_tex
 
 _BLOCK_START: Final = re.compile(r"\A((?:\d+|[a-zA-Z]|[ivxIVX]+)(?=[.)](?: |$))|(?=>|(?:[-+*_]+|#+)(?: |$)))")
 _ORDINARY: Final = re.compile(r"(?:[^\W_]|[ ,.;:?!'\"()/=%+°’“”-])*")
@@ -25,8 +26,16 @@ def item_html(text: str) -> str:
 
 
 def item_plain_text(text: str) -> str:
-    """Return the words on one line, with formulas as TeX and images as their descriptions."""
+    """Return the words on one line, with formulas in Unicode and images as their descriptions."""
     html = re.sub(r'<img [^<>]*?alt="([^"]*)"[^<>]*>', r"\1", item_html(text))
+    html = re.sub(
+        r'(?<=<span class="math")[^<>]*>([^<]*)',
+        lambda tex: ">" + escape(replace_tex(unescape(tex[1]))),
+        html,
+    )
+    html = re.sub(
+        r"<su([pb])>([^<&]*)</su\1>", lambda tag: format_script("^" if tag[1] == "p" else "_", tag[2]), html
+    )
     html = re.sub(r"<br[ /]*>|</(p|div|li|t[dh]|pre|h\d)>", " ", html.replace("<sup>", "^"))
     return " ".join(unescape(re.sub(r"<[^<>]*>", "", html)).split())
 

@@ -7,6 +7,7 @@ from typing import TypeVar
 
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.client.courses import versions as api
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.grading.points import format_grading
@@ -125,7 +126,7 @@ def _format_details(version: Version) -> str:
         parts.append(format_grading(content))
     if content.files:
         parts.append(format_file_set(content.files))
-    text = content.text or (content.link if isinstance(content, Material) else "")
+    text = item_plain_text(content.text) or (content.link if isinstance(content, Material) else "")
     return "  ·  ".join(parts) + (f"\n{text[:MAX_PREVIEW_CHARS]}" if text else "")
 
 

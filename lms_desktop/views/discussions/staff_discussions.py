@@ -6,6 +6,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.discussions import discussions as api
 from lms_desktop.client.discussions.discussions import DiscussionThread, ThreadSummary
+from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.discussions.discussions import ThreadState
 from lms_desktop.views.discussions.thread_view import ThreadPage, format_topic, state_badge
@@ -63,7 +64,7 @@ class StaffDiscussionsPage(ThreadPage):
                 Column(_("Student"), lambda summary: summary.name, 104, strong=True),
                 Column(
                     _("Question"),
-                    lambda summary: " ".join((summary.text or summary.error).split()),
+                    lambda summary: " ".join(replace_tex(summary.text or summary.error).split()),
                     tip=lambda summary: format_topic(summary),
                 ),
                 Column(

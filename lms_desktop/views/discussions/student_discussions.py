@@ -6,6 +6,7 @@ from PySide6.QtWidgets import QTabWidget, QWidget
 
 from lms_desktop.client.discussions import discussions as api
 from lms_desktop.client.discussions.discussions import DiscussionThread, PublishedAnswer, ThreadSummary
+from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.discussions.discussions import ThreadState
 from lms_desktop.views.discussions.thread_view import ThreadPage, format_topic, state_badge
@@ -43,7 +44,7 @@ class StudentDiscussionsPage(ThreadPage):
             [
                 Column(
                     _("Question"),
-                    lambda summary: " ".join((summary.text or summary.error).split()),
+                    lambda summary: " ".join(replace_tex(summary.text or summary.error).split()),
                     strong=True,
                     tip=lambda summary: (
                         f"{format_topic(summary)}  ·  "

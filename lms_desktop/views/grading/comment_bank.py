@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QWidget
 from lms_desktop.client.grading import comment_bank as api
 from lms_desktop.client.grading.comment_bank import Comment
 from lms_desktop.client.grading.points import format_points, parse_points_adjustment
+from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
@@ -49,7 +50,7 @@ class CommentBankDialog(Dialog):
             [
                 Column(
                     _("Comment"),
-                    lambda comment: " ".join(comment.text.split()),
+                    lambda comment: " ".join(replace_tex(comment.text).split()),
                     tip=lambda comment: comment.text,
                 ),
                 Column(_("Points"), lambda comment: format_adjustment(comment.points), 80, right=True),

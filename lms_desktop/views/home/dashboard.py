@@ -13,6 +13,7 @@ from lms_desktop.client.discussions.discussions import ThreadSummary
 from lms_desktop.client.grading.rewrap import RewrapApproval
 from lms_desktop.client.home import dashboard as api
 from lms_desktop.client.machines.machines import load_space_warning
+from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.announcements import AnnouncementRow
@@ -261,7 +262,7 @@ class TeachingDashboard(DashboardPage):
         )
 
     def _build_question_row(self, card: ThreadSummary) -> RowButton:
-        text = " ".join(card.text.split()) or card.error
+        text = " ".join(replace_tex(card.text).split()) or card.error
         age = _("waiting {age}").format(age=card.age) if card.age else _("new")
         return list_row(
             f"dashboard.question.{card.question}",

@@ -21,6 +21,7 @@ from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor import tutor_settings as settings_api
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import AnswerStatus
+from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import N_, _, format_integer, ngettext
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
@@ -509,7 +510,7 @@ class TutorChatPage(Page):
                 list_row(
                     f"ask.similar.{answer.answer}",
                     answer.title,
-                    " ".join(answer.text.split()),
+                    " ".join(replace_tex(answer.text).split()),
                     leading=IconLabel("check-circle", "success", 18),
                     accessible_name=_("Answered for the class: {title}").format(title=answer.title),
                     on_click=lambda answer=answer: self.context.navigate(
