@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.items import ItemReview, QuizItem
 from lms_desktop.assessment.prompts import ItemPoints, ItemPrompt, Response
 from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.wire import Record
 
@@ -49,6 +50,13 @@ class ScoredResponse:
     def points(self) -> int | None:
         """Hundredths earned, or None until staff grade it. A withdrawn question earns full points."""
         return self.prompt.points if self.result.is_withdrawn else self.result.review.points
+
+    def scaled(self, scale: PointScale) -> "ScoredResponse":
+        """Return it in the points of a rescaled quiz. Each is rounded, so scale a total separately."""
+        review = self.result.review
+        review = replace(review, points=review.points and scale.apply(review.points))
+        prompt = replace(self.prompt, points=scale.apply(self.prompt.points))
+        return ScoredResponse(prompt, self.response, replace(self.result, review=review), self.is_manual)
 
 
 def score_response(

@@ -157,6 +157,7 @@ class OverrideContent(ItemPlaintext):
         until: The extended due date, or None for no extension.
         group: The group whose teaching assistants can decrypt it.
         resubmit: A submission that the student is asked to revise. The request ends with the next one.
+        unselected: The student is exempt only because the work was assigned to others.
     """
 
     TYPE = OVERRIDE
@@ -171,6 +172,7 @@ class OverrideContent(ItemPlaintext):
     exemption_reason: str = ""
     group: Number | None = None
     resubmit: Number | None = None
+    unselected: bool = False
 
 
 class ExchangeContent(ItemPlaintext):

@@ -40,6 +40,7 @@ CREATE TABLE IF NOT EXISTS school_revisions (
     scale BLOB,
     grading INTEGER,
     max_bytes INTEGER,
+    selected_only INTEGER,
     manifest BLOB,
     blob_bytes INTEGER,
     images BLOB,
@@ -52,7 +53,7 @@ CREATE TABLE IF NOT EXISTS school_revisions (
 CREATE INDEX IF NOT EXISTS school_revisions_item ON school_revisions (item);
 CREATE INDEX IF NOT EXISTS school_revisions_conflicting ON school_revisions (author) WHERE conflicting;
 """)
-_DENORMALISED_FIELDS = ("title", "code", "due", "zone", "points", "grading", "max_bytes")
+_DENORMALISED_FIELDS = ("title", "code", "due", "zone", "points", "grading", "max_bytes", "selected_only")
 """Content fields that are copied to columns of the same name for queries. NULL if the type lacks them."""
 
 C = TypeVar("C")

@@ -178,7 +178,9 @@ async def preview_copy(
 
     def shift_record(record: LoadedRecord[RecordContent]) -> LoadedRecord[RecordContent]:
         if isinstance(quiz := record.content, QuizDraft):
-            return LoadedRecord(record.row, replace(quiz, due=shift_optional(quiz.due or None) or 0))
+            return LoadedRecord(
+                record.row, replace(quiz, students=(), due=shift_optional(quiz.due or None) or 0)
+            )
         return record
 
     def get_visibility(row: MaterialRow | AssignmentRow) -> Visibility:

@@ -1,7 +1,7 @@
 """Grant per-student extensions and exemptions, and close assignments to submissions."""
 
 import dataclasses
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from msgspec.structs import replace
 
@@ -13,6 +13,7 @@ from lms_desktop.client.errors import EditConflictError, InvalidInputError
 from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
+from lms_desktop.school.courses import assignments
 from lms_desktop.school.courses.assignments import AssignmentClose, AssignmentRow
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.deadlines import NO_DUE_DATE
@@ -77,7 +78,7 @@ async def set_exemption(
     label = _("Exemption from “{title}”") if exempt else _("Remove exemption from “{title}”")
     label = label.format(title=row.content.title)
     reasons = {} if reason is None else {"exemption_reason": reason}
-    return await _update_overrides(session, row, students, label, exempt=exempt, **reasons)
+    return await _update_overrides(session, row, students, label, exempt=exempt, unselected=False, **reasons)
 
 
 async def set_resubmission(
@@ -110,10 +111,7 @@ async def close_assignment(session: Session, *, assignment: int, closed: bool = 
 async def _update_overrides(
     session: Session, row: AssignmentRow, students: Sequence[int], label: str, **changes: int | str | None
 ) -> BatchResult:
-    """Send one override per student, applying `changes` to their pending or effective override.
 
-    Students whose override was concurrently changed by someone else are reported as rejected.
-    """
     for reason in (value for value in changes.values() if isinstance(value, str)):
         try:
             validate_field("reason", reason, Reason)
@@ -121,24 +119,56 @@ async def _update_overrides(
             raise InvalidInputError(
                 f"{error}.".capitalize(), location=error.field, hint=_("Correct it and try again.")
             ) from error
-    queued = {student: await find_queued_override(session, row.assignment, student) for student in students}
+    return await send_overrides(
+        session,
+        row.course,
+        row.assignment,
+        dict.fromkeys(students, changes),
+        label,
+        selected_only=row.content.selected_only,
+    )
+
+
+async def send_overrides(
+    session: Session,
+    course: int,
+    assignment: int,
+    changes: Mapping[int, Mapping[str, int | str | None]],
+    label: str,
+    *,
+    selected_only: bool,
+) -> BatchResult:
+    """Send one override per student, based on their pending or effective one.
+
+    Students whose override was concurrently changed by someone else are reported as rejected.
+
+    Args:
+        changes: New values of `OverrideContent` fields, by student.
+        selected_only: Students who have no override yet are exempt.
+    """
+    queued = {student: await find_queued_override(session, assignment, student) for student in changes}
     effective = (await load_overrides(session)).effective
     contents, writes = [], []
-    for student in students:
-        number, content = None, OverrideContent(student, 0, None, b"")
+    for student, fields in changes.items():
+        number, content = (
+            None,
+            OverrideContent(student, 0, None, b"", exempt=selected_only, unselected=selected_only),
+        )
         if previous := queued[student]:
             number, content = previous
-        elif override := effective.get((row.assignment, student)):
+        elif override := effective.get((assignment, student)):
             number, content = override.row.override, override.content
         (keys,) = await session.query(get_person_keys, student)
         recipient = None if keys.encryption is None else Recipient(keys.key, keys.encryption)
-        contents.append(_build_successor(replace(content, **changes), number, recipient))
+        contents.append(_build_successor(replace(content, **fields), number, recipient))
         writes.append(
-            BatchWrite(await build_override(session, row, contents[-1], recipient), label, keys.name)
+            BatchWrite(
+                await build_override(session, course, assignment, contents[-1], recipient), label, keys.name
+            )
         )
     batch = await send_all(session, writes)
     for content, sent in zip(contents, batch.sent, strict=True):
-        await remember_edit(session, _queued_name(row.assignment, content.student), sent, content)
+        await remember_edit(session, _queued_name(assignment, content.student), sent, content)
     committed = {sent.record_id for sent in batch.sent if not sent.is_pending}
     conflicts = [
         override
@@ -164,15 +194,14 @@ async def reissue_override(
         recipient: The student key to encrypt to. Defaults to the original key, if it is still current.
         with_reasons: If false, omit the extension and exemption reasons.
     """
-    row = await get_assignment(session, override.row.assignment)
     if recipient is None and override.content.key:
         current = await session.decryptor.student_recipient(override.content.student)
         recipient = current if current.key == override.content.key else None
     content = _build_successor(override.content, override.row.override, recipient)
     if not with_reasons:
         content = replace(content, extension_reason="", exemption_reason="")
-    label = _("Extension for “{title}”").format(title=row.content.title)
-    await session.send(await build_override(session, row, content, recipient), label=label)
+    command = await build_override(session, override.row.course, override.row.assignment, content, recipient)
+    await session.send(command, label=_("Extension or exemption"))
 
 
 def _build_successor(
@@ -184,22 +213,22 @@ def _build_successor(
 
 
 async def build_override(
-    session: Session, row: AssignmentRow, content: OverrideContent, recipient: Recipient | None
+    session: Session, course: int, assignment: int, content: OverrideContent, recipient: Recipient | None
 ) -> Callable[[CommandRef], Override]:
     """Return a function that builds the encrypted override command for a command id.
 
     The item key is wrapped for the staff, the student and the teaching assistants of the student's group. If
     the student has no keys or no group, a throwaway key is used, so that all overrides look alike.
     """
-    staff = await session.decryptor.staff_recipient(row.course)
-    group = await session.decryptor.staff_recipient(row.course, content.student)
+    staff = await session.decryptor.staff_recipient(course)
+    group = await session.decryptor.staff_recipient(course, content.student)
     student = EncryptionKey.generate().public if recipient is None else recipient.public
     assistants = EncryptionKey.generate().public if group.group is None else group.public
 
     def build_command(command_id: CommandRef) -> Override:
-        context, key = command_id.context(OVERRIDE, row.course, row.assignment), generate_item_key()
+        context, key = command_id.context(OVERRIDE, course, assignment), generate_item_key()
         return Override(
-            row.assignment,
+            assignment,
             encrypt_item(
                 replace(content, group=group.group), context, staff=staff, student=None, item_key=key
             ),
@@ -227,7 +256,8 @@ async def list_override_conflicts(session: Session, since: int = 0) -> list[Edit
         is_conflict = override.row.position > effective.row.position and differs
         if is_conflict and override.row.author == session.person.number and override.row.timestamp >= since:
             course = await get_course(session, override.row.course)
-            title = (await get_assignment(session, override.row.assignment)).content.title
+            published = await session.query(assignments.get_assignment, override.row.assignment)
+            title = published[0].content.title if published else _("Draft")
             (student,) = await session.query(get_person_keys, override.content.student)
             (author,) = await session.query(get_person_keys, effective.row.author)
             rows.append(

@@ -7,6 +7,8 @@ local node cannot decrypt them, so they are passed to each query that needs them
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from msgspec.structs import replace
+
 from lms_desktop.client.encryption import OverrideContent
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.courses.overrides import (
@@ -49,7 +51,6 @@ class Overrides:
         return tuple(
             Accommodation(*target, override.content.until, override.content.exempt, override.content.resubmit)
             for target, override in self.effective.items()
-            if override.content.until is not None or override.content.exempt or override.content.resubmit
         )
 
 
@@ -66,7 +67,11 @@ async def load_overrides(session: Session) -> Overrides:
     decrypted = await session.decryptor.decrypt_overrides(
         [row.override for row in listed], as_student=session.person.role is Role.STUDENT
     )
-    history = [DecryptedOverride(row, content) for row, content in decrypted]
+    current_ids = {row.override: row.assignment for row in listed}
+    history = [
+        DecryptedOverride(replace(row, assignment=current_ids[row.override]), content)
+        for row, content in decrypted
+    ]
     return Overrides(tuple(history), resolve_effective(history))
 
 

@@ -194,6 +194,7 @@ async def load_published_plan(session: Session, course: CourseRow) -> Plan:
     if course.is_student:
         own = await session.query(list_student_statuses, user, await load_accommodations(session))
         statuses = {status.assignment: status for status in own}
+    unlisted = {number for number, status in statuses.items() if not status.is_listed}
     items, section = [], NO_SECTION
     for row in await session.query(list_plan_items, course.course, user):
         if row.is_section:
@@ -201,7 +202,7 @@ async def load_published_plan(session: Session, course: CourseRow) -> Plan:
             items.append(
                 PlanItem(row, row.summary or ItemSummary(ItemKind.SECTION, _("Other items")), section)
             )
-        elif row.summary is not None and not row.archived:
+        elif row.summary is not None and not row.archived and row.record not in unlisted:
             items.append(PlanItem(row, row.summary, section, None, statuses.get(row.record)))
     used = {item.section for item in items if item.record}
     return Plan(course, tuple(item for item in items if item.section in used))

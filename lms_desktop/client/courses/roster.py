@@ -26,6 +26,7 @@ class SubmissionState(StrEnum):
     ON_TIME = "on_time"
     LATE = "late"
     EXEMPT = "exempt"
+    NOT_ASSIGNED = "not_assigned"
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +48,7 @@ class AssignmentRoster:
     def state(self, status: SubmissionStatusRow) -> SubmissionState:
         """Classify a student's submission as of `now_ms`."""
         if status.exempt:
-            return SubmissionState.EXEMPT
+            return SubmissionState.EXEMPT if status.is_assigned else SubmissionState.NOT_ASSIGNED
         if status.timing is None:
             return (
                 SubmissionState.OVERDUE

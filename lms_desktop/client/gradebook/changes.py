@@ -203,9 +203,15 @@ def set_assignment(item: int, content: Assignment) -> Edit:
     return _edit_column(item, change)
 
 
-def add_assignment(content: Assignment, rule: GradeItemRule) -> Edit:
-    """Publish an assignment that counts according to `rule`. Former students do not owe it."""
+def add_assignment(content: Assignment, rule: GradeItemRule, selection: Collection[int] = ()) -> Edit:
+    """Publish an assignment that counts according to `rule`.
+
+    Former students do not owe it. `selection` applies if it is for selected students.
+    """
     owed, waived = GradebookCell(), GradebookCell(absences=((0, NO_DUE_DATE),))
+
+    def owes(line: GradebookLine) -> bool:
+        return not line.former and (not content.selected_only or line.student in selection)
 
     def edit(book: Gradebook) -> Gradebook:
         row = AssignmentRow(book.course.course, rule.item, rule.item, content, False, False, 0, 0, rule.item)
@@ -213,7 +219,7 @@ def add_assignment(content: Assignment, rule: GradeItemRule) -> Edit:
             book,
             columns=(GradeItem(content.title, content.points, rule, row), *book.columns),
             lines=tuple(
-                line._replace(cells=(waived if line.former else owed, *line.cells)) for line in book.lines
+                line._replace(cells=(owed if owes(line) else waived, *line.cells)) for line in book.lines
             ),
         )
 
@@ -232,8 +238,15 @@ def set_archived(item: int, archived: bool) -> Edit:
 
 def set_exempt(item: int, students: Collection[int], exempt: bool) -> Edit:
     """Grant or remove exemptions."""
+    return set_exemptions(item, dict.fromkeys(students, exempt))
+
+
+def set_exemptions(item: int, exemptions: Mapping[int, bool]) -> Edit:
+    """Apply the result of `Audience.changes`."""
     return _edit_cells(
-        item, students, lambda _student, cell: cell._replace(released=cell.released._replace(exempt=exempt))
+        item,
+        exemptions,
+        lambda student, cell: cell._replace(released=cell.released._replace(exempt=exemptions[student])),
     )
 
 

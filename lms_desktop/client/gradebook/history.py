@@ -35,6 +35,7 @@ from lms_desktop.school.gradebook.gradebook import (
 from lms_desktop.school.gradebook.transfers import OfferClosed
 from lms_desktop.school.grading.grades import list_released_grade_history
 from lms_desktop.school.quizzes.quizzes import list_quiz_changes
+from lms_desktop.school.revisions import RevisionRow
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 
 MAX_ENTRIES: Final = 300
@@ -90,11 +91,16 @@ async def load_change_history(session: Session, *, course: int, student: int) ->
             (0, False),
             *((past.timestamp, past.archived) for past in archivals if past.assignment == number),
         ]
+        revisions = [
+            past for past in await list_revisions(session, Assignment, number) if not past.conflicting
+        ]
         own = [
-            *await _revision_events(session, row),
+            *_revision_events(row, revisions),
             *_submission_events(submissions),
             *await _grade_events(session, number, student, submissions, transferred),
-            *_override_events([past for past in overrides.history if past.target == (number, student)]),
+            *_override_events(
+                [past for past in overrides.history if past.target == (number, student)], revisions
+            ),
             *(
                 _Event(time, _("Archived") if new else _("Unarchived"), [changes.set_archived(number, old)])
                 for (_time, old), (time, new) in pairwise(states)
@@ -166,10 +172,7 @@ async def _manual_grade_events(
     return events
 
 
-async def _revision_events(session: Session, row: AssignmentRow) -> list[_Event]:
-    revisions = [
-        past for past in await list_revisions(session, Assignment, row.assignment) if not past.conflicting
-    ]
+def _revision_events(row: AssignmentRow, revisions: Sequence[RevisionRow[Assignment]]) -> list[_Event]:
     events = [_Event(row.published, _("Published"), [changes.set_archived(row.assignment, True)])]
     for earlier, later in pairwise(reversed(revisions)):
         old, new = earlier.content, later.content
@@ -246,8 +249,14 @@ def _regrade_reason(
     return _("Grade updated by {name}")
 
 
-def _override_events(overrides: Sequence[DecryptedOverride]) -> Iterator[_Event]:
-    until, exempt = None, False
+def _override_events(
+    overrides: Sequence[DecryptedOverride], revisions: Sequence[RevisionRow[Assignment]]
+) -> Iterator[_Event]:
+    if not overrides:
+        return
+    earlier = (past for past in revisions if past.timestamp < overrides[0].row.timestamp)
+    until, exempt = None, next(earlier, revisions[-1]).content.selected_only
+    unselected = exempt
     for count, override in enumerate(overrides, 1):
         item, student = override.target
         time, new = override.row.timestamp, resolve_effective(overrides[:count])[item, student].content
@@ -260,10 +269,12 @@ def _override_events(overrides: Sequence[DecryptedOverride]) -> Iterator[_Event]
             yield _Event(time, reason, [changes.set_extension(item, [student], until)])
         if new.exempt != exempt:
             reason = _join(_("Exempt") if new.exempt else _("Exemption removed"), new.exemption_reason)
+            if unselected or new.unselected:
+                reason = _("Not assigned") if new.exempt else _("Assigned")
             yield _Event(time, reason, [changes.set_exempt(item, [student], exempt)])
         if new.until:
             yield _due_event(new.until)
-        until, exempt = new.until, new.exempt
+        until, exempt, unselected = new.until, new.exempt, new.unselected
 
 
 def _due_event(due: int) -> _Event:

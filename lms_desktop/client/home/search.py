@@ -11,9 +11,11 @@ from enum import StrEnum
 
 from lms_desktop.client.courses.announcements import list_own_announcements
 from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.encryption import QuestionContent
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.session import Role, Session
+from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.courses import CourseRow, list_groups, list_members
 from lms_desktop.school.courses.materials import list_materials
@@ -24,6 +26,7 @@ from lms_desktop.school.discussions.discussions import (
     list_threads,
 )
 from lms_desktop.school.people.people import list_people
+from lms_desktop.school.submissions.submission_status import list_student_statuses
 
 MAX_RESULTS = 50
 MAX_INDEX_ENTRIES = 20_000
@@ -78,13 +81,15 @@ async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
     user_id = session.person.number
     is_student = session.person.role is Role.STUDENT
     entries: list[SearchEntry] = []
+    statuses = await session.query(list_student_statuses, user_id, await load_accommodations(session))
+    unlisted = {status.assignment for status in statuses if not status.is_listed}
     for course in sorted(await list_courses(session, archived=True), key=lambda course: course.archived):
         entries.append(
             _entry(SearchKind.COURSE, course.course, course, course.content.title, course.content.code)
         )
         include_archived = course.is_staff or not is_student
         for assignment in await session.query(list_assignments, course.course):
-            if include_archived or not assignment.archived:
+            if include_archived or not (assignment.archived or assignment.assignment in unlisted):
                 entries.append(
                     _entry(
                         SearchKind.ASSIGNMENT,
@@ -154,7 +159,7 @@ def find_matches(
     scored.sort(key=lambda item: item[:3])
     best = [(entries[index].entry, body_terms) for _count, _rank, index, body_terms in scored[:limit]]
     return tuple(
-        SearchResult(entry, _excerpt(entry.text, body_terms[0]) if body_terms else "")
+        SearchResult(entry, _excerpt(replace_tex(entry.text), body_terms[0]) if body_terms else "")
         for entry, body_terms in best
     )
 
@@ -224,7 +229,7 @@ def _question_entries(
     entries = []
     for row, question in zip(rows, decrypted, strict=True):
         if not isinstance(question, CannotDecryptError):
-            title = " ".join(question.text.split())[:EXCERPT_CHARS]
+            title = " ".join(replace_tex(question.text).split())[:EXCERPT_CHARS]
             text = f"{question.text} {row.name} {row.assignment_title}"
             location = (SearchKind.QUESTION, row.question, row.course, row.course_title)
             entries.append(SearchEntry(*location, title, text, is_staff))

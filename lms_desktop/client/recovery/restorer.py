@@ -233,7 +233,9 @@ class _Restorer:
             case RecordShare():
                 return await self._rebuild_share(change, command)
             case Override():
-                return await self._rebuild_override(command, plaintext, command_id)
+                return await self._rebuild_override(
+                    self._remap(change.course), command, plaintext, command_id
+                )
             case DraftSave():
                 return await self._rebuild_draft(change, command, plaintext, command_id)
             case GradeDraft() | GradeCorrect():
@@ -318,14 +320,13 @@ class _Restorer:
         )
 
     async def _rebuild_override(
-        self, command: Override, content: OverrideContent, command_id: CommandRef
+        self, course: int, command: Override, content: OverrideContent, command_id: CommandRef
     ) -> Command:
         reader = None
         with contextlib.suppress(CannotDecryptError):  # the student has never signed in
             reader = await self._session.decryptor.student_recipient(content.student)
-        row = await get_assignment(self._session, command.assignment)
         content = replace(content, key=0 if reader is None else reader.key)
-        return (await build_override(self._session, row, content, reader))(command_id)
+        return (await build_override(self._session, course, command.assignment, content, reader))(command_id)
 
     async def _rebuild_draft(
         self, change: LostChange, command: DraftSave, draft: DraftContent, command_id: CommandRef

@@ -57,7 +57,7 @@ class StudentDeadline:
     def summary(self) -> str:
         """A short status, such as "submitted" or the time remaining."""
         if self.status.exempt:
-            return _("exempt")
+            return _("for selected students") if self.status.selected_only else _("exempt")
         if self.status.needs_resubmission:
             return _("returned")
         if self.status.submission is not None:
@@ -74,6 +74,10 @@ class StudentDeadline:
         """Explain whether a submission made now would be on time, late or rejected."""
         if self.status.is_inactive:
             return _("You can no longer submit: the assignment is archived, or you are no longer enrolled.")
+        if self.status.is_selection_unreadable:
+            return _("This is for selected students. Ask your instructor whether you are one of them.")
+        if not self.status.is_assigned:
+            return _("This is not assigned to you. It is not due and does not count towards your grade.")
         if self.status.exempt:
             return _("You are exempt from this assignment. It will not be marked missing or late.")
         if self.status.is_waived:

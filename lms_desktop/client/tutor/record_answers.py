@@ -369,6 +369,9 @@ def _describe_grade(state: _AssignmentState, details: AssignmentDetails) -> list
     lines = [
         template.format(points=format_points(grade.content.points), possible=format_points(grade.max_points))
     ]
+    if grade.late_penalty:
+        earned = format_points(grade.content.points - grade.late_penalty)
+        lines.append(_("After the late deduction, it counts as {points}.").format(points=earned))
     if grade.is_regraded:
         lines.append(_("This grade was updated and replaces the previous one."))
     return lines

@@ -121,7 +121,10 @@ def _build_orphan(
     command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
     assignment = getattr(command, "assignment", None) or 0
     course = getattr(command, "course", None) or select_int(
-        db, "SELECT coalesce(max(course), 0) FROM school_assignments WHERE assignment = ?", (assignment,)
+        db,
+        """SELECT coalesce((SELECT course FROM school_assignments WHERE assignment = ?),
+            (SELECT course FROM school_overrides WHERE override = ?), 0)""",
+        (assignment, derive_record_id(*key)),
     )
     if isinstance(command, ThreadPost):
         for thread in get_thread(db, command.question):

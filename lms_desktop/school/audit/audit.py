@@ -89,8 +89,7 @@ CREATE INDEX IF NOT EXISTS school_audit_erasures ON school_audit (person, positi
 
 _TAUGHT_OVERRIDES = """
 SELECT o.position FROM school_overrides o
-JOIN school_assignments a ON a.assignment = o.assignment
-JOIN school_staff s ON s.course = a.course AND s."group" = 0
+JOIN school_staff s ON s.course = o.course AND s."group" = 0
 WHERE s.person = ? AND o.position
 """
 

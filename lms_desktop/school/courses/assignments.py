@@ -97,6 +97,7 @@ class Assignment(Record):
         required_files_only: The app accepts no other files.
         max_bytes: Maximum size of one submission.
         scale: The product of all rescales of its grades.
+        selected_only: Students are exempt unless an override says otherwise. See `client.courses.audience`.
     """
 
     title: Title
@@ -113,6 +114,7 @@ class Assignment(Record):
     grading: GradingType = GradingType.POINTS
     submission_type: SubmissionType = SubmissionType.FILES
     scale: PointScale = UNSCALED
+    selected_only: bool = False
 
 
 class QuizDefinition(Record):

@@ -173,7 +173,7 @@ _ACTIVITY_QUERIES = {
     "assignment": """
         SELECT 1 FROM school_submissions WHERE assignment = :id
         UNION ALL SELECT 1 FROM school_grades WHERE assignment = :id
-        UNION ALL SELECT 1 FROM school_overrides WHERE assignment = :id
+        UNION ALL SELECT 1 FROM school_overrides WHERE assignment = :id AND addressed = :id
         UNION ALL SELECT 1 FROM school_records WHERE course = :course AND assignment = :id AND student
         UNION ALL SELECT 1 FROM school_claims WHERE assignment = :id
         UNION ALL SELECT 1 FROM school_exchanges WHERE course = :course AND assignment = :id
@@ -258,12 +258,12 @@ def _find_unpublishable(db: Database, item: int | None, course: int) -> tuple[st
 
 
 def _carry_over(db: Database, course: int, old: int | None, new: int) -> int:
-    """Move the tutor settings of an item to its new ID, and return its stable ID.
+    """Move an item's tutor settings and overrides to its new ID, and return its stable ID.
 
     An item gets a new ID each time it is saved as a draft, published or unpublished.
     """
     params = {"course": course, "old": old, "new": new}
-    for table in ("school_current_tutor_settings", "school_tutor_settings"):
+    for table in ("school_current_tutor_settings", "school_tutor_settings", "school_overrides"):
         db.execute(
             f"UPDATE {table} SET assignment = :new WHERE course = :course AND assignment = :old", params
         )
@@ -299,6 +299,9 @@ def _apply_draft_delete(db: Database, command: DraftDelete, ctx: CommandContext)
     (course,) = require_row(db, Outcome.UNKNOWN_DRAFT, sql, (command.draft,))
     require_instructor(db, course, ctx)
     _delete_draft(db, command.draft)
+    sql = "DELETE FROM school_overrides WHERE assignment = ? RETURNING override"
+    for (override,) in db.execute(sql, (command.draft,)).fetchall():
+        discard_item(db, override)
     db.execute(
         "DELETE FROM school_current_tutor_settings WHERE course = ? AND assignment = ?",
         (course, command.draft),

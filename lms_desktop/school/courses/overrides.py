@@ -57,6 +57,7 @@ class Override(Command):
     """Grant or change one student's extension or exemption (course staff).
 
     Attributes:
+        assignment: A published assignment, or a draft whose overrides apply once it is published.
         content: The student and the terms, encrypted for the course staff.
         student: The item key, wrapped for the student, with nothing that identifies the recipient.
         assistants: The item key, wrapped in the same way for the student's group.
@@ -83,13 +84,16 @@ class ExtensionPermit(Record):
 register_tables(f"""
 CREATE TABLE IF NOT EXISTS school_overrides (
     override INTEGER PRIMARY KEY,
-    assignment INTEGER NOT NULL,
+    course INTEGER NOT NULL,
+    assignment INTEGER NOT NULL, -- its current ID
+    addressed INTEGER NOT NULL, -- the ID in the command, to which the ciphertext is bound
     permit BLOB NOT NULL,
     student_wrapped_key BLOB NOT NULL,
     assistants BLOB NOT NULL,
     {ORIGIN_COLUMNS}
 );
 CREATE INDEX IF NOT EXISTS school_overrides_assignment ON school_overrides (assignment);
+CREATE INDEX IF NOT EXISTS school_overrides_course ON school_overrides (course);
 """)
 
 
@@ -98,35 +102,43 @@ CREATE INDEX IF NOT EXISTS school_overrides_assignment ON school_overrides (assi
     83,
     N_("{who} tried to change a student's extension or exemption."),
     N_("{who} changed a student's extension or exemption for “{subject}” in “{course}”."),
+    N_("{who} changed whom a draft in “{course}” is assigned to."),
     erase=item_eraser(
         "school_overrides", assistants=ERASED_CIPHERTEXT, student_wrapped_key=ERASED_CIPHERTEXT
     ),
 )
 def _apply_override(db: Database, command: Override, ctx: CommandContext) -> RuleResult:
     """Store an override, even in an archived course, so that it can be reissued for a student's new keys."""
-    assignment = require_assignment(db, command.assignment)
-    require_staff(db, assignment.course, ctx)
+    draft = db.execute("SELECT course FROM school_drafts WHERE draft = ?", (command.assignment,)).fetchone()
+    course = draft[0] if draft else require_assignment(db, command.assignment).course
+    require_staff(db, course, ctx)
     content = command.content
     require(content.student is None and content.group is None, Outcome.FOR_STAFF_ONLY)
     require(len(content.ciphertext) <= limits.MAX_OVERRIDE_BYTES, Outcome.INVALID)
-    validate_encrypted_item(db, assignment.course, ctx.author, content)
+    validate_encrypted_item(db, course, ctx.author, content)
     override_count = select_int(
-        db, "SELECT count(*) FROM school_overrides WHERE assignment = ?", (assignment.number,)
+        db, "SELECT count(*) FROM school_overrides WHERE assignment = ?", (command.assignment,)
     )
     require(override_count < limits.MAX_OVERRIDES, Outcome.TOO_MANY_OVERRIDES)
     override = require_new_item(db, ctx)
-    store_item(db, command, ctx, "override", content, course=assignment.course, assignment=assignment.number)
+    store_item(db, command, ctx, "override", content, course=course, assignment=command.assignment)
     insert(
         db,
         "school_overrides",
         override=override,
-        assignment=assignment.number,
+        course=course,
+        addressed=command.assignment,
+        assignment=command.assignment,
         permit=command.permit,
         student_wrapped_key=command.student,
         assistants=command.assistants,
         **ctx.origin,
     )
-    return assignment.rule_result((override,), Changes.ASSIGNMENTS | Changes.GRADES | Changes.PROGRESS)
+    if draft:
+        return RuleResult((override,), Changes.DRAFTS, course=course, count=1)
+    return require_assignment(db, command.assignment).rule_result(
+        (override,), Changes.ASSIGNMENTS | Changes.GRADES | Changes.PROGRESS
+    )
 
 
 def verify_extension_permit(
@@ -150,9 +162,10 @@ def verify_extension_permit(
 
 
 class OverrideIdRow(Row):
-    """The ID of an override."""
+    """The ID of an override, and the current ID of its assignment or draft."""
 
     override: int
+    assignment: int
 
 
 class OverrideRow(EncryptedRow):
@@ -171,13 +184,12 @@ def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
     """
     cursor = db.execute(
         """
-        SELECT o.override
+        SELECT o.override, o.assignment
         FROM (
             SELECT s.course FROM school_staff s WHERE s.person = :person
             UNION SELECT e.course FROM school_enrolments e WHERE e.student = :person
         ) f
-        CROSS JOIN school_assignments a ON a.course = f.course
-        CROSS JOIN school_overrides o ON o.assignment = a.assignment
+        CROSS JOIN school_overrides o ON o.course = f.course
         CROSS JOIN school_items i ON i.item = o.override
         WHERE i.ciphertext <> x'00' ORDER BY o.position DESC LIMIT :limit
         """,
@@ -190,9 +202,9 @@ def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
 def list_overrides(db: Database, numbers: Numbers) -> list[OverrideRow]:
     """Return the overrides with the given IDs, in log order."""
     sql = f"""
-        SELECT {ITEM_COLUMNS}, o.*, a.course FROM json_each(?) f
+        SELECT {ITEM_COLUMNS}, o.*, o.addressed AS assignment FROM json_each(?) f
         CROSS JOIN school_overrides o ON o.override = f.value {join_item("o.override")}
-        JOIN school_assignments a ON a.assignment = o.assignment ORDER BY o.position
+        ORDER BY o.position
         """
     return fetch_rows(OverrideRow, db.execute(sql, (msgspec.json.encode(numbers).decode(),)))
 
@@ -220,6 +232,10 @@ WITH accommodations (assignment, student, until, exempt, resubmit) AS MATERIALIZ
 
 The casts let SQLite build an automatic index.
 """
+
+
+EXEMPT_SQL = "coalesce(u.exempt, r.selected_only)"
+"""Whether a student is exempt, given their accommodation ``u`` and the assignment's revision ``r``."""
 
 
 def encode_accommodations(accommodations: Accommodations) -> str:

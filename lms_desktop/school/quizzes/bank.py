@@ -9,7 +9,7 @@ from lms_desktop.assessment.quiz import MAX_BANK_ITEMS, QuizPlan
 from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
-from lms_desktop.school.schema import Points, Text, Timestamp, Title
+from lms_desktop.school.schema import Numbers, Points, Text, Timestamp, Title
 from lms_desktop.wire import Count, Record
 
 MAX_BANK_BATCHES: Final = 2 * MAX_BANK_ITEMS
@@ -58,6 +58,7 @@ class QuizDraft(RecordContent):
     Attributes:
         published_as: The assignment that it last became, or 0.
         points: The points possible to which scores are scaled, or 0 for the sum of the questions.
+        students: Whom it will be assigned to, if `selected_only`.
     """
 
     TYPE = "quiz-draft"
@@ -77,3 +78,5 @@ class QuizDraft(RecordContent):
     plan: QuizPlan = QuizPlan()
     published_as: Count = 0
     points: Points = 0
+    selected_only: bool = False
+    students: Numbers = ()

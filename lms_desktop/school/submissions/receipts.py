@@ -11,7 +11,12 @@ from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import require_active_assignment
 from lms_desktop.school.courses.courses import is_staff, teaches_student_sql
-from lms_desktop.school.courses.overrides import ACCOMMODATIONS_CTE, Accommodations, encode_accommodations
+from lms_desktop.school.courses.overrides import (
+    ACCOMMODATIONS_CTE,
+    EXEMPT_SQL,
+    Accommodations,
+    encode_accommodations,
+)
 from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import Role, list_signing_keys, role_of
@@ -499,7 +504,7 @@ def list_pending_claims(
             LEFT JOIN accommodations u ON u.student = w.student AND u.assignment = w.assignment
             LEFT JOIN school_grades g ON g.grade = t.grade
             WHERE f.person = ? AND {teaches_student_sql("w.student")}
-                AND NOT coalesce(u.exempt, 0) AND coalesce(g.position, 0) < w.position
+                AND NOT {EXEMPT_SQL} AND coalesce(g.position, 0) < w.position
             GROUP BY a.assignment ORDER BY a.position
             """,
             (encode_accommodations(accommodations), person),

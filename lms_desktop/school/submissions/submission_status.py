@@ -12,7 +12,12 @@ from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import AssignmentRow, GradingType
 from lms_desktop.school.courses.courses import CourseRow, can_view_student_sql, teaches_student_sql
-from lms_desktop.school.courses.overrides import ACCOMMODATIONS_CTE, Accommodations, encode_accommodations
+from lms_desktop.school.courses.overrides import (
+    ACCOMMODATIONS_CTE,
+    EXEMPT_SQL,
+    Accommodations,
+    encode_accommodations,
+)
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, id_list_sql, query
 from lms_desktop.school.rules import register_tables
@@ -80,6 +85,8 @@ class SubmissionStatusRow(Row):
         needs_resubmission: The current submission was returned for the student to revise.
         absences: When the student was not enrolled, or the course has ended. A backdated assignment counts
             from its publication.
+        is_selection_unreadable: Students were selected before this one got their current keys, and staff
+            have yet to reissue their override.
     """
 
     course: int
@@ -109,6 +116,18 @@ class SubmissionStatusRow(Row):
     grading: GradingType
     needs_resubmission: bool
     absences: deadlines.Absences
+    selected_only: bool
+    is_selection_unreadable: bool
+
+    @property
+    def is_assigned(self) -> bool:
+        """False if the work is known to be for other students only."""
+        return not (self.selected_only and self.exempt) or self.is_selection_unreadable
+
+    @property
+    def is_listed(self) -> bool:
+        """Whether the student's lists show it. Their own work and grades are never hidden."""
+        return self.is_assigned or self.submission is not None or self.released is not None
 
     @property
     def enforced_due(self) -> int:
@@ -187,6 +206,8 @@ def initial_status(row: AssignmentRow, course: CourseRow) -> SubmissionStatusRow
         grading=row.content.grading,
         needs_resubmission=False,
         absences=(),
+        selected_only=row.content.selected_only,
+        is_selection_unreadable=False,
     )
 
 
@@ -205,7 +226,11 @@ SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.sca
     a.archived OR k.archived OR NOT e.active AS is_inactive, p.person AS student, p.name, p.username,
     r.due, u.until AS extended, t.submission,
     {SUBMITTED_SQL} AS submitted, s.queued_at, {{grade}} AS graded_submission, t.released,
-    h.released AS released_at, h.seen AS seen_at, a.closed, coalesce(u.exempt, 0) AS exempt,
+    h.released AS released_at, h.seen AS seen_at, a.closed, {EXEMPT_SQL} AS exempt, r.selected_only,
+    CASE WHEN r.selected_only AND u.student IS NULL THEN EXISTS (
+        SELECT 1 FROM school_overrides o JOIN school_person_keys y ON y.person = p.person AND y.key = p.key
+        WHERE o.assignment = a.assignment AND o.timestamp BETWEEN e.timestamp AND y.timestamp
+    ) ELSE 0 END AS is_selection_unreadable,
     coalesce(u.resubmit = t.submission AND NOT u.exempt, 0) AS needs_resubmission,
     a.timestamp AS published, CASE WHEN NOT e.active THEN e.timestamp ELSE k.archived_at END AS left_at,
     CASE WHEN e.timestamp > a.timestamp THEN (
@@ -347,8 +372,8 @@ def list_missing_submissions(
     Rows are sorted by due date. Beyond `MAX_MISSING_ROWS`, whole assignments are dropped, oldest first.
     """
     where = (
-        """
-        e.active AND NOT a.archived AND NOT k.archived AND NOT coalesce(u.exempt, 0)
+        f"""
+        e.active AND NOT a.archived AND NOT k.archived AND NOT {EXEMPT_SQL}
         AND t.submission IS NULL AND t.grade IS NULL AND r.due < ?
         """
         + _TAUGHT
@@ -442,7 +467,9 @@ JOIN school_courses k ON k.course = e.course
 JOIN school_revisions c ON c.revision = k.revision
 JOIN school_people p ON p.person = e.student
 LEFT JOIN school_assignments a ON a.course = e.course AND NOT a.archived AND NOT EXISTS (
-    SELECT 1 FROM accommodations u WHERE u.student = e.student AND u.assignment = a.assignment AND u.exempt)
+    SELECT 1 FROM school_revisions r
+    LEFT JOIN accommodations u ON u.student = e.student AND u.assignment = a.assignment
+    WHERE r.revision = a.revision AND {EXEMPT_SQL})
 LEFT JOIN school_submission_status t ON t.student = e.student AND t.assignment = a.assignment
 WHERE e.active AND {{where}}
 GROUP BY e.course, e.student ORDER BY {{order}}
@@ -475,9 +502,10 @@ def list_course_progress(
 
 
 _TO_GRADE = f"""{ACCOMMODATIONS_CTE}
-SELECT k.title AS course_title, a.assignment, r.title, r.due, count(*) AS enrolled,
+SELECT k.title AS course_title, a.assignment, r.title, r.due,
+    sum(t.submission IS NOT NULL OR NOT (r.selected_only AND {EXEMPT_SQL})) AS enrolled,
     count(t.submission) AS submitted,
-    sum(t.submission IS NOT NULL AND g.submission IS NOT t.submission AND NOT coalesce(u.exempt, 0)
+    sum(t.submission IS NOT NULL AND g.submission IS NOT t.submission AND NOT {EXEMPT_SQL}
         AND (a.quiz IS NULL OR r.points > 0)) AS to_grade,
     sum(t.grade IS NOT NULL AND t.grade IS NOT t.released) AS drafts, count(t.released) AS released
 FROM school_courses c

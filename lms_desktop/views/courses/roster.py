@@ -360,6 +360,7 @@ STATE_BADGES = {
     roster_api.SubmissionState.ON_TIME: (N_("Submitted"), "success"),
     roster_api.SubmissionState.LATE: (N_("Late"), "warning"),
     roster_api.SubmissionState.EXEMPT: (N_("Exempt"), ""),
+    roster_api.SubmissionState.NOT_ASSIGNED: (N_("Not assigned"), ""),
 }
 
 
@@ -517,7 +518,7 @@ class RosterPage(StudentListPage):
             due=format_datetime(content.due, content.zone, now_ms()),
             zone=content.zone,
             missing=sum(status.is_outstanding for status in statuses),
-            students=len(statuses),
+            students=sum(status.is_assigned for status in statuses),
         )
         summary += " " + _("The assignment is closed.") if self.roster.row.closed else ""
         self.show_students(content.title, summary, statuses)

@@ -30,7 +30,7 @@ def grading_badge(student: GradingRow) -> tuple[str, str]:
     if student.latest_grade is not None and not student.latest_grade.is_blank:
         return _("Draft: {points}").format(points=points), "warning"
     if student.exempt:
-        return _("Exempt"), ""
+        return _("Exempt") if student.is_assigned else _("Not assigned"), ""
     if student.current_version is None:
         return (_("Unsubmitted"), "warning") if student.versions else (_("Not submitted"), "")
     if student.current_version.is_collected and not student.current_version.attempt:

@@ -59,7 +59,7 @@ def status_badge(entry: api.StudentGradeEntry) -> tuple[str, str]:
     if entry.released is not None:
         return _("Feedback") if entry.content.points is None else _("Graded"), "success"
     if entry.exempt:
-        return _("Exempt"), ""
+        return _("Selected students") if entry.selected_only else _("Exempt"), ""
     if entry.submission is not None:
         return (_("Late"), "warning") if entry.is_late else (_("Submitted"), "")
     if entry.is_waived:
@@ -70,9 +70,10 @@ def status_badge(entry: api.StudentGradeEntry) -> tuple[str, str]:
 def _format_score(entry: api.StudentGradeEntry) -> str:
     if entry.grading is GradingType.UNGRADED:
         return _("Ungraded")
-    if entry.grading is GradingType.COMPLETION and entry.content.points is not None:
+    if entry.grading is GradingType.COMPLETION and entry.earned is not None and not entry.late_penalty:
         return format_grade(entry.content.points, entry.grading)
-    return f"{format_points(entry.content.points)} / {format_points(entry.points)}"
+    score = f"{format_points(entry.earned)} / {format_points(entry.points)}"
+    return _("{grade} (late)").format(grade=score) if entry.late_penalty else score
 
 
 class GradesPage(Page):
@@ -93,9 +94,9 @@ class GradesPage(Page):
                 Column(
                     _("Points"),
                     _format_score,
-                    110,
+                    130,
                     right=True,
-                    key=lambda item: -1 if item.content.points is None else item.content.points,
+                    key=lambda item: -1 if item.earned is None else item.earned,
                 ),
                 Column("", lambda item: status_badge(item)[0], 140, tone=lambda item: status_badge(item)[1]),
             ],

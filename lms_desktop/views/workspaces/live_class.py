@@ -146,7 +146,7 @@ class LiveClassPage(Page):
 
     async def _poll(self) -> None:
         assert self._roster is not None
-        students = [row.student for row in self._roster.rows if not row.is_inactive]
+        students = [row.student for row in self._roster.rows if row.is_listed and not row.is_inactive]
         self._activity = await load_activity(self.session, self._roster.row, students)
         self._show_rows()
 

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizKey, QuizPlan, build_quiz
 from lms_desktop.assessment.scaling import UNSCALED
+from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.errors import ClientError, InvalidInputError, as_input_error
@@ -47,7 +48,16 @@ def as_assignment(draft: QuizDraft, key: QuizKey, zone: str) -> Assignment:
     """Return the assignment that a draft becomes."""
     scale = UNSCALED.rescaled(key.points, draft.points)
     points = 0 if key.settings.practice else scale.apply(key.points)
-    return Assignment(draft.title, draft.text, None, draft.due, zone, points, scale=scale)
+    return Assignment(
+        draft.title,
+        draft.text,
+        None,
+        draft.due,
+        zone,
+        points,
+        scale=scale,
+        selected_only=draft.selected_only,
+    )
 
 
 async def publish_quiz_draft(
@@ -73,5 +83,7 @@ async def publish_quiz_draft(
         rule = replace(scheme.rule_for(slot, draft.published_as), item=assignment)
         if rule != scheme.rule_for(assignment):
             await save_item_rule(bank.session, bank.course, rule)
-        await save_quiz_draft(bank, slot, replace(draft, published_as=assignment))
+        await save_quiz_draft(bank, slot, replace(draft, published_as=assignment, students=()))
+    if draft.students:
+        await assign_to(bank.session, assignment=assignment, students=draft.students)
     return assignment

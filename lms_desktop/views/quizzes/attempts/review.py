@@ -7,12 +7,14 @@ from functools import partial
 
 from lms_desktop.assessment.attempt_scores import ScoredResponse, attempt_total
 from lms_desktop.assessment.prompts import ResponseFile
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.review import ReviewedAttempt, load_own_review
 from lms_desktop.client.quizzes.submitting import read_response_file
 from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.quizzes.items.item_view import ItemView
@@ -77,12 +79,12 @@ def _preview_upload(page: Page, submission: SubmissionRow | None, file: Response
 class QuizReviewPage(Page):
     """A student's counted attempt, once its grade is released, or their latest practice attempt."""
 
-    reload_on = Changes.GRADES
+    reload_on = Changes.GRADES | Changes.ASSIGNMENTS
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self._assignment = self.assignment_id = route.key
-        self._shown: ReviewedAttempt | None = None
+        self._shown: tuple[ReviewedAttempt, Assignment] | None = None
         self._title, self._summary = label("", "title", wrap=True), label("", "muted", wrap=True)
         self._cards = vbox(gap=12)
         self.set_content(ScrollPage(vbox(self._title, self._summary, gap=2), self._cards, None, width=860))
@@ -90,23 +92,25 @@ class QuizReviewPage(Page):
     async def load(self) -> None:
         quiz = await load_quiz(self.session, self._assignment)
         attempt = await load_own_review(self.session, quiz)
-        if attempt == self._shown:
+        content = (await get_assignment(self.session, self._assignment)).content
+        if (attempt, content) == self._shown:
             return
         self._title.setText(quiz.title)
         graded = [scored for scored in attempt.responses if scored.points is not None]
+        possible = content.points or content.scale.apply(sum(scored.prompt.points for scored in graded))
         self._summary.setText(
             _("Attempt {number}: {points} of {possible} points").format(
                 number=attempt.number,
-                points=format_points(attempt_total(graded)),
-                possible=format_points(sum(scored.prompt.points for scored in graded)),
+                points=format_points(min(content.scale.apply(attempt_total(graded) or 0), possible)),
+                possible=format_points(possible),
             )
         )
         clear_layout(self._cards)
         for number, scored in numbered(attempt.responses):
-            card = ResponseCard(self, number, scored, attempt.submission)
+            card = ResponseCard(self, number, scored.scaled(content.scale), attempt.submission)
             if scored.result.comment:
                 card.body.addWidget(label(_("Instructor's comment"), "strong"))
                 card.body.addWidget(label(scored.result.comment, wrap=True, selectable=True))
             self._cards.addWidget(card)
             await asyncio.sleep(0)  # a long quiz must not freeze the window
-        self._shown = attempt
+        self._shown = attempt, content

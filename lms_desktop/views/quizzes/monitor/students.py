@@ -71,6 +71,8 @@ class MonitorRow:
     def status(self) -> tuple[str, str]:
         """A label and its colour tone."""
         live, submission = self.live, self.grading.current_version
+        if live is None and not self.grading.is_assigned:
+            return _("Not assigned"), ""
         if live is None:
             return _("Not started") if self.is_admitted else _("Not admitted"), ""
         if self.is_reopened:
@@ -269,7 +271,7 @@ class StudentMonitor(QWidget):
     def _can_start(self, row: MonitorRow) -> bool:
         used = 0 if row.live is None else row.live.row.number - (row.is_open and row.live.is_start_missing)
         has_attempts = used < self._results.quiz.allowed_attempts(row.grading.student)
-        return has_attempts and not row.is_admitted and row.grading.has_signed_in
+        return has_attempts and not row.is_admitted and row.grading.has_signed_in and row.grading.is_assigned
 
     def _can_end(self, row: MonitorRow) -> bool:
         return row.is_running or row.is_reopened or row.grading.student in self._results.quiz.sitting

@@ -60,13 +60,15 @@ async def check_student(student: Session, course: int, predicted: View) -> None:
 
 async def check_own_records(student: Session, book: Gradebook, line: GradebookLine, predicted: View) -> None:
     """Check the student's list of grades against the checked gradebook, and their history of changes."""
-    own = {entry.assignment: entry.content.points for entry in await load_own_grades(student)}
+    entries = {entry.assignment: entry for entry in await load_own_grades(student)}
+    own = {number: entry.content.points for number, entry in entries.items()}
     for item, cell in zip(book.items, line.cells, strict=False):
         if item.assignment:
             _expect(f"own {item.title}", own.get(item.assignment.assignment), cell.released.points)
             if cell.released.points is not None and (counted := predicted.grades[item.title]):
                 grade = (await load_assignment_details(student, assignment=item.assignment.assignment)).grade
                 assert grade is not None
+                _expect(f"listed {item.title}", entries[item.assignment.assignment].earned, counted[0])
                 _expect(f"own penalty in {item.title}", grade.late_penalty, cell.released.points - counted[0])
     if not line.former:
         total = predicted.total

@@ -33,6 +33,7 @@ from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import copy, extensions
 from lms_desktop.client.courses import course as courses
+from lms_desktop.client.courses.audience import assign_to, load_audience
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.gradebook import changes, editing, settings, transfers
 from lms_desktop.client.gradebook.loading import load_gradebook
@@ -303,7 +304,17 @@ class SchoolYear(RuleBasedStateMachine):
             await extensions.set_exemption(
                 self.staff, assignment=number, students=students, exempt=exempt, reason=""
             )
-            item.work[student].exempt = exempt
+            item.work[student].exempt, item.work[student].unselected = exempt, False
+
+    @rule(student=STUDENTS, title=ASSIGNMENTS, names=st.none() | st.sets(st.sampled_from(["mia", "yusuf"])))
+    @blocking
+    async def assign(self, student: str, title: str, names: set[str] | None) -> None:
+        course, item = self._find(student, title)
+        number, selection = course.items[title], None if names is None else [self.ids[name] for name in names]
+        audience = await load_audience(self.staff, course.id, number, selected_only=item.selected_only)
+        async with self._previewed(course, changes.set_exemptions(number, audience.changes(selection))):
+            await assign_to(self.staff, assignment=number, students=selection)
+            course.model.assign(item, names)
 
     # Edits
 
@@ -568,7 +579,7 @@ class SchoolYear(RuleBasedStateMachine):
         old.model.students.remove(student)
         old.model.former.add(student)
         await cohorts.save_cohort(admin, title=str(new.id), cohort=new.cohort, added=members)
-        new.model.students.add(student)
+        new.model.enrol(student)
         self._touched.add(new.id)
         await self._score_quiz(new)  # its key may have been corrected while they were away
 

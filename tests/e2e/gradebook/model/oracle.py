@@ -50,6 +50,7 @@ class Work:
     answers: list[str] = field(default_factory=list)
     extension: int = -1
     exempt: bool = False
+    unselected: bool = False
     selection: tuple[int, bool] | None = None
     """The rubric's level, and whether its penalty applies."""
     adjustment: Fraction | int = 0
@@ -75,6 +76,7 @@ class Item:
     attempts: int = 3
     withdrawn: bool = False
     latest_counts: bool = False
+    selected_only: bool = False
     factor: Fraction = Fraction(1)
     """What a point of its rubric or questions is worth."""
     work: defaultdict[str, Work] = field(default_factory=lambda: defaultdict(Work))
@@ -89,7 +91,8 @@ class Item:
     def accept(self, student: str, share: Fraction | None) -> None:
         """Take over a share of the maximum, or an exemption, from another course."""
         work = self.work[student]
-        work.exempt = share is None
+        if work.exempt != (share is None):
+            work.exempt, work.unselected = share is None, False
         if share is not None:
             self.enter(student, round_half_up(share * self.points), None)
             work.released = work.draft
@@ -166,6 +169,23 @@ class Course:
             if item.key:
                 item.key, item.factor = bank_key, Fraction(item.points, sum(QUESTION_POINTS))
         return Course(self.scheme, items, set(), [set()] * len(self.attendance))
+
+    def enrol(self, student: str) -> None:
+        """Work for selected students is not assigned to newcomers."""
+        if student not in self.former:
+            for item in self.items.values():
+                item.work[student].exempt = item.work[student].unselected = item.selected_only
+        self.students.add(student)
+
+    def assign(self, item: Item, selection: set[str] | None) -> None:
+        """Select students, or everyone. Individual exemptions outlast a selection that leaves them out."""
+        item.selected_only = selection is not None
+        for student in self.students:
+            work = item.work[student]
+            if work.unselected if selection is None else student in selection:
+                work.exempt = work.unselected = False
+            elif selection is not None and not work.exempt:
+                work.exempt = work.unselected = True
 
     def transferable(self, student: str, target: "Course") -> dict[str, Fraction | None]:
         """Return the released shares up to 100% and the exemptions, except for a quiz that was retaken."""

@@ -57,6 +57,7 @@ def play_first_term(state: SchoolYear) -> None:
     state.grade("yusuf", "oral", 33, release=True)
     state.grade_with_rubric("yusuf", level=1, penalty=True, release=True)
     state.wait(2)
+    state.assign("mia", "quiz", {"mia"})
     state.take_quiz("mia", "  ", release=True)
     state.submit("yusuf", "essay")
     state.extend("yusuf", "essay", 1)
@@ -162,3 +163,19 @@ def test_grade_cannot_be_transferred_into_a_quiz_with_attempts(state: SchoolYear
     with pytest.raises(InvalidInputError, match="attempts decide"):
         state.run(transfers.accept_offer(state.staff, transfer, {old.items["quiz"]: new.items["quiz"]}))
     state.check()
+
+
+def test_selected_work_counts_only_for_its_students(state: SchoolYear) -> None:
+    state.start(Scheme(), percent=90, days=1)
+    for step in (
+        lambda: state.toggle_exemption("yusuf", "quiz"),
+        lambda: state.assign("mia", "quiz", set()),
+        lambda: state.assign("mia", "quiz", None),
+        lambda: state.assign("mia", "essay", {"mia"}),
+        lambda: state.copy_course("yusuf", shift=True),
+        lambda: state.extend("yusuf", "essay", 1),
+        lambda: state.wait(2),
+        lambda: state.assign("yusuf", "essay", None),
+    ):
+        step()
+        state.check()
