@@ -145,9 +145,9 @@ async def capture_student(camera: Camera, school: DemoSchool) -> None:
     sample = resource("courses", "sample-halving-1.pdf")
     checked = await submit_api.prepare_submission(session, assignment=due.assignment, paths=[sample])
     submit_panel = current_page(window).submit_panel
-    submit_panel.show_selection(checked)
+    submit_panel.selection.show_selection(checked)
     camera.capture("submission-review", window)
-    submit_panel.start_over()
+    submit_panel.selection.start_over()
     await submission_screens(camera, window)
     done = next(item for item in page.assignments if page.statuses[item.assignment].submission)
     shell.navigate(Route("assignment", done.assignment, page.row.content.title))

@@ -18,7 +18,7 @@ from lms_desktop.resources import resource
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.submissions.pdf_dialogs import CombineFilesDialog, TextEntryDialog
-from lms_desktop.views.submissions.submit_panel import PreviewDialog
+from lms_desktop.views.submissions.selection_dialogs import PreviewDialog
 from tests.views.barrier import wait_for_render, wait_until_shown
 from tests.views.camera import Camera
 from tests.views.school import current_page
@@ -49,14 +49,14 @@ async def submission_screens(camera: Camera, window: AppWindow) -> None:
             context.session, assignment=panel._assignment, paths=[Path(name) / "game"]
         )
         before = (FileEntry("game/plan.md", 900, bytes(32)), *(entry.file for entry in checked.files))
-        panel.show_selection(replace(checked, previous_files=before))
+        panel.selection.show_selection(replace(checked, previous_files=before))
         await wait_for_render(window)
         camera.capture("submission-several-files", window)
-        panel.start_over()
-    panel.drop_zone.dropped_many.emit(tuple(names * 2_000))
+        panel.selection.start_over()
+    panel.selection.picker.drop_zone.dropped_many.emit(tuple(names * 2_000))
     await wait_until_shown(panel.error_banner.text)
     camera.capture("submission-rejected", window)
-    panel.start_over()
+    panel.selection.start_over()
 
 
 def _project(folder: Path) -> None:

@@ -136,11 +136,13 @@ def test_submission_review_is_accessible(open_app, title: str) -> None:
     (card,) = (card for card in first_course(actor).assignments if card.content.title == title)
     actor.window.shell.navigate(Route("assignment", card.assignment))
     actor.settle()
-    if not actor.page.submit_panel.drop_zone.isVisible():
+    if not actor.page.submit_panel.selection.picker.drop_zone.isVisible():
         actor.page.submit_panel.resubmit_button.click()
         actor.wait_until(lambda: actor.page.submit_panel.receipt.card)
         assert find_label_problems(actor.window) == []
-    actor.page.submit_panel.drop_zone.dropped.emit(resource("courses", "sample-profile-1.pdf"))
+    actor.page.submit_panel.selection.picker.drop_zone.dropped.emit(
+        resource("courses", "sample-profile-1.pdf")
+    )
     actor.wait_until(lambda: actor.page.submit_panel.submit_button.isVisible())
     assert find_label_problems(actor.window) == []
 

@@ -87,7 +87,9 @@ def test_student_sign_in_and_submission_in_french(open_app) -> None:
     actor.settle()
     actor.wait_for_text("Consignes")
     actor.page.submit_panel.resubmit_button.click()
-    actor.page.submit_panel.drop_zone.dropped.emit(resource("courses", "sample-profile-1.pdf"))
+    actor.page.submit_panel.selection.picker.drop_zone.dropped.emit(
+        resource("courses", "sample-profile-1.pdf")
+    )
     actor.wait_until(lambda: actor.page.submit_panel.submit_button.isVisible())
     assert actor.page.submit_panel.submit_button.text().strip() == "&Remettre"
     assert find_clipped_text(actor.window) == []

@@ -8,7 +8,7 @@ from typing import cast
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QObject, QSize, Qt, Signal
 from PySide6.QtGui import QKeyEvent, QKeySequence, QResizeEvent
-from PySide6.QtWidgets import QBoxLayout, QLineEdit, QPlainTextEdit, QWidget
+from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QSizePolicy, QWidget
 
 from lms_desktop.assessment.rubrics import RubricAssessment, Scores
 from lms_desktop.client.courses.file_requirements import format_requirements
@@ -28,6 +28,7 @@ from lms_desktop.views.submissions.rubric_card import describe_adjustment
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
+    ScrollPage,
     button,
     escape_mnemonics,
     hbox,
@@ -37,6 +38,7 @@ from lms_desktop.views.widgets.common import (
     pill,
     relabel,
     restyle,
+    scroll_into_view,
     vbox,
     wrap_layout,
 )
@@ -129,37 +131,36 @@ class GradingForm(QWidget):
         self._create_rubric_widgets(grader)
         self._create_outcome_widgets()
         feedback_field = form_field(_("Feedback (&C)"), self.feedback)
-        self.setLayout(
-            vbox(
-                vbox(self._name, hbox(self._state, None, self._history), gap=6),
-                self._submission_label,
-                self._versions,
-                self._note,
-                self._unreadable,
-                self._outdated,
-                self._reapply_button,
-                self._other_grader_banner,
-                self._conflict_banner,
-                self._conflict_buttons,
-                self._request_card,
-                self.rubric,
-                self._points_field,
-                self._completion_field,
-                self._adjustment,
-                self.error_banner,
-                feedback_field,
-                self.regrade_button,
-                hbox(self.return_edited, None),
-                hbox(self.attach_button, None, self.rubric_button),
-                hbox(self._open_returned, self._remove_returned, None),
-                hbox(self.resubmit_button, None),
-                self._save_status,
-                gap=6,
-            )
+        fields = ScrollPage(
+            self._submission_label,
+            self._versions,
+            self._note,
+            self._unreadable,
+            self._outdated,
+            self._reapply_button,
+            self._other_grader_banner,
+            self._conflict_banner,
+            self._conflict_buttons,
+            self._request_card,
+            self.rubric,
+            self._points_field,
+            self._completion_field,
+            self._adjustment,
+            self.error_banner,
+            feedback_field,
+            self.regrade_button,
+            hbox(self.return_edited, None),
+            hbox(self.attach_button, None, self.rubric_button),
+            hbox(self._open_returned, self._remove_returned, None),
+            hbox(self.resubmit_button, None),
+            gap=6,
+            padding=0,
         )
-        column = cast(QBoxLayout, self.layout())
-        column.setStretchFactor(self.rubric, 2)
-        column.setStretchFactor(feedback_field, 1)
+        fields.body.setStretchFactor(feedback_field, 1)
+        self.feedback.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Ignored)
+        self.feedback.setMinimumHeight(4 * self.fontMetrics().lineSpacing())
+        status = hbox(self._state, None, self._history)
+        self.setLayout(vbox(self._name, status, fields, self._save_status, gap=6, stretch=2))
         self.points.textEdited.connect(self._on_edit)
         self.feedback.textChanged.connect(self._on_text)
         self.points.returnPressed.connect(self.feedback.setFocus)
@@ -488,6 +489,8 @@ class GradingForm(QWidget):
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
         """Turn Esc, Ctrl+Enter and Undo (when there is no typing to undo) into signals."""
+        if event.type() == QEvent.Type.FocusIn:
+            scroll_into_view(self, cast(QWidget, watched))
         if isinstance(event, QKeyEvent) and event.type() == QEvent.Type.KeyPress:
             if event.key() == Qt.Key.Key_Escape:
                 self.escape_pressed.emit()

@@ -20,16 +20,16 @@ from lms_desktop.assessment.rubrics import (
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.rubric_text import format_criterion_score, format_item_points
+from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import (
     Banner,
-    ElidedLabel,
     RowButton,
-    ScrollPage,
     clear_layout,
     hbox,
     label,
     named,
+    scroll_into_view,
     set_visible,
     vbox,
     wrap_layout,
@@ -37,7 +37,6 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import line_edit
 
 MAX_KEY = 9
-MIN_HEIGHT = 130
 
 
 class _ItemButton(RowButton):
@@ -64,11 +63,16 @@ class _CriterionSection(QWidget):
         self._selection: RubricSelection | None = None
         name = f"grading.criterion.{position}"
         self._score = label("", "muted")
-        title = hbox(ElidedLabel(criterion.title, "strong"), self._score, margins=(4, 5, 8, 5), stretch=0)
+        title = hbox(
+            label(replace_tex(criterion.title), "strong", wrap=True),
+            self._score,
+            margins=(4, 5, 8, 5),
+            stretch=0,
+        )
         self.heading = RowButton(name, criterion.title, title)
         self._notice, self._comment = Banner("", "warning"), label("", "small", wrap=True)
         choices = {
-            number: (item.text, format_item_points(criterion, item))
+            number: (replace_tex(item.text), format_item_points(criterion, item))
             for number, item in enumerate(criterion.items, 1)
         }
         if criterion.kind in (CriterionKind.DEDUCTIONS, CriterionKind.ADDITIONS):
@@ -85,7 +89,7 @@ class _CriterionSection(QWidget):
         self._points.textEdited.connect(self._on_points)
         set_visible(self._points, criterion.kind is CriterionKind.POINTS)
         self.body = wrap_layout(vbox(*self._buttons.values(), self._points, self._comment, gap=2))
-        self._applied = ElidedLabel("", "small")
+        self._applied = label("", "small", wrap=True)
         self._applied.setIndent(10)
         self.setLayout(vbox(self.heading, self._notice, self._applied, self.body, gap=2))
 
@@ -133,7 +137,7 @@ class _CriterionSection(QWidget):
             item_button.setChecked(
                 criterion.items[number - 1] in chosen if number else selection == RubricSelection()
             )
-        self._applied.set_full_text(", ".join(item.text for item in chosen))
+        self._applied.setText(", ".join(replace_tex(item.text) for item in chosen))
         self.set_open(not self.body.isHidden())
         self._comment.setText(selection.comment if selection else "")
         self._comment.setVisible(bool(self._comment.text()))
@@ -147,7 +151,7 @@ class _CriterionSection(QWidget):
             self._notice.set_message(notice, "warning")
 
     def _describe(self, selection: RubricSelection) -> str:
-        texts = ", ".join(item.text for item in selection.chosen_items(self.criterion))
+        texts = ", ".join(replace_tex(item.text) for item in selection.chosen_items(self.criterion))
         return texts or format_points(selection.score(self.criterion))
 
 
@@ -164,12 +168,11 @@ class RubricPanel(QWidget):
         self._assessment = RubricAssessment(Rubric())
         self._sections: list[_CriterionSection] = []
         self._index = 0
-        self._scroll = ScrollPage(gap=0, padding=0)
-        self._scroll.setMinimumHeight(MIN_HEIGHT)
+        self._criteria = vbox(gap=0)
         text = _("Grade one criterion at a time")
         self._single = named(QCheckBox(text), "grading.one_criterion", text)
         self._single.toggled.connect(self._on_scope_toggled)
-        self.setLayout(vbox(self._scroll, self._single, gap=4, stretch=0))
+        self.setLayout(vbox(self._criteria, self._single, gap=4))
         self.hide()
 
     @property
@@ -180,7 +183,7 @@ class RubricPanel(QWidget):
     def set_rubric(self, rubric: Rubric | None) -> None:
         """Rebuild the panel, or hide it if there is no rubric."""
         self.rubric = rubric
-        clear_layout(self._scroll.body)
+        clear_layout(self._criteria)
         criteria = rubric.criteria if rubric else ()
         self._sections = [
             _CriterionSection(criterion, number) for number, criterion in enumerate(criteria, 1)
@@ -190,8 +193,7 @@ class RubricPanel(QWidget):
                 lambda _checked=False, index=index: self.step(index - self._index)
             )
             section.selected.connect(partial(self._on_selected, section.criterion))
-            self._scroll.body.addWidget(section)
-        self._scroll.body.addStretch(1)
+            self._criteria.addWidget(section)
         self._single.setVisible(len(criteria) > 1)
         self.setVisible(rubric is not None)
         self.show_scores(self._assessment.scores)
@@ -246,7 +248,7 @@ class RubricPanel(QWidget):
 
     def _scroll_to_criterion(self) -> None:
         if self._sections:
-            self._scroll.ensureWidgetVisible(self._sections[self._index], 0, 0)
+            scroll_into_view(self.window(), self._sections[self._index])
 
     def _on_scope_toggled(self) -> None:
         self.scope_changed.emit()

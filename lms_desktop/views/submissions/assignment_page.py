@@ -32,7 +32,6 @@ from lms_desktop.views.submissions.quiz_panel import QuizPanel
 from lms_desktop.views.submissions.rubric_card import load_rubric_cards
 from lms_desktop.views.submissions.submit_panel import SubmitPanel
 from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
-from lms_desktop.views.submissions.workspace_panel import WorkspacePanel
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import (
@@ -60,12 +59,12 @@ from lms_desktop.views.widgets.formatting import (
     now_ms,
 )
 from lms_desktop.views.widgets.icons import IconLabel
-from lms_desktop.views.widgets.layouts import MasonryLayout, ProseLayout
+from lms_desktop.views.widgets.layouts import FlowLayout, MasonryLayout, ProseLayout
 from lms_desktop.views.widgets.lists import ListCard
 
-MAX_PANEL_WIDTH = 560
-MIN_PANEL_WIDTH = 360
-MIN_CARD_WIDTH = 480  # Pixels, when cards are side by side.
+MIN_COLUMN_LINES = 17
+"""The narrowest column, in line heights, so that large text gets a single column."""
+MAX_PAGE_WIDTH = 1500
 
 
 class AssignmentPage(Page):
@@ -109,14 +108,10 @@ class AssignmentPage(Page):
         for box in (self._grade, self._versions):
             box.setLayout(vbox())
         self._rubric = wrap_layout(vbox(gap=16))
-        self.submit_panel = SubmitPanel(context, self.tasks, self._assignment, self.refresh)
+        self.submit_panel = SubmitPanel(self, self._assignment)
         self.submit_panel.selection_shown.connect(self._on_selection_shown)
         self.quiz_panel = QuizPanel(context, self.submit_panel.receipt)
-        self.workspace_panel = WorkspacePanel(self, self._assignment, self.submit_panel)
-        panel = QWidget()
-        panel.setMinimumWidth(MIN_PANEL_WIDTH)
-        panel.setMaximumWidth(MAX_PANEL_WIDTH)
-        panel.setLayout(vbox(self.quiz_panel, self.submit_panel, self.submit_panel.receipt, None, gap=16))
+        self.workspace_panel = self.submit_panel.workspace
         banners = (
             self._notice,
             self._collected_banner,
@@ -125,26 +120,31 @@ class AssignmentPage(Page):
             self._claims_banner,
             self._exemption_banner,
             self._extension_banner,
-            self._late_policy_banner,
         )
-        cards = MasonryLayout(
+        task = vbox(self._instructions, self._rubric, gap=16)
+        work = vbox(
+            *banners,
             self._grade,
-            self.workspace_panel,
-            self._instructions,
-            self._rubric,
+            self.quiz_panel,
+            self.submit_panel.receipt,
+            self.submit_panel,
+            self._late_policy_banner,
             self._versions,
-            min_width=MIN_CARD_WIDTH,
+            gap=12,
         )
-        left = vbox(vbox(*banners, gap=8), cards, None, gap=16)
-        columns = hbox(left, panel, gap=24)
-        columns.setStretch(0, 3)
-        columns.setStretch(1, 4)
+        min_width = MIN_COLUMN_LINES * self.fontMetrics().lineSpacing()
+        columns = MasonryLayout(wrap_layout(task), wrap_layout(work), min_width=min_width, column_gap=24)
         header = vbox(
-            hbox(self._title, self._status_pill, self._claim_button, self._ask_button, gap=12, stretch=0),
+            hbox(
+                self._title,
+                FlowLayout(self._status_pill, self._claim_button, self._ask_button),
+                gap=12,
+                stretch=0,
+            ),
             self._subtitle,
             gap=4,
         )
-        scroll = ScrollPage(header, columns, None, gap=16)
+        scroll = ScrollPage(header, columns, None, gap=16, width=MAX_PAGE_WIDTH)
         self.set_content(wrap_layout(vbox(scroll, self.submit_panel.submit_bar, gap=0, stretch=0)))
 
     async def load(self) -> None:
@@ -183,7 +183,11 @@ class AssignmentPage(Page):
         self._details = details
         content, deadline = details.row.content, details.deadline
         self._title.setText(content.title)
-        due = _("due {time}").format(time=deadline.due_text) if deadline.has_due_date else _("no due date")
+        due = (
+            _("due {time}").format(time=deadline.due_text)
+            if deadline.has_due_date and deadline.status.is_assigned
+            else _("no due date")
+        )
         self._subtitle.setText("  ·  ".join((deadline.status.course_title, due, format_grading(content))))
         is_returned = deadline.status.needs_resubmission
         request = _("Your instructor has asked you to revise your work. Read the feedback, then resubmit.")
@@ -224,7 +228,6 @@ class AssignmentPage(Page):
             self._grade.layout().addWidget(grade_card(details.grade, self.context, self.files))
         if details.row.quiz is not None:
             for widget in (
-                self.workspace_panel,
                 self.submit_panel,
                 self._versions,
                 self._conflict_banner,
@@ -313,7 +316,7 @@ class AssignmentPage(Page):
 
     def on_files_edited(self) -> None:
         """Offer externally edited files for submission."""
-        self.submit_panel.refresh_edited_files()
+        self.submit_panel.selection.refresh_edited_files()
         self.workspace_panel.update_status()
 
     def close_page(self) -> None:
@@ -328,7 +331,7 @@ class AssignmentPreviewPage(AssignmentPage):
     async def load(self) -> None:
         await self._show(await load_assignment_preview(self.session, assignment=self._assignment))
         self._notice.set_message(_("Student view. Submitting is turned off."), "accent")
-        for widget in (self.submit_panel, self.workspace_panel, self.quiz_panel, self._ask_button):
+        for widget in (self.submit_panel, self.quiz_panel, self._ask_button):
             widget.setEnabled(False)
 
 

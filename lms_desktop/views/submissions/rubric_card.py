@@ -16,6 +16,7 @@ from lms_desktop.client.grading.regrade_requests import (
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubric_text import format_criterion_score, format_item_points
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, ReleasedGrade
+from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import has_passed
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -54,14 +55,16 @@ def rubric_card(assessment: RubricAssessment) -> Card:
             score = format_criterion_score(criterion, assessment.score(criterion))
         card.body.addWidget(divider())
         card.body.addLayout(
-            hbox(label(criterion.title, "strong", wrap=True), label(score, "strong"), stretch=0)
+            hbox(label(replace_tex(criterion.title), "strong", wrap=True), label(score, "strong"), stretch=0)
         )
         for item in criterion.items:
             is_applied = selection is not None and item.id in selection.items
             role = "muted" if assessment.scores and not is_applied else ""
             mark = [pill(_("Applied"), "accent")] if is_applied else []
             points = label(format_item_points(criterion, item), role)
-            card.body.addLayout(hbox(12, label(item.text, role, wrap=True), *mark, points, stretch=1))
+            card.body.addLayout(
+                hbox(12, label(replace_tex(item.text), role, wrap=True), *mark, points, stretch=1)
+            )
         if selection is not None and selection.comment:
             card.body.addLayout(hbox(12, label(selection.comment, wrap=True, selectable=True)))
     if (rubric := assessment.rubric).factor != UNSCALED:

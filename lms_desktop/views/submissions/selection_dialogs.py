@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.files.folder_scan import Excluded
 from lms_desktop.client.files.placement import Ambiguity, Placement
 from lms_desktop.i18n import _
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.viewer.file_view import FileView
 from lms_desktop.views.widgets.common import label, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.fields import DropDown
@@ -18,6 +22,10 @@ from lms_desktop.views.widgets.tables import Column, Table
 
 ROWS_SHOWN = 8
 QUESTIONS_SHOWN = 20
+
+PREVIEW_WIDTH, PREVIEW_HEIGHT = 760, 460
+PREVIEW_CHROME_HEIGHT = 160
+"""Pixels of window height that the preview dialog needs in addition to the document."""
 
 
 class ExcludedDialog(Dialog):
@@ -83,3 +91,28 @@ class PlacementDialog(Dialog):
 
     def _answers(self) -> dict[Path, Placement]:
         return {path: choice.currentData() for path, choice in self._choices.items()}
+
+
+class PreviewDialog(Dialog):
+    """Previews a local file before it is submitted."""
+
+    def __init__(self, parent: QWidget, context: PageContext, path: Path) -> None:
+        super().__init__(parent, "preview", path.name, _("&Close"), context.messages, width=PREVIEW_WIDTH)
+        self.cancel_button.hide()
+        self.file = FileView("preview", self.tasks)
+        self.reader = self.file.reader
+        self.file.setMinimumHeight(min(PREVIEW_HEIGHT, parent.window().height() - PREVIEW_CHROME_HEIGHT))
+        self.add(self.file)
+        self.finished.connect(lambda _result: self.file.close_file())
+        self.tasks.start(self._load(path), key="load", on_error=self.show_error)
+
+    async def _load(self, path: Path) -> None:
+        try:
+            data = await asyncio.to_thread(path.read_bytes)
+        except OSError as error:
+            raise InvalidFileError(
+                _("The file cannot be read: {reason}.").format(reason=error.strerror or error),
+                location=path.name,
+                hint=_("Check that it has not been moved or deleted, or copy it to this computer first."),
+            ) from error
+        await self.file.show_file(path.name, data)

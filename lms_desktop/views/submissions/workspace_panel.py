@@ -6,7 +6,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from PySide6.QtWidgets import QProgressBar
+from PySide6.QtCore import Signal
+from PySide6.QtWidgets import QProgressBar, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.files.file_names import summarize_names
@@ -19,20 +20,20 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.views.programming.code_buttons import CodeButtons
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.submissions.submit_panel import SubmitPanel
 from lms_desktop.views.submissions.workspace_dialogs import WorkspaceFilesDialog, WorkspaceHistoryDialog
 from lms_desktop.views.viewer.file_actions import show_folder
 from lms_desktop.views.widgets.common import (
     Banner,
-    Card,
-    add_to_layout,
     attach_menu,
     button,
+    divider,
     hbox,
     icon_button,
     label,
     named,
     relabel,
+    restyle,
+    vbox,
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import choose_folder, set_default_folder
@@ -40,29 +41,36 @@ from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.layouts import FlowLayout
 
 
-class WorkspacePanel(Card):
-    """Starts, opens, runs and submits a workspace."""
+class WorkspacePanel(QWidget):
+    """Starts, opens, runs and submits a workspace. `on_submit` gets the files and whether to review them.
 
-    def __init__(self, page: Page, assignment: int, submit_panel: SubmitPanel) -> None:
-        super().__init__(gap=10)
-        self._page, self._assignment, self._submit_panel = page, assignment, submit_panel
+    Attributes:
+        is_preferred: The workspace is the way to submit, because it is in use or has Python starter files.
+            `preferred` is emitted when that changes.
+    """
+
+    preferred = Signal()
+
+    def __init__(
+        self, page: Page, assignment: int, on_submit: Callable[[PreparedSubmission, bool], None]
+    ) -> None:
+        super().__init__()
+        self.is_preferred = False
+        self._page, self._assignment, self._on_submit = page, assignment, on_submit
         self.workspace: Workspace
         self._reporter: PresenceReporter
-        self._is_loaded = self._exists = self._can_submit = False
+        self._is_leading = self._is_loaded = self._exists = self._can_submit = False
         self._submitted: PreparedSubmission | None = None
         self._unsubmitted = Banner()
         self._task: asyncio.Task[Any] | None = None
         self._open = button(
             _("Start &working"),
             "workspace.open",
-            icon_name="open",
             on_click=lambda: self._start(self._open_folder),
         )
         self._submit = button(
             _("Submit workspace"),
             "workspace.submit",
-            kind="primary",
-            icon_name="send",
             on_click=lambda: self._start(self._submit_files),
         )
         self._hand = button(
@@ -108,11 +116,11 @@ class WorkspacePanel(Card):
         self._progress = wrap_layout(hbox(self._bar, cancel, stretch=0))
         self._code = CodeButtons(page, assignment, self.read_files)
         self._code.tested.connect(self.report_tests)
-        self._title, self._notice = label(_("Workspace"), "section"), label("", "small", wrap=True)
+        self._title, self._notice = label(_("Workspace"), "strong"), label("", "small", wrap=True)
         header = hbox(self._title, None, self._hand, self._more)
-        add_to_layout(self.body, (header, self._queued, self._status, self._warning, self._unsubmitted))
-        actions = FlowLayout(self._open, self._submit), hbox(None, self._code)
-        add_to_layout(self.body, (*actions, self._progress, self._notice))
+        notices = self._queued, self._status, self._warning, self._unsubmitted
+        actions = FlowLayout(self._open, self._submit, first_at_left=True), hbox(self._code, None)
+        self.setLayout(vbox(divider(), header, *notices, *actions, self._progress, self._notice))
         for widget in (self._progress, self._submit, self._code):
             widget.hide()
 
@@ -166,6 +174,22 @@ class WorkspacePanel(Card):
         self._submit.setVisible(is_started and self._can_submit)
         self._code.set_file_names(list(workspace.listing.files))
         self._code.setVisible(is_started)
+        content = workspace.row.content
+        has_code = content.files is not None and any(
+            file.name.endswith(".py") for file in content.files.files
+        )
+        is_preferred = content.submission_type is SubmissionType.FILES and (is_started or has_code)
+        is_primary = self._is_leading and is_preferred
+        restyle(self._open, kind="primary" if is_primary and not is_started else "")
+        restyle(self._submit, kind="primary" if is_primary else "")
+        if is_preferred != self.is_preferred:
+            self.is_preferred = is_preferred
+            self.preferred.emit()
+
+    def set_leading(self, is_leading: bool) -> None:
+        """Say whether it may have the page's primary action, because nothing else is being submitted."""
+        self._is_leading = is_leading
+        self.update_status()
 
     def _show_folder_controls(self, is_started: bool) -> None:
         """A typed answer needs no folder, but the card still reports presence and raised hands."""
@@ -223,9 +247,7 @@ class WorkspacePanel(Card):
     async def _submit_files(self) -> None:
         workspace = self.workspace
         prepared = await transfer.prepare_workspace_submission(workspace)
-        self._submit_panel.submit_selection(
-            prepared, needs_review=bool(workspace.conflicts or workspace.warning) or not workspace.is_complete
-        )
+        self._on_submit(prepared, bool(workspace.conflicts or workspace.warning) or not workspace.is_complete)
 
     async def _toggle_hand(self) -> None:
         await self._reporter.set_hand(not self._reporter.hand)

@@ -46,7 +46,7 @@ def test_student_is_warned_of_missing_files_but_can_submit(open_app, tmp_path: P
     zofia.window.shell.navigate(Route("assignment", row.assignment))
     zofia.settle()
     zofia.wait_for_text("Required files: Scratch project (.sb3), Image")
-    zofia.page.submit_panel.add_files([tmp_path / "cat.png", tmp_path / "notes.txt"])
+    zofia.page.submit_panel.selection.add_files([tmp_path / "cat.png", tmp_path / "notes.txt"])
     zofia.wait_for_text("Missing: Scratch project (.sb3). In Scratch, choose “File”")
     assert "Additional files: notes.txt" in zofia.visible_text()
     zofia.press("submission.submit", settle=False)
@@ -98,12 +98,14 @@ def test_workspace_is_exported_to_chosen_folder_without_overwriting(open_app, tm
     chooser.reject()
     zofia.press("workspace.submit")
     zofia.wait_for_text("Unchanged starter files: loops.py")
-    assert zofia.window.focusWidget() is zofia.page.submit_panel._start_over_button
-    zofia.page.submit_panel.start_over()
+    assert zofia.window.focusWidget() is zofia.page.submit_panel.selection.review.start_over_button
+    zofia.page.submit_panel.selection.start_over()
     zofia.choose_menu_item("workspace.more", "workspace.import")
     zofia.choose_file(first)
     zofia.wait_for_text("Imported: loops.py")
-    zofia.page.submit_panel.add_files([zofia.page.workspace_panel.workspace.folder.path / "loops.py"])
+    zofia.page.submit_panel.selection.add_files(
+        [zofia.page.workspace_panel.workspace.folder.path / "loops.py"]
+    )
     zofia.window.activateWindow()
     zofia.wait_until(lambda: zofia.window.focusWidget() is zofia.page.submit_panel.submit_button)
     assert "Unchanged starter files" not in zofia.visible_text()
@@ -131,10 +133,10 @@ def test_restricted_assignment_excludes_other_files(open_app, tmp_path: Path) ->
     zofia: Actor = open_app("B").sign_in("zofia")
     zofia.window.shell.navigate(Route("assignment", row.assignment))
     zofia.settle()
-    zofia.page.submit_panel.add_files([tmp_path / "notes.txt"])
+    zofia.page.submit_panel.selection.add_files([tmp_path / "notes.txt"])
     zofia.wait_for_text("This file is not allowed for this assignment (notes.txt). Allowed files: loops.py.")
-    zofia.page.submit_panel.add_files([tmp_path])
+    zofia.page.submit_panel.selection.add_files([tmp_path])
     zofia.wait_for_text("All required files are included")
-    assert [entry.file.name for entry in zofia.page.submit_panel._prepared.files] == [
+    assert [entry.file.name for entry in zofia.page.submit_panel.selection.prepared.files] == [
         f"{tmp_path.name}/loops.py"
     ]

@@ -145,7 +145,7 @@ def test_lost_submission_is_claimed_automatically_and_keeps_its_timestamp(
 
     # Resubmitting the same file restores the original timestamp. The receipt covers no other file.
     assert run(claims.find_claim_nonce(mia, (FileEntry("another.pdf", 1, bytes(32)),))) is None
-    actor.page.submit_panel.add_files([work])
+    actor.page.submit_panel.selection.add_files([work])
     actor.press("submission.submit", settle=False)
     actor.wait_for_text("You resubmitted the same files, so your original submission time applies.")
     (version,) = run(load_assignment_details(mia, assignment=classroom.assignment)).versions

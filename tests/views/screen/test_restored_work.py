@@ -75,7 +75,7 @@ def test_files_added_to_a_chosen_folder_are_picked_up(open_app: OpenApp, tmp_pat
     assignment = publish(zofia)
     navigate(zofia, "assignment", assignment)
     project = write_tree(tmp_path / "p", "main.py diary.txt")
-    zofia.page.submit_panel.add_files([project])
+    zofia.page.submit_panel.selection.add_files([project])
     zofia.find("submission.files").select("p/diary.txt")
     zofia.press("submission.remove")
     navigate(zofia, "my_submissions")
@@ -94,12 +94,12 @@ def test_resubmission_starts_from_unsubmitted_files(open_app: OpenApp, tmp_path:
     zofia = open_app("A").sign_in("zofia")
     navigate(zofia, "assignment", publish(zofia))
     panel = zofia.page.submit_panel
-    panel.add_files([write_tree(tmp_path / "p", {"a.py": "a", "b.py": "b"})])
+    panel.selection.add_files([write_tree(tmp_path / "p", {"a.py": "a", "b.py": "b"})])
     for name in ("submission.submit", "submission.unsubmit", "withdraw.ok"):
         zofia.press(name, settle=False)
     zofia.wait_until_closed("withdraw")
-    zofia.wait_until(panel.drop_zone.isVisible)
-    panel.add_files([write_tree(tmp_path / "p", {"a.py": "fixed"}) / "a.py"])
+    zofia.wait_until(panel.selection.picker.drop_zone.isVisible)
+    panel.selection.add_files([write_tree(tmp_path / "p", {"a.py": "fixed"}) / "a.py"])
     zofia.find("submission.submit")
     assert listed_files(zofia) == {"p/a.py": "fixed", "p/b.py": "b"}
     zofia.press("submission.start_over")
@@ -115,7 +115,7 @@ def test_selection_waits_until_its_files_are_decrypted(
     assignment = publish(zofia)
     navigate(zofia, "assignment", assignment)
     folder = write_tree(working_copies.create(zofia.window.session, b""), "a.py")
-    zofia.page.submit_panel.add_files([folder / "a.py"])
+    zofia.page.submit_panel.selection.add_files([folder / "a.py"])
     zofia.find("submission.submit")
     sign_out(zofia, "Not submitted yet")
     with monkeypatch.context() as patch:
@@ -146,7 +146,7 @@ def test_account_is_hidden_while_sign_out_encrypts_files(
 def test_sign_out_warns_of_unsubmitted_text_for_second_version(open_app: OpenApp, tmp_path: Path) -> None:
     zofia = open_app("A").sign_in("zofia")
     navigate(zofia, "assignment", publish(zofia))
-    zofia.page.submit_panel.add_files([write_tree(tmp_path / "p", "a.py")])
+    zofia.page.submit_panel.selection.add_files([write_tree(tmp_path / "p", "a.py")])
     for name in ("submission.submit", "submission.resubmit", "submission.text"):
         zofia.press(name, settle=False)
     zofia.type("text_entry.text", "Mars")

@@ -225,7 +225,7 @@ def test_chosen_files_stay_and_are_marked_until_submitted(open_app: OpenApp, tmp
     zofia.type("text_entry.text", "Mars")
     zofia.press("text_entry.ok")
     zofia.find("submission.submit")
-    zofia.page.submit_panel.add_files([write(tmp_path / f"{number}.txt") for number in range(9)])
+    zofia.page.submit_panel.selection.add_files([write(tmp_path / f"{number}.txt") for number in range(9)])
     navigate(zofia, "my_submissions")  # while they are being checked
     navigate(zofia, "assignment", assignment)
     zofia.wait_for_text("10 files")

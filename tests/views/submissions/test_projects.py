@@ -26,11 +26,14 @@ def student(open_app: Callable[[str], Actor]) -> Actor:
 
 
 def listed_files(actor: Actor) -> dict[str, str]:
-    return {entry.file.name: entry.path.read_text() for entry in actor.page.submit_panel.files.rows.rows}
+    return {
+        entry.file.name: entry.path.read_text()
+        for entry in actor.page.submit_panel.selection.review.files.rows.rows
+    }
 
 
 def test_an_excluded_folder_can_be_included(student: Actor, tmp_path: Path) -> None:
-    student.page.submit_panel.add_files(
+    student.page.submit_panel.selection.add_files(
         [write_tree(tmp_path / "p", "package.json dist/a.js node_modules/b.js")]
     )
     student.wait_for_text("Excluded as generated or ignored: p/dist/ and 1 more")
@@ -47,11 +50,11 @@ def test_an_excluded_folder_can_be_included(student: Actor, tmp_path: Path) -> N
 
 def test_cancelling_a_check_keeps_the_earlier_selection(student: Actor, tmp_path: Path) -> None:
     panel = student.page.submit_panel
-    panel.add_files([write_tree(tmp_path, "a.py b.py") / "a.py"])
+    panel.selection.add_files([write_tree(tmp_path, "a.py b.py") / "a.py"])
     student.wait_until(panel.submit_button.isVisible)
-    panel.add_files([tmp_path / "b.py"])
+    panel.selection.add_files([tmp_path / "b.py"])
     assert not panel.submit_button.isEnabled()
-    panel._cancel.click()
+    panel.selection._cancel.click()
     student.settle()
     assert panel.submit_button.isEnabled()
     assert list(listed_files(student)) == ["a.py"]
@@ -59,14 +62,16 @@ def test_cancelling_a_check_keeps_the_earlier_selection(student: Actor, tmp_path
 
 def test_a_resubmission_starts_from_the_previous_files(student: Actor, tmp_path: Path) -> None:
     panel, first = student.page.submit_panel, {"p/a/x.py": "a", "p/b/x.py": "b"}
-    panel.add_files([write_tree(tmp_path, first) / "p"])
+    panel.selection.add_files([write_tree(tmp_path, first) / "p"])
     student.press("submission.submit", settle=False)
     student.press("submission.resubmit")
     student.press("submission.previous")
     assert listed_files(student) == first
     student.press("submission.start_over")
 
-    panel.add_files(list(write_tree(tmp_path / "usb", {"x.py": "fixed", "new.txt": "new"}).iterdir()))
+    panel.selection.add_files(
+        list(write_tree(tmp_path / "usb", {"x.py": "fixed", "new.txt": "new"}).iterdir())
+    )
     dialog = student.dialog("placement")
     assert find_label_problems(dialog) == []
     assert not dialog.submit_button.isEnabled()

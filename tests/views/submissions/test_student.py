@@ -136,11 +136,11 @@ def test_invalid_file_is_reported_before_upload(
     open_due(mia)
     bad = tmp_path / "work.pdf"
     bad.write_bytes(content)
-    mia.page.submit_panel.drop_zone.dropped.emit(bad)
+    mia.page.submit_panel.selection.picker.drop_zone.dropped.emit(bad)
     mia.wait_until(lambda: message in mia.page.submit_panel.error_banner.text())
-    assert mia.page.submit_panel.drop_zone.isVisible()
-    assert mia.page.submit_panel.drop_zone.isEnabled()
-    assert mia.window.focusWidget() is mia.page.submit_panel.drop_zone.choose
+    assert mia.page.submit_panel.selection.picker.drop_zone.isVisible()
+    assert mia.page.submit_panel.selection.picker.drop_zone.isEnabled()
+    assert mia.window.focusWidget() is mia.page.submit_panel.selection.picker.drop_zone.choose
 
 
 @pytest.mark.usefixtures("cluster")
@@ -183,13 +183,13 @@ def test_submit_view_receipt_and_resubmit(open_app, tmp_path: Path) -> None:
 
     actor.settle()
     actor.press("submission.resubmit", settle=False)
-    panel.drop_zone.dropped.emit(SAMPLE)
+    panel.selection.picker.drop_zone.dropped.emit(SAMPLE)
     actor.wait_until(lambda: panel.submit_button.isVisible())
     assert not panel.submit_button.isEnabled(), "an identical file must not create a new version"
     assert "No changes since your last submission" in actor.visible_text(panel)
-    panel.start_over()
+    panel.selection.start_over()
     actor.press("submission.resubmit", settle=False)
-    panel.drop_zone.dropped.emit(OTHER)
+    panel.selection.picker.drop_zone.dropped.emit(OTHER)
     actor.wait_until(lambda: panel.submit_button.isVisible() and panel.submit_button.isEnabled())
     assert "This replaces version 1" in actor.visible_text(panel)
     panel.submit_button.click()
@@ -216,7 +216,7 @@ def test_receipt_updates_automatically_when_durable(open_app, monkeypatch: pytes
     actor: Actor = open_app("A", replace(INTERVALS, receipt_poll_ms=50)).sign_in("zofia")
     open_due(actor)
     panel = actor.page.submit_panel
-    panel.drop_zone.dropped.emit(OTHER)
+    panel.selection.picker.drop_zone.dropped.emit(OTHER)
     actor.wait_until(lambda: panel.submit_button.isVisible())
     panel.submit_button.click()
     actor.wait_for_text("Synced to")
@@ -232,7 +232,7 @@ def test_receipt_updates_automatically_when_durable(open_app, monkeypatch: pytes
 
     monkeypatch.setattr(submit, "wait_for_submission", never_finish)
     actor.press("submission.resubmit", settle=False)
-    panel.drop_zone.dropped.emit(SAMPLE)
+    panel.selection.picker.drop_zone.dropped.emit(SAMPLE)
     actor.wait_until(lambda: panel.submit_button.isVisible() and panel.submit_button.isEnabled())
     panel.submit_button.click()
     actor.wait_until(lambda: panel._pending_item is not None)
@@ -247,9 +247,9 @@ def test_submission_continues_after_navigating_away(open_app) -> None:
     open_due(actor)
     assignment = actor.page._assignment
     panel = actor.page.submit_panel
-    panel.drop_zone.dropped.emit(OTHER)
+    panel.selection.picker.drop_zone.dropped.emit(OTHER)
     actor.wait_until(lambda: panel.submit_button.isVisible())
-    assert isinstance(panel._prepared, PreparedSubmission)
+    assert isinstance(panel.selection.prepared, PreparedSubmission)
     panel.submit_button.click()
     actor.window.shell.navigate(Route("grades"))
     actor.settle()

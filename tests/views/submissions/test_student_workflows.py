@@ -53,7 +53,7 @@ def drop(actor: Actor, paths: list[Path]) -> None:
     """Drop files on the drop zone, as a file manager does."""
     data = QMimeData()
     data.setUrls([QUrl.fromLocalFile(str(path)) for path in paths])
-    zone = actor.page.submit_panel.drop_zone
+    zone = actor.page.submit_panel.selection.picker.drop_zone
     middle = QPointF(zone.rect().center())
     action, button, keys = Qt.DropAction.CopyAction, Qt.MouseButton.LeftButton, Qt.KeyboardModifier.NoModifier
     zone.dropEvent(QDropEvent(middle, action, data, button, keys))
@@ -84,17 +84,17 @@ def test_submit_files_with_merged_pdf_then_view_and_unsubmit(zofia: Actor, tmp_p
     assert [dialog.list.item(line).text() for line in range(3)] == [names[0], names[2], names[1]]
     zofia.press("parts.ok", settle=False)
     zofia.wait_until(lambda: "4 files" in zofia.visible_text(panel))
-    (folder,) = panel._temp_folders
+    (folder,) = panel.selection._temp_folders
     (merged,) = folder.iterdir()
     assert merged.is_relative_to(zofia.window.session.private_dir)
-    panel.files.select(merged.name)
+    panel.selection.review.files.select(merged.name)
     zofia.press("submission.preview", settle=False)
     preview = zofia.dialog("preview")
     zofia.wait_until(lambda: preview.reader.pages == 4)
     assert find_label_problems(preview) == []
     zofia.press("preview.ok", settle=False)
     zofia.wait_until_closed("preview")
-    panel.files.select("заметки ملاحظات.txt")
+    panel.selection.review.files.select("заметки ملاحظات.txt")
     zofia.press("submission.remove", settle=False)
     zofia.wait_until(lambda: "3 files" in zofia.visible_text(panel))
     zofia.press("submission.submit", settle=False)
@@ -133,7 +133,7 @@ def test_submit_files_with_merged_pdf_then_view_and_unsubmit(zofia: Actor, tmp_p
     zofia.press("withdraw.ok", settle=False)
     zofia.wait_until_closed("withdraw")
     zofia.wait_for_text("Unsubmitted")
-    zofia.wait_until(lambda: zofia.page.submit_panel.drop_zone.isVisible())
+    zofia.wait_until(lambda: zofia.page.submit_panel.selection.picker.drop_zone.isVisible())
     assert "RECEIPT" not in zofia.visible_text()
     assert find_label_problems(zofia.window) == []
     assert not [text for text in find_elided_titles(zofia.window) if " – " in text]
@@ -144,7 +144,7 @@ def test_too_many_files_are_rejected_and_unreadable_ones_skipped(zofia: Actor, t
     panel = zofia.page.submit_panel
     drop(zofia, [tmp_path / f"{number}.png" for number in range(10_000)])
     zofia.wait_until(lambda: "10,000 files" in panel.error_banner.text())
-    assert panel.drop_zone.isEnabled()
+    assert panel.selection.picker.drop_zone.isEnabled()
     letter = tmp_path / ("x" * 200 + ".docx")
     letter.write_bytes(b"PK\x03\x04 a letter")
     drop(zofia, [letter, tmp_path / "gone.sb3"])

@@ -101,7 +101,7 @@ def without_quorum(school: DemoSchool) -> Iterator[None]:
 
 def submit_file(actor: Actor, path: Path) -> None:
     """Choose a file and press Submit."""
-    actor.page.submit_panel.drop_zone.dropped.emit(path)
+    actor.page.submit_panel.selection.picker.drop_zone.dropped.emit(path)
     actor.wait_until(lambda: actor.page.submit_panel.submit_button.isVisible())
     actor.press("submission.submit", settle=False)
 
@@ -139,7 +139,7 @@ def test_text_entry_is_kept_until_submitted(zofia: Actor) -> None:
 
 def test_unrenderable_pdf_form_warns_before_submission(zofia: Actor, tmp_path: Path) -> None:
     panel = zofia.page.submit_panel
-    panel.drop_zone.dropped.emit(pdfs.dynamic_form(tmp_path))
+    panel.selection.picker.drop_zone.dropped.emit(pdfs.dynamic_form(tmp_path))
     zofia.wait_until(lambda: panel.submit_button.isVisible())
     assert any(
         "Print it to a new PDF from Adobe Reader" in text.text() for text in panel.findChildren(QLabel)
@@ -416,15 +416,17 @@ def test_resubmission_keeps_other_files_unless_removed(zofia: Actor, tmp_path: P
     files = [tmp_path / name for name in ("main.py", "notes.txt", "plan.md")]
     for path in files:
         path.write_text(path.name)
-    panel.add_files(files)
+    panel.selection.add_files(files)
     zofia.press("submission.submit", settle=False)
     zofia.wait_for_text("main.py and 2 more")
     zofia.press("submission.resubmit")
     files[0].write_text("print('better')")
-    panel.add_files(files[:1])
-    zofia.wait_until(lambda: panel._prepared is not None and len(panel._prepared.files) == 3)
-    assert not panel._keep_button.isVisible()
-    panel.files.select("plan.md")
+    panel.selection.add_files(files[:1])
+    zofia.wait_until(
+        lambda: panel.selection.prepared is not None and len(panel.selection.prepared.files) == 3
+    )
+    assert not panel.selection.review.keep_button.isVisible()
+    panel.selection.review.files.select("plan.md")
     zofia.press("submission.remove", settle=False)
     zofia.wait_for_text("Removed since your last version: plan.md")
     assert find_label_problems(zofia.window) == []
@@ -444,7 +446,7 @@ def test_invalid_files_are_reported_and_latest_contents_are_submitted(
         (project / f"{number}.txt").write_text(f"{number}")
     (project / "what: is it?.txt").write_text("A name that Windows forbids")
     (project / "99.txt").symlink_to(tmp_path / "secret.txt")
-    panel.add_files([project])
+    panel.selection.add_files([project])
     zofia.wait_for_text("99 files")
     text = zofia.visible_text(panel)
     assert "Not included: Links and shortcuts are not supported (work/99.txt)" in text
@@ -453,9 +455,9 @@ def test_invalid_files_are_reported_and_latest_contents_are_submitted(
     twin = tmp_path / "twin" / "work"
     twin.mkdir(parents=True)
     (twin / "1.txt").write_text("Another file of that name")
-    panel.add_files([twin])
+    panel.selection.add_files([twin])
     zofia.wait_for_text("Replaced with the file you just added: work/1.txt")
-    assert len(panel._prepared.files) == 99
+    assert len(panel.selection.prepared.files) == 99
 
     (project / "2.txt").write_text("Written on after it was chosen")
     (project / "3.txt").unlink()

@@ -81,7 +81,7 @@ def test_generated_files_alone_are_not_offered_as_edited(open_app: OpenApp, open
     write(start_working(zofia, publish(zofia)) / ".git" / "HEAD")
     zofia.page.on_files_edited()
     zofia.settle()
-    assert not zofia.page.submit_panel._edited.isVisible()
+    assert not zofia.page.submit_panel.selection._edited.isVisible()
 
 
 def test_student_is_told_about_changes_since_submitting(open_app: OpenApp, opened: list[Path]) -> None:
@@ -176,7 +176,7 @@ def test_header_does_not_show_another_assignments_status(open_app: OpenApp, tmp_
     zofia = open_app("A").sign_in("zofia")
     first, second, status = publish(zofia), publish(zofia), zofia.window.shell.status
     navigate(zofia, "assignment", first)
-    zofia.page.submit_panel.add_files([write(tmp_path / "a.txt")])
+    zofia.page.submit_panel.selection.add_files([write(tmp_path / "a.txt")])
     zofia.wait_until(lambda: "Not submitted yet" in status.text())
     navigate(zofia, "assignment", second)
     assert "Draft in another assignment" in status.text()

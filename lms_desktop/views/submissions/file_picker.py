@@ -1,0 +1,90 @@
+"""The drop zone in which a student chooses the files to submit."""
+
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.client.courses.file_requirements import (
+    format_hints,
+    format_requirements,
+    matches_requirements,
+)
+from lms_desktop.client.submissions.student_assignment import AssignmentDetails
+from lms_desktop.i18n import N_, _
+from lms_desktop.views.widgets.common import button, hbox, label, relabel, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import choose_folder
+from lms_desktop.views.widgets.fields import DropZone
+from lms_desktop.views.widgets.layouts import FlowLayout
+
+SAMPLE_PDF_NAME = "work.pdf"  # Used to test whether the assignment accepts a generated PDF.
+
+
+class FilePicker(QWidget):
+    """Names the required files, and passes chosen files and folders to `on_chosen`."""
+
+    def __init__(
+        self,
+        on_chosen: Callable[[Sequence[Path]], None],
+        on_type: Callable[[], None],
+        on_previous: Callable[[], object],
+    ) -> None:
+        super().__init__()
+        self.drop_zone = DropZone(
+            "submission.drop", _("Drop files here"), name_filter=N_("All files (*)"), multiple=True
+        )
+        self.drop_zone.dropped.connect(lambda path: on_chosen((path,)))
+        self.drop_zone.dropped_many.connect(on_chosen)
+        self._text_button = button(
+            _("&Type or paste text ..."), "submission.text", kind="link", on_click=on_type
+        )
+        self._required_label, self._hint_label = label("", "strong", wrap=True), label("", "small", wrap=True)
+        folder = button(
+            _("Choose a &folder ..."),
+            "submission.folder",
+            kind="link",
+            on_click=lambda: choose_folder(self, _("Choose a folder"), lambda path: on_chosen((path,))),
+        )
+        previous = button(
+            _("Show previous files"),
+            "submission.previous",
+            kind="link",
+            on_click=on_previous,
+        )
+        previous_hint = label(
+            _("Your previous files are kept. Add only what is new or has changed."), wrap=True
+        )
+        self._previous = wrap_layout(vbox(previous_hint, hbox(previous, None), gap=2))
+        self.setLayout(
+            vbox(
+                self._required_label,
+                self._hint_label,
+                self._previous,
+                self.drop_zone,
+                FlowLayout(folder, self._text_button, first_at_left=True),
+                gap=8,
+            )
+        )
+
+    def show_assignment(self, details: AssignmentDetails, *, has_text: bool) -> None:
+        """Show the requirements. `has_text` means that the student has a typed draft."""
+        content = details.row.content
+        template = (
+            _("Required files (no others allowed): {files}")
+            if content.required_files_only
+            else _("Required files: {files}")
+        )
+        self._required_label.setText(template.format(files=format_requirements(content.required_files)))
+        self._required_label.setVisible(bool(content.required_files))
+        default_hint = _("Add one or more files of any type, or a folder.")
+        self._hint_label.setText(
+            format_hints(content.required_files) if content.required_files else default_hint
+        )
+        self._hint_label.setVisible(bool(self._hint_label.text()))
+        self._previous.setVisible(bool(details.versions))
+        relabel(
+            self._text_button, _("Open your &typed answer ...") if has_text else _("&Type or paste text ...")
+        )
+        self._text_button.setVisible(
+            has_text or matches_requirements(content.required_files, SAMPLE_PDF_NAME)
+        )

@@ -1,0 +1,415 @@
+"""The files that a student has chosen but not yet submitted."""
+
+import asyncio
+import contextlib
+import os
+from collections.abc import Coroutine, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from PySide6.QtCore import Signal
+from PySide6.QtWidgets import QMenu, QWidget
+from shiboken6 import isValid
+
+from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError
+from lms_desktop.client.files import pdf_conversion
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.files.folder_scan import Excluded
+from lms_desktop.client.files.placement import Placement
+from lms_desktop.client.submissions import submit as api
+from lms_desktop.client.submissions import temp_files, unsubmitted, working_copies
+from lms_desktop.client.submissions.student_assignment import AssignmentDetails
+from lms_desktop.client.submissions.typed_answers import prepare_typed_answer
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import SubmissionType
+from lms_desktop.system import filesystem
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.submissions.file_picker import FilePicker
+from lms_desktop.views.submissions.pdf_dialogs import CombineFilesDialog, TextEntryDialog
+from lms_desktop.views.submissions.selection_dialogs import ExcludedDialog, PlacementDialog
+from lms_desktop.views.submissions.selection_review import SelectionReview
+from lms_desktop.views.widgets.common import button, escape_mnemonics, hbox, named, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import FormErrorBanner, choose_files
+from lms_desktop.views.widgets.formatting import format_size
+from lms_desktop.views.widgets.notifications import describe_error
+from lms_desktop.views.widgets.tasks import TaskScope
+
+MAX_EDITED_SHOWN = 20
+
+
+class FileSelection(QWidget):
+    """Checks chosen files, and keeps the selection as a local draft. It shows a picker until there is one.
+
+    Attributes:
+        error_banner: Laid out by the owner, because it outlasts the selection.
+        is_locked: Set while a submission is being sent, so that a slow check cannot replace it.
+    """
+
+    selected = Signal()
+    cleared = Signal()
+    checking_changed = Signal()
+
+    def __init__(self, form: QWidget, context: PageContext, tasks: TaskScope, assignment: int) -> None:
+        super().__init__()
+        self.context, self.session, self.tasks = context, context.session, tasks
+        self._assignment = assignment
+        self._details: AssignmentDetails | None = None
+        self.prepared: api.PreparedSubmission | None = None
+        self.is_locked = False
+        self._unchecked: Sequence[Path] = ()
+        self._temp_folders: list[Path] = []  # Files generated only for this submission.
+        self._typed_file: Path | None = None  # The file generated from typed text.
+        self._check_task: asyncio.Task[None] | None = None
+        self.error_banner = self._build_error_banner(form)
+        self.picker = FilePicker(
+            self.add_files, self._open_text_entry, lambda: self._start_check(self._show_previous())
+        )
+        self.review = review = SelectionReview(context)
+        review.edited.connect(self.show_selection)
+        review.add_button.clicked.connect(self._choose_files)
+        review.combine_button.clicked.connect(self._combine_into_pdf)
+        review.excluded_button.clicked.connect(self._review_excluded)
+        review.keep_button.clicked.connect(lambda: self._start_check(self._keep_previous_files()))
+        review.start_over_button.clicked.connect(self.start_over)
+        self.setLayout(vbox(self._build_edited_box(), self.picker, review, gap=12))
+        self._edited.hide()
+        review.hide()
+
+    def _build_edited_box(self) -> QWidget:
+        menu_button = button(_("Add edited file"), "submission.edited", icon_name="edit")
+        self._edited_menu = named(QMenu(menu_button), "submission.edited.menu", _("Edited files"))
+        menu_button.setMenu(self._edited_menu)
+        self._edited = wrap_layout(hbox(menu_button, None))
+        return self._edited
+
+    def _build_error_banner(self, form: QWidget) -> FormErrorBanner:
+        banner = FormErrorBanner(form)
+        self._cancel = button(_("Cancel"), "submission.cancel")
+        self._cancel.pressed.connect(self._cancel_check)  # any press hides the banner, so no click follows
+        banner.layout().addWidget(self._cancel)
+        self._cancel.hide()
+        return banner
+
+    @property
+    def can_submit(self) -> bool:
+        """Whether the files are checked, and differ from the last submission."""
+        prepared = self.prepared
+        return (
+            self.review.isEnabled()
+            and prepared is not None
+            and prepared.size > 0
+            and not prepared.is_unchanged
+        )
+
+    def show_assignment(self, details: AssignmentDetails) -> None:
+        """Show the requirements. The first call restores an earlier selection."""
+        if self._details is None:
+            self.tasks.start(self._restore(), key="restore", on_error=self.show_error)
+            if details.row.revision != details.row.assignment:
+                self.tasks.start(self._find_typed_answer())
+        self._details = details
+        self.refresh_edited_files()
+        has_text = bool(self.context.workspaces.typed_answer(self._assignment).answer.text)
+        self.picker.show_assignment(details, has_text=has_text)
+
+    def show_selection(self, prepared: api.PreparedSubmission, *, restored: bool = False) -> None:
+        """Show the files, and save the selection unless it was `restored`."""
+        if not restored:
+            self.context.run_in_background(self._save_selection(prepared))
+        self._set_prepared(prepared)
+        self.review.show_selection(prepared)
+        self.selected.emit()
+
+    def start_over(self) -> None:
+        """Clear the selection."""
+        self.context.run_in_background(self._save_selection(None))
+        self._set_prepared(None)
+        self._remove_temp_folders()
+        self.error_banner.set_message("")
+        self.cleared.emit()
+        self.picker.drop_zone.choose.setFocus()
+
+    async def mark_submitted(self, prepared: api.PreparedSubmission) -> bool:
+        """Forget the selection, even after the page has closed. Return whether it had the typed answer."""
+        self._set_prepared(None)
+        self._remove_temp_folders()
+        contents = [(chosen.path, chosen.file.sha256) for chosen in prepared.files]
+        await asyncio.to_thread(working_copies.mark_exported, self.session, contents)
+        await self._save_selection(None)
+        return self._typed_file in [entry.path for entry in prepared.files]
+
+    def _set_prepared(self, prepared: api.PreparedSubmission | None) -> None:
+        self.prepared = prepared
+        if isValid(self):
+            if self.isAncestorOf(self.window().focusWidget() or self.window()):
+                self.setFocus()  # Hiding the focused widget would move focus to the sidebar.
+            self.picker.setVisible(prepared is None)
+            self.review.setVisible(prepared is not None)
+
+    async def select_text(self, text: str) -> None:
+        """Select a typed answer as a text file."""
+        folder = await temp_files.create_temp_folder(self.session, temp_files.GENERATED_PREFIX)
+        self._temp_folders.append(folder)
+        prepared = await prepare_typed_answer(
+            self.session, assignment=self._assignment, text=text, folder=folder
+        )
+        self._typed_file = prepared.files[0].path
+        self.show_selection(prepared, restored=True)  # visible only if saving fails
+
+    async def _find_typed_answer(self) -> None:
+        """Offer what the student typed before the assignment was edited to ask for files."""
+        if self._details and self._details.row.content.submission_type is SubmissionType.FILES:
+            await self.context.workspaces.typed_answer(self._assignment).load()
+            self.show_assignment(self._details)
+
+    async def _restore(self) -> None:
+        """Show the files that were chosen earlier, as they are now."""
+        selection = (await unsubmitted.load_selections(self.session)).get(self._assignment)
+        if selection is None or self._check_task is not None:
+            return
+        if selection.files:  # as a check, so that files dropped meanwhile cannot overwrite the selection
+            await self._start_check(self._restore_files(selection))
+        if selection.unchecked:
+            self.add_files([Path(os.fsdecode(path)) for path in selection.unchecked])
+            await self._save_selection(self.prepared)
+
+    async def _restore_files(self, selection: unsubmitted.SelectionDraft) -> None:
+        with contextlib.suppress(FileWriteError):  # the check names the files that are missing
+            await asyncio.to_thread(working_copies.restore, self.session)  # sign-in may still be decrypting
+        prepared = api.PreparedSubmission(
+            selection.files, excluded=selection.unpack_excluded(), folders=selection.folders
+        )
+        try:
+            prepared = await api.refresh_selection(
+                self.session, assignment=self._assignment, prepared=prepared
+            )
+            self._end_check()
+        except ClientError as error:  # keep the selection: a USB stick may only be unplugged
+            self.show_error(error)
+        if self.prepared is None and not self.is_locked:
+            self._typed_file = Path(os.fsdecode(selection.typed)) if selection.typed else None
+            self.show_selection(prepared, restored=True)
+
+    async def _save_selection(
+        self, prepared: api.PreparedSubmission | None, unchecked: Sequence[Path] = ()
+    ) -> None:
+        chosen = () if prepared is None or prepared.is_unchanged else prepared.files
+        if not (chosen or unchecked):
+            await unsubmitted.discard_selection(self.session, self._assignment)
+        else:
+            selection = unsubmitted.SelectionDraft(
+                chosen,
+                self._latest_version,
+                os.fsencode(self._typed_file or ""),
+                tuple(map(os.fsencode, unchecked)),
+                unsubmitted.pack_excluded(prepared.excluded if prepared else ()),
+                prepared.folders if prepared else (),
+            )
+            await unsubmitted.save_selection(self.session, self._assignment, selection)
+        self.context.refresh_status()
+
+    def refresh_edited_files(self) -> None:
+        """Offer the files that the student has edited in another program."""
+        self.tasks.start(self._offer_edited(), key="edited")
+
+    async def _offer_edited(self) -> None:
+        edited = await asyncio.to_thread(working_copies.list_edited_files, self.session)
+        if all(file.generated for file in edited):  # such as .git in a synced workspace
+            edited = []
+        self._edited_menu.clear()
+        for file in edited[:MAX_EDITED_SHOWN]:
+            late = [_("saved after you signed out")] if file.saved_into else []
+            self._edited_menu.addAction(
+                escape_mnemonics("  ·  ".join((file.name, *late))),
+                lambda path=file.path: self.add_files((path,)),
+            )
+        self._edited.setVisible(bool(edited))
+
+    def add_files(
+        self,
+        paths: Sequence[Path],
+        placements: Mapping[Path, Placement] | None = None,
+        include: Sequence[Excluded] = (),
+    ) -> None:
+        """Validate paths and add them to the selection, or to the previous version if nothing is selected."""
+        self._unchecked = paths
+        self._start_check(self._check(paths, placements or {}, include))
+
+    def _start_check(self, coroutine: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        self.error_banner.set_message(_("Checking files ..."), "accent")
+        self._cancel.show()
+        self.setFocus()  # Disabling the focused widget would move focus to the sidebar.
+        for widget in (self.picker, self.review, self._edited):
+            widget.setEnabled(False)
+        self.checking_changed.emit()
+        self._check_task = self.tasks.start(coroutine, key="check", on_error=self.show_error)
+        return self._check_task
+
+    def _cancel_check(self) -> None:
+        if self._check_task is not None:
+            self._check_task.cancel()
+        self._end_check()
+
+    async def _check(
+        self, paths: Sequence[Path], placements: Mapping[Path, Placement], include: Sequence[Excluded]
+    ) -> None:
+        before = self.prepared
+        prepared = await api.prepare_submission(
+            self.session,
+            assignment=self._assignment,
+            paths=paths,
+            selected=before.files if before else (),
+            placements=placements,
+            include=include,
+            folders=before.folders if before else (),
+        )
+        if prepared.ambiguous:
+            self._end_check()
+            PlacementDialog(
+                self,
+                self.context.messages,
+                prepared.ambiguous,
+                lambda answers: self.add_files(paths, {**placements, **answers}),
+            ).open()
+            return
+        problem = ""
+        if before is None:
+            try:
+                prepared = await self._with_previous(prepared)
+            except ClientError as error:
+                problem = _("Your previous files could not be kept: {problem}").format(problem=error)
+        else:
+            sources = {entry.file.name: entry.raw_path for entry in before.files if not entry.is_carried_over}
+            if replaced := [
+                f.file.name for f in prepared.files if sources.get(f.file.name, f.raw_path) != f.raw_path
+            ]:
+                text = _("Replaced with the file you just added: {names}")
+                self.context.messages.info(text.format(names=summarize_names(replaced)))
+            included = {*paths, *(entry.path for entry in include)}
+            earlier = [entry for entry in before.excluded if entry.path not in included]
+            prepared = replace(prepared, excluded=tuple(dict.fromkeys([*earlier, *prepared.excluded])))
+        self._end_check(problem)
+        self.show_selection(prepared)
+
+    def _end_check(self, problem: str = "") -> None:
+        self.error_banner.set_message(problem)
+        self._unchecked = ()
+        self._cancel.hide()
+        self.picker.setEnabled(True)
+        self.review.setEnabled(True)
+        self._edited.setEnabled(True)
+        self.checking_changed.emit()
+
+    async def _with_previous(self, prepared: api.PreparedSubmission) -> api.PreparedSubmission:
+        """Add the previous version's files that are not replaced."""
+        if prepared.previous is None or not prepared.removed:
+            return prepared
+        folder = await temp_files.create_temp_folder(self.session, temp_files.GENERATED_PREFIX)
+        self._temp_folders.append(folder)
+
+        def progress(done: int, total: int) -> None:
+            text = _("Loading your previous files: {done} of {total}")
+            self.error_banner.set_message(
+                text.format(done=format_size(done), total=format_size(total)), "accent"
+            )
+
+        return await api.add_previous_files(
+            self.session, version=prepared.previous, prepared=prepared, folder=folder, on_progress=progress
+        )
+
+    async def _show_previous(self) -> None:
+        previous = await self._with_previous(
+            await api.new_selection(self.session, assignment=self._assignment)
+        )
+        self._end_check()
+        self.show_selection(previous)
+
+    async def _keep_previous_files(self) -> None:
+        prepared = self.prepared
+        if prepared is not None:
+            merged = await self._with_previous(prepared)
+            self._end_check()
+            if self.prepared is prepared and not self.is_locked:
+                self.show_selection(merged)
+
+    def _review_excluded(self) -> None:
+        if self.prepared is not None:
+            excluded, messages = self.prepared.excluded, self.context.messages
+            ExcludedDialog(
+                self, messages, excluded, lambda entries: self.add_files((), include=entries)
+            ).open()
+
+    def _choose_files(self) -> None:
+        choose_files(self, _("Choose files"), _("All files (*)"), self.add_files)
+
+    def _combine_into_pdf(self) -> None:
+        """Offer to combine the files into one PDF, which is submitted alongside them."""
+        if self.prepared is not None:
+            paths = [entry.path for entry in self.prepared.files]
+            CombineFilesDialog(self, self.context, paths, self._pdf_title(), self._add_generated_pdf).open()
+
+    def _open_text_entry(self) -> None:
+        TextEntryDialog(
+            self, self.context, self._pdf_title(), self._assignment, self._latest_version, self._add_typed_pdf
+        ).open()
+
+    @property
+    def _latest_version(self) -> int:
+        return max((row.number for row in self._details.versions), default=0) if self._details else 0
+
+    def _pdf_title(self) -> str:
+        return self._details.row.content.title if self._details is not None else _("Submission")
+
+    def _add_generated_pdf(self, pdf: pdf_conversion.ConvertedPdf) -> None:
+        self._temp_folders.append(pdf.path.parent)
+        if pdf.missing:
+            self.context.messages.warning(
+                _("No font on this computer supports these characters: {letters}").format(
+                    letters=" ".join(pdf.missing[:20])
+                ),
+                hint=_("They appear as empty boxes. Preview the PDF before you submit."),
+            )
+        self.add_files((pdf.path,))
+
+    def _add_typed_pdf(self, pdf: pdf_conversion.ConvertedPdf) -> None:
+        self._typed_file = pdf.path
+        self._add_generated_pdf(pdf)
+
+    def _remove_temp_folders(self) -> None:
+        folders, self._temp_folders = self._temp_folders, []
+        for folder in folders:
+            self.context.run_in_background(
+                asyncio.to_thread(filesystem.remove_folder, folder, ignore_errors=True)
+            )
+
+    def show_error(self, error: Exception) -> bool:
+        """Show an error in the banner, and return whether that says all there is to say."""
+        message = describe_error(error)
+        self._end_check(f"{message.text} {message.hint}".strip())
+        if self.picker.isVisible():
+            self.picker.drop_zone.choose.setFocus()
+        return not message.details
+
+    async def recheck_files(self, prepared: api.PreparedSubmission, error: InvalidFileError) -> None:
+        """Refresh the selection after a file has changed, so that the student need not select it again."""
+        try:
+            self.show_selection(
+                await api.refresh_selection(self.session, assignment=self._assignment, prepared=prepared)
+            )
+        except InvalidFileError:  # All the files are gone.
+            self.start_over()
+            self.show_error(error)
+            return
+        except ClientError as other:
+            self.show_error(other)
+            return
+        text = _("{problem} The file list has been refreshed. Submit again when your files are ready.")
+        self.error_banner.set_message(text.format(problem=f"{error.location}: {error.message}"))
+
+    def close_selection(self) -> None:
+        """Clean up when the page closes. Running and resumable uploads are unaffected."""
+        if self._unchecked and self.tasks.is_running("check"):
+            self.context.run_in_background(self._save_selection(self.prepared, self._unchecked))
+        elif self.prepared is None:
+            self._remove_temp_folders()

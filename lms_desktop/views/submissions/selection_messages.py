@@ -1,0 +1,111 @@
+"""What a student is told about the files that they have chosen."""
+
+from collections.abc import Iterator
+
+from lms_desktop.client.courses.file_requirements import (
+    format_hints,
+    format_requirements,
+    is_blank,
+    matches_requirements,
+)
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.files.preflight import describe_renames
+from lms_desktop.client.submissions import submit as api
+from lms_desktop.i18n import _, format_integer, ngettext
+from lms_desktop.views.widgets.formatting import format_size
+
+MAX_REJECTED_SHOWN = 3
+
+
+def validation_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:
+    """Yield the (icon, tone, text) of each validation result."""
+    neutral = "file", "muted"  # green ticks are for submitted work only
+    single = prepared.files[0] if len(prepared.files) == 1 else None
+    if not prepared.files:
+        yield "alert", "warning", _("There are no files to submit.")
+    elif single is None:
+        template = ngettext("{n} file, {size}", "{n} files, {size}", len(prepared.files))
+        yield (
+            *neutral,
+            template.format(n=format_integer(len(prepared.files)), size=format_size(prepared.size)),
+        )
+    elif single.pages:
+        pages = ngettext("{n} page", "{n} pages", single.pages).format(n=single.pages)
+        yield *neutral, _("{name} is a valid PDF").format(name=single.file.name)
+        yield *neutral, f"{pages}, {format_size(prepared.size)}"
+        yield *neutral, _("Complete and not password-protected")
+    else:
+        yield *neutral, f"{single.file.name}, {format_size(prepared.size)}"
+    if prepared.missing:
+        missing_text = _("Missing: {files}.").format(files=format_requirements(prepared.missing))
+        yield "alert", "warning", f"{missing_text} {format_hints(prepared.missing)}".strip()
+    elif prepared.required:
+        yield *neutral, _("All required files are included")
+    others = [
+        entry.file.name
+        for entry in prepared.files
+        if not matches_requirements(prepared.required, entry.file.name)
+    ]
+    if others:
+        yield "info", "accent", _("Additional files: {files}").format(files=summarize_names(others))
+    if prepared.unmodified_starter_files:
+        text = _("Unchanged starter files: {files}").format(
+            files=summarize_names(prepared.unmodified_starter_files)
+        )
+        has_modified = len(prepared.unmodified_starter_files) < len(prepared.files)
+        yield *(("info", "accent") if has_modified else ("alert", "warning")), text
+    if prepared.is_unchanged:
+        yield "alert", "warning", _("No changes since your last submission")
+    elif changed := prepared.changed:
+        yield *neutral, _("Updated since your last version: {names}").format(names=summarize_names(changed))
+    elif prepared.previous_files:
+        yield *neutral, _("Different from your last version")
+    yield from _selection_messages(prepared)
+    yield from _problem_messages(prepared)
+
+
+def _selection_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:
+    """Yield messages about files that were renamed, added, carried over, removed or excluded."""
+    if other_names := describe_renames(prepared.files):
+        yield "info", "accent", other_names
+    if added := {entry.file.name for entry in prepared.files}.intersection(prepared.added):
+        yield "info", "accent", _("New in your folder: {names}").format(names=summarize_names(sorted(added)))
+    if carried_over := [entry.file.name for entry in prepared.files if entry.is_carried_over]:
+        yield (
+            "info",
+            "accent",
+            _("Kept from your last version: {names}").format(names=summarize_names(carried_over)),
+        )
+    if dropped := prepared.removed:
+        names = summarize_names([file.name for file in dropped])
+        yield "alert", "warning", _("Removed since your last version: {names}").format(names=names)
+    if prepared.previous_unavailable:
+        yield "alert", "warning", _("Your previous files cannot be opened now. Add all your files again.")
+    if prepared.excluded:
+        names = summarize_names([entry.name for entry in prepared.excluded])
+        yield "info", "accent", _("Excluded as generated or ignored: {names}").format(names=names)
+
+
+def _problem_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:
+    """Yield one message per kind of warning, then the rejected files."""
+    missing = prepared.missing
+    warnings: dict[str, list[str]] = {}
+    for entry in prepared.files:
+        blank = missing and is_blank(entry.file) and matches_requirements(missing, entry.file.name)
+        if entry.warning or blank:
+            warnings.setdefault(entry.warning or _("The file is empty."), []).append(entry.file.name)
+    for warning, names in warnings.items():
+        yield (
+            "alert",
+            "warning",
+            warning if len(prepared.files) == 1 else f"{summarize_names(names)}: {warning}",
+        )
+    for error in prepared.rejected[:MAX_REJECTED_SHOWN]:
+        yield "alert", "danger", _("Not included: {problem}").format(problem=error)
+    more = len(prepared.rejected) - MAX_REJECTED_SHOWN
+    if more > 0:
+        yield (
+            "alert",
+            "danger",
+            ngettext("{n} more file not included", "{n} more files not included", more).format(n=more),
+        )
