@@ -22,6 +22,7 @@ from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, Credit, InvalidItemError
 from lms_desktop.assessment.types.blanks import BLANK_MARKER, FillInBlanks
+from lms_desktop.assessment.types.categorisation import Categorisation
 from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.assessment.types.file_upload import FileUpload
 from lms_desktop.assessment.types.matching import Matching
@@ -46,6 +47,7 @@ AnyBody = (
     | ShortAnswer
     | FillInBlanks
     | Matching
+    | Categorisation
     | Essay
     | FileUpload
     | TextOnly

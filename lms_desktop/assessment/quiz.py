@@ -59,17 +59,26 @@ class QuizSettings(Record):
 
 
 class FixedQuestion(Record, tag="fixed"):
-    """One question, by its ID in the bank."""
+    """One question, by its ID in the bank. `points` replace its own in this quiz."""
 
     item: Count
+    points: ItemPoints | None = None
+
+    def points_for(self, item: QuizItem) -> int:
+        """Return what the question is worth here, in hundredths."""
+        return (item.points if self.points is None else self.points) if item.body.fields() else 0
 
 
 class RandomDraw(Record, tag="draw"):
-    """`count` questions worth `points` each, from a category and its subcategories ("" for all)."""
+    """`count` questions worth `points` each, from a category and its subcategories ("" for all).
+
+    An imported draw lists the bank IDs of its `items` instead, and `category` is only its title.
+    """
 
     category: Line
     count: _DrawCount = 1
     points: ItemPoints = 100
+    items: Annotated[tuple[Count, ...], _POOL] = ()
 
 
 class QuizPlan(Record):
@@ -203,16 +212,17 @@ def plan_slots(plan: QuizPlan, bank: Mapping[int, QuizItem]) -> list[QuizSlot]:
     slots = []
     for entry in plan.entries:
         if isinstance(entry, FixedQuestion):
-            slots.append(QuizSlot((entry.item,), 1, bank[entry.item].prompt().points))
+            slots.append(QuizSlot((entry.item,), 1, entry.points_for(bank[entry.item])))
         else:
-            pool = {
-                key for key, item in bank.items() if in_category(item, entry.category) and item.body.fields()
-            }
+            keys = entry.items or (key for key, item in bank.items() if in_category(item, entry.category))
+            pool = {key for key in keys if key in bank and bank[key].body.fields()}
             slots.append(QuizSlot(tuple(sorted(pool.difference(fixed))), entry.count, entry.points))
     for entry, slot in zip(plan.entries, slots, strict=True):
         pool = set(slot.pool)
-        needed = sum(
-            other.count for other in slots if other is slot or (other.pool and pool.issuperset(other.pool))
+        needed = slot.count + sum(  # the most that the slots served before it can take from its pool
+            min(other.count, len(pool.intersection(other.pool)))
+            for other in slots
+            if other is not slot and len(other.pool) <= len(pool)
         )
         if isinstance(entry, RandomDraw) and needed > len(pool):
             raise InvalidQuizError(
@@ -228,7 +238,7 @@ def plan_slots(plan: QuizPlan, bank: Mapping[int, QuizItem]) -> list[QuizSlot]:
 
 
 def _draw(slots: Sequence[QuizSlot], seed: bytes) -> list[tuple[int, int]]:
-    """Return (index, points) pairs. Pools are nested or disjoint, so serving the smallest first succeeds."""
+    """Return (index, points) pairs. `plan_slots` ensures that serving the smallest pool first succeeds."""
     positions: dict[int, int] = {}
     for position, slot in sorted(enumerate(slots), key=lambda entry: len(entry[1].pool)):
         unused = (index for index in slot.pool if index not in positions)

@@ -216,7 +216,11 @@ def test_a_canvas_course_export_gives_each_question_once() -> None:
 
 
 def test_export_and_import_preserve_every_type_that_moodle_has() -> None:
-    items = [replace(item, points=item.points * 2) for kind, item in ITEMS.items() if kind != "algebraic"]
+    items = [
+        replace(item, points=item.points * 2)
+        for kind, item in ITEMS.items()
+        if kind not in ("algebraic", "categorisation")
+    ]
     items += [
         result.item for result in read_questions((EXPORTS / "rexams_moodle.xml").read_bytes()) if result.item
     ]

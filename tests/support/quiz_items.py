@@ -5,6 +5,7 @@ from lms_desktop.assessment.quiz import FixedQuestion, QuizKey, QuizPlan, QuizSe
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
+from lms_desktop.assessment.types.categorisation import Categorisation, Category
 from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.assessment.types.file_upload import FileUpload
 from lms_desktop.assessment.types.matching import Matching, MatchingPair
@@ -51,6 +52,10 @@ ITEMS = {
         ("Why are there seasons?", Essay("SECRET tilt")),
         ("Upload your drawing.", FileUpload("SECRET labels")),
         ("Factorise x² + 3x + 2.", Algebraic(answers(**{"(x+1)(x+2)": 100}), "x", "factorised")),
+        (
+            "Sort the animals.",
+            Categorisation((Category("Mammal", ("whale", "bat")), Category("Bird", ("owl",))), ("cod",)),
+        ),
         ("Check your answers.", TextOnly()),
     )
 }

@@ -21,7 +21,7 @@ from lms_desktop.assessment.types.numeric import (
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 
-CLOZE: Final = re.compile(r"\{(\d*):([A-Z_]+):(.{1,20000}?)(?<!\\)\}", re.DOTALL)
+CLOZE: Final = re.compile(r"\{(\d*):([A-Z_]+):((?:\\\}|(?!\{\d*:[A-Z_]+:)[^}])++)\}")
 _ANSWER: Final = re.compile(r"\s*(=|%-?[\d.,]+%)?(.*?)(?:(?<![\\&])(?<!&amp;)#(.*))?", re.DOTALL)
 
 

@@ -2,17 +2,21 @@
 
 from collections.abc import Callable
 from fractions import Fraction
+from hashlib import sha256
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from lms_desktop.assessment.interchange.html_text import FileFinder, TextImporter
+from lms_desktop.assessment.interchange.student_check import check_student_view, letter_options
 from lms_desktop.assessment.items import QuizItem, normalise_category
 from lms_desktop.assessment.numbers import format_number
 from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError
 from lms_desktop.assessment.types.numeric import NumericAnswer, exact_number
 from lms_desktop.assessment.types.text_only import TextOnly
+from lms_desktop.formats.import_report import ImportStatus
 from lms_desktop.i18n import _
+from lms_desktop.wire import encode
 
 
 class ConvertedItem(NamedTuple):
@@ -22,11 +26,24 @@ class ConvertedItem(NamedTuple):
         source: Its name and where to find it.
         item: None if it was skipped.
         notes: Why it was skipped, or how it differs from the original.
+        ids: The identifiers by which quizzes in the same file refer to it.
     """
 
     source: str
     item: QuizItem | None
     notes: tuple[str, ...] = ()
+    ids: tuple[str, ...] = ()
+
+    @property
+    def status(self) -> ImportStatus:
+        if self.item is None:
+            return ImportStatus.SKIPPED
+        return ImportStatus.CHANGED if self.notes else ImportStatus.READY
+
+
+def content_key(item: QuizItem) -> bytes:
+    """Return a hash that is equal for copies of a question, whatever their names, categories and points."""
+    return sha256(encode(replace(item, name="", category="", points=0, images=()))).digest()
 
 
 def convert_item(
@@ -35,7 +52,7 @@ def convert_item(
     """Read and validate one question. A broken one is reported, so that it cannot stop the import."""
     texts = TextImporter(find_file)
     try:
-        item = read(texts)
+        item = letter_options(read(texts), texts.notes)
         item = replace(
             item,
             name=" ".join(item.name.split())[:200],
@@ -44,6 +61,7 @@ def convert_item(
             images=tuple(dict.fromkeys(texts.images)),
         )
         item.validate()
+        texts.notes += check_student_view(item)
     except InvalidItemError as error:
         return ConvertedItem(source, None, (str(error),))
     except (ValueError, LookupError, ArithmeticError, TypeError, AttributeError, RecursionError):

@@ -24,6 +24,7 @@ from lms_desktop.assessment.types.base import (
     credit_fraction,
 )
 from lms_desktop.assessment.types.blanks import FillInBlanks, blank_marker
+from lms_desktop.assessment.types.categorisation import Categorisation
 from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.assessment.types.file_upload import FileUpload
 from lms_desktop.assessment.types.matching import Matching, MatchingPair
@@ -149,6 +150,11 @@ class _MoodleWriter:
             case Numeric():
                 self._numeric(body)
                 return "numerical"
+            case Categorisation():
+                self.notes.append(
+                    _("It became a matching question, in which each item earns an equal share.")
+                )
+                return self._body(body.as_matching())
             case Matching():
                 self._set(shuffleanswers=1)
                 for pair in (*body.pairs, *(MatchingPair("", text) for text in body.distractors)):

@@ -44,7 +44,7 @@ def read_moodle_xml(root: Element, find_file: FileFinder) -> Iterator[ConvertedI
             source = source_label(
                 child_text(question, "name/text", question.get("title", "")), question.sourceline or 0
             )
-            yield convert_item(source, partial(_read_question, question, category), find_file)
+            yield convert_item(source, partial(read_moodle_question, question, category), find_file)
 
 
 def moodle_category(path: str) -> str:
@@ -60,7 +60,7 @@ def moodle_matching(pairs: Sequence[MatchingPair]) -> Matching:
     )
 
 
-def _read_question(question: Element, category: str, texts: TextImporter) -> QuizItem:
+def read_moodle_question(question: Element, category: str, texts: TextImporter) -> QuizItem:
     require_well_formed(question)
     return replace(_MoodleParser(question, texts).item(), category=category)
 

@@ -4,6 +4,7 @@ Canvas does not score by the conditions that it exports, so its `question_type` 
 """
 
 import operator
+import re
 from collections.abc import Callable
 from fractions import Fraction
 from html import escape
@@ -23,10 +24,12 @@ from lms_desktop.assessment.interchange.xml_tree import Element, child_text, inn
 from lms_desktop.assessment.items import AnyBody, QuizItem
 from lms_desktop.assessment.numbers import LEADING_NAME, parse_quantity
 from lms_desktop.assessment.text import literal_text
+from lms_desktop.assessment.types.base import require_correct_answer
 from lms_desktop.assessment.types.blanks import blank_marker
+from lms_desktop.assessment.types.categorisation import Categorisation, Category
 from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.assessment.types.file_upload import FileUpload
-from lms_desktop.assessment.types.numeric import NumericAnswer, exact_number, require_unambiguous
+from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, exact_number, require_unambiguous
 from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.i18n import _
 
@@ -59,11 +62,23 @@ _UNSCORED: Final[dict[str, AnyBody]] = {
     "file_upload_question": FileUpload(),
     "text_only_question": TextOnly(),
 }
+_CERTAINLY_HTML: Final = re.compile(r"\A\s*<(p|div)[ >].*</(p|div|[ou]l|table)>|<math xmlns=", re.DOTALL)
 
 
 def read_qti12_item(item: Element, texts: TextImporter) -> QuizItem:
     require_well_formed(item)
+    _correct_text_types(item)
     return _Qti12Parser(item, texts).read()
+
+
+def _correct_text_types(item: Element) -> None:
+    """Some generators label HTML as plain text. The stem decides, as an option may be a sample of HTML."""
+    stems = item.xpath("(presentation | presentation/flow)/material/mattext[@texttype='text/plain']/text()")
+    is_mislabelled = any(map(_CERTAINLY_HTML.search, stems))
+    for element in item.xpath(".//mattext[@texttype='text/plain'][text()]"):
+        text = element.text or ""
+        if is_mislabelled or "<math xmlns=" in text:
+            element.set("texttype", "text/html" if _CERTAINLY_HTML.search(text) else "")
 
 
 def qti_metadata(element: Element, name: str) -> str:
@@ -91,9 +106,13 @@ class _Qti12Parser:
 
     def read(self) -> QuizItem:
         item, texts = self._item, self._texts
-        if self._type and self._type not in (*_CANVAS_KINDS, *_UNSCORED):
+        if self._type == "categorization_question":
+            result, best = self._with_feedback(self._categorisation()), Fraction(1)
+        elif self._type == "calculated_question" and item.find(".//var_set") is not None:
+            result, best = self._with_feedback(self._first_variant()), Fraction(1)
+        elif self._type and self._type not in (*_CANVAS_KINDS, *_UNSCORED):
             raise unsupported(self._type)
-        if (body := self._unscored_body()) is not None:
+        elif (body := self._unscored_body()) is not None:
             feedback = "\n\n".join(dict.fromkeys(filter(None, self._feedback.values())))
             result = QuizItem(texts.convert(_html(item.find("presentation"))), body, feedback=feedback)
             best = exact_number(self._variable.get("maxvalue", "1"))
@@ -120,6 +139,48 @@ class _Qti12Parser:
             name="" if name == "Question" else name,
             category=_category(item),
         )
+
+    def _categorisation(self) -> QuizItem:
+        """Canvas writes each category as a list of all items, and a condition that names the right ones."""
+        convert = self._texts.convert
+        labels = {label.get("ident"): _html(label) for label in self._item.iter("response_label")}
+        items = {name: convert(html) for name, html in labels.items()}
+        path = (
+            "resprocessing/respcondition[setvar > 0]//varequal[@respident=$name][not(ancestor::not)]/text()"
+        )
+        categories = []
+        for element in self._inputs:
+            members = (items[key.strip()] for key in self._item.xpath(path, name=element.get("ident")))
+            categories.append(Category(convert(_html(element)), tuple(dict.fromkeys(members))))
+        require_correct_answer(len(category.items) for category in categories)
+        distractors = set(items.values()).difference([""], *(category.items for category in categories))
+        return QuizItem(
+            convert(_html(self._item.find("presentation"), dict.fromkeys(self._inputs, ""))),
+            Categorisation(tuple(categories), tuple(sorted(distractors)), by_category=True),
+        )
+
+    def _first_variant(self) -> QuizItem:
+        """Canvas exports a formula question with sets of values and their answers."""
+        variant, html = self._item.find(".//var_set"), _html(self._item.find("presentation"))
+        for variable in variant.findall("var"):
+            for pattern in ("[{}]", "`{}`"):
+                html = html.replace(pattern.format(variable.get("name")), child_text(variable, "."))
+        value = exact_number(child_text(variant, "answer"))
+        tolerance = child_text(self._item, ".//answer_tolerance", "0")
+        is_relative = "%" in tolerance or self._item.xpath(".//answer_tolerance/@margin_type = 'percent'")
+        margin = exact_number(tolerance.rstrip("%")) * (value / 100 if is_relative else 1)
+        self._texts.notes.append(_("Every student gets the same numbers instead of random ones."))
+        return QuizItem(self._texts.convert(html), Numeric((range_answer(value - margin, value + margin),)))
+
+    def _with_feedback(self, item: QuizItem) -> QuizItem:
+        item = replace(
+            item,
+            feedback=self._feedback.get("general_fb", ""),
+            correct_feedback=self._feedback.get("correct_fb", ""),
+            incorrect_feedback=self._feedback.get("general_incorrect_fb", ""),
+        )
+        note_lost_feedback(item, self._feedback.values(), self._texts)
+        return item
 
     def _unscored_body(self) -> AnyBody | None:
         kind = self._type or qti_metadata(self._item, "cc_profile")

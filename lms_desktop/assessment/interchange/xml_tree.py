@@ -50,7 +50,7 @@ def _isolate(chunk: str, tag: str) -> str:
     try:
         _parse(question + end)
     except etree.XMLSyntaxError as error:
-        name = re.search(r'(?:<name>\s*<text>|title=")([^<"\0-\x1f]*)', question)
+        name = re.search(r'(?:<name>(?:\s*<text>)?|title=")([^<"\0-\x1f]*)', question)
         message = " ".join(error.msg.partition(", line")[0].split())
         lines = "\n" * question.count("\n")
         title = escape(name[1]) if name else ""

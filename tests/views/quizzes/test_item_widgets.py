@@ -58,6 +58,7 @@ def test_an_untouched_editor_changes_nothing(qtbot, kind: str) -> None:
         ("single_choice", "Space Down", ("1",)),
         ("multiple_choice", "Space Tab Tab Space", ("0,2",)),
         ("blanks", "9 Tab 7 Tab Down", ("9", "7", "0")),
+        ("categorisation", "M Tab N Tab B Tab Down", ("0", "2", "1", "0")),
         ("matching", "P Tab O", ("2", "1")),
     ],
 )

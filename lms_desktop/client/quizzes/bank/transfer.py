@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.assessment.interchange.conversion import ConvertedItem
+from lms_desktop.assessment.interchange.conversion import ConvertedItem, content_key
 from lms_desktop.assessment.interchange.moodle_export import MoodleExport
 from lms_desktop.assessment.interchange.reader import MAX_IMPORT_BYTES, read_questions
 from lms_desktop.assessment.items import QuizItem
@@ -34,17 +34,16 @@ async def read_question_file(
         InvalidInputError: It has no questions, or too many.
     """
     reader = read_questions(await asyncio.to_thread(read_limited, path, MAX_IMPORT_BYTES))
-    known = await asyncio.to_thread(frozenset, existing)
+    known = await asyncio.to_thread(frozenset, map(content_key, list(existing)))
     results: list[ConvertedItem] = []
     with as_input_error():
         while step := await asyncio.to_thread(lambda: list(islice(reader, _STEP))):
-            for source, item, notes in step:
-                if (
-                    item is not None
-                    and (item := replace(item, category=item.category or path.stem.strip())) in known
-                ):
-                    item, notes = None, (_("It is already in the bank."),)
-                results.append(ConvertedItem(source, item, notes))
+            for result in step:
+                if (item := result.item) and content_key(item) in known:
+                    result = result._replace(item=None, notes=(_("It is already in the bank."),))
+                elif item and not item.category:
+                    result = result._replace(item=replace(item, category=path.stem.strip()))
+                results.append(result)
             if len(results) > MAX_BANK_ITEMS:
                 message = _("The file has more than {count} questions.").format(
                     count=format_integer(MAX_BANK_ITEMS)

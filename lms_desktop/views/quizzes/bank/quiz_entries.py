@@ -46,12 +46,12 @@ def spin_box(object_name: str, title: str, value: int, minimum: int, maximum: in
 def plan_summary(plan: QuizPlan, items: Mapping[int, QuizItem]) -> str:
     """Return the number of questions and the points possible."""
     fixed = [
-        items[entry.item]
+        entry.points_for(items[entry.item])
         for entry in plan.entries
         if isinstance(entry, FixedQuestion) and entry.item in items
     ]
     draws = [entry for entry in plan.entries if isinstance(entry, RandomDraw)]
-    points = sum(item.points for item in fixed) + sum(draw.count * draw.points for draw in draws)
+    points = sum(fixed) + sum(draw.count * draw.points for draw in draws)
     count = format_question_count(len(fixed) + sum(draw.count for draw in draws))
     return "  ·  ".join((count, format_points_with_unit(points)))
 
@@ -68,6 +68,10 @@ class RandomDrawDialog(Dialog):
         super().__init__(parent, "draw_dialog", _("Random draw"), _("OK"), context.messages)
         category = category_drop_down("draw_dialog.category", bank)
         category.setCurrentIndex(max(category.findData(draw.category), 0))
+        if draw.items:
+            title = _("Imported group: {questions}").format(questions=format_question_count(len(draw.items)))
+            category.insertItem(0, title, draw.category)
+            category.setCurrentIndex(0)
         count = spin_box("draw_dialog.count", _("Number of questions"), draw.count, 1, MAX_QUESTIONS)
         points = line_edit("draw_dialog.points", _("Points each"), format_points(draw.points), 8)
         self.add(
@@ -85,6 +89,7 @@ class RandomDrawDialog(Dialog):
                     category.currentData(),
                     count.value(),
                     parse_points(points.text(), maximum=MAX_ITEM_POINTS) or 0,
+                    draw.items if category.currentIndex() == 0 else (),
                 )
             )
 
@@ -147,8 +152,9 @@ class QuizEntriesField(QWidget):
 
     def add(self, *entries: QuizEntry) -> None:
         """Append entries, except questions that the quiz already has."""
+        present = {entry.item for entry in self.entries if isinstance(entry, FixedQuestion)}
         self.entries += [
-            entry for entry in entries if isinstance(entry, RandomDraw) or entry not in self.entries
+            entry for entry in entries if isinstance(entry, RandomDraw) or entry.item not in present
         ]
         self._refresh()
 
@@ -180,7 +186,11 @@ class QuizEntriesField(QWidget):
             title = f"{entry.category or _('All categories')}: {format_question_count(entry.count)}"
             return title, _("Random draw"), entry.count * entry.points
         row = self._bank.questions.get(entry.item)
-        return (row.title, _(row.item.body.LABEL), row.item.points) if row else (_("Not in the bank"), "", 0)
+        return (
+            (row.title, _(row.item.body.LABEL), entry.points_for(row.item))
+            if row
+            else (_("Not in the bank"), "", 0)
+        )
 
     def _update_buttons(self) -> None:
         for widget in self._row_buttons:
@@ -202,7 +212,14 @@ class QuizEntriesField(QWidget):
                 self, self._context, self._bank, entry, partial(self._replace, self._selected)
             ).open()
         elif row := self._bank.questions.get(entry.item):
-            edit_question(self, self._context, self._bank, row).accepted.connect(self._refresh)
+            dialog = edit_question(self, self._context, self._bank, row)
+            dialog.accepted.connect(partial(self._on_edited, self._selected, row.item.points))
+
+    def _on_edited(self, index: int, old_points: int) -> None:
+        """Points that the author has just changed replace those that an import set for this quiz."""
+        entry = self.entries[index]
+        item = self._bank.items.get(entry.item)
+        self._replace(index, FixedQuestion(entry.item) if item and item.points != old_points else entry)
 
     def _pick(self) -> None:
         dialog = Dialog(

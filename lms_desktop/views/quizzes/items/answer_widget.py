@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QLineEdit, QWidget
 
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH, AnswerField, ItemPrompt, Response, ResponseFile
 from lms_desktop.assessment.text import item_plain_text, literal_text, needs_rich_text
+from lms_desktop.assessment.types.categorisation import NO_CATEGORY, Categorisation
 from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.i18n import _, decimal_separator
 from lms_desktop.views.quizzes.items.item_text import ItemText
@@ -61,7 +62,8 @@ class OptionInput(ClosedWheelDropDown):
             for text in field.options
         )
         self.addItem(_("Choose ..."), "")
-        for number, (option, text) in enumerate(field.displayed_options, 1):
+        for number, (option, _source) in enumerate(field.displayed_options, 1):
+            text = option_text(field, option)
             title = _("Option {number}").format(number=number)
             self.addItem(title if numbered else item_plain_text(text), str(option))
             self.setItemData(number, item_plain_text(text) or title, Qt.ItemDataRole.AccessibleTextRole)
@@ -135,4 +137,6 @@ def captioned(caption: str, text: str) -> str:
 
 
 def option_text(field: AnswerField, option: int) -> str:
-    return _(field.options[option]) if field.kind == TrueFalse.kind() else field.options[option]
+    text = field.options[option]
+    is_built_in = field.kind == TrueFalse.kind() or (field.kind, text) == (Categorisation.kind(), NO_CATEGORY)
+    return _(text) if is_built_in else text

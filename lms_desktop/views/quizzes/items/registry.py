@@ -6,6 +6,7 @@ from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget
 from lms_desktop.views.quizzes.items.body_editor import BodyEditor
 from lms_desktop.views.quizzes.items.types.algebraic import AlgebraicEditor, AlgebraicWidget
 from lms_desktop.views.quizzes.items.types.blanks import BlanksEditor, BlanksWidget
+from lms_desktop.views.quizzes.items.types.categorisation import CategorisationEditor
 from lms_desktop.views.quizzes.items.types.choice import (
     ChoiceWidget,
     MultipleChoiceEditor,
@@ -33,6 +34,7 @@ TYPE_WIDGETS = {
     "short_answer": TypeWidgets(ShortAnswerWidget, ShortAnswerEditor),
     "blanks": TypeWidgets(BlanksWidget, BlanksEditor),
     "matching": TypeWidgets(MatchingWidget, MatchingEditor),
+    "categorisation": TypeWidgets(MatchingWidget, CategorisationEditor),
     "essay": TypeWidgets(EssayWidget, GradingNotesEditor),
     "file_upload": TypeWidgets(FileUploadWidget, GradingNotesEditor),
     "text_only": TypeWidgets(AnswerWidget, BodyEditor),

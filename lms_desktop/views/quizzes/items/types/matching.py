@@ -19,7 +19,7 @@ class MatchingWidget(AnswerWidget):
             row.setStretch(1, 1)
             self.body.addLayout(row)
         if legend := self.inputs[0].legend:
-            self.body.addWidget(self.rich_text("legend", legend))
+            self.body.insertWidget(1, self.rich_text("legend", legend))
 
 
 class MatchingEditor(BodyEditor):

@@ -1,0 +1,39 @@
+"""The editor of categorisation questions. Students answer them like matching questions."""
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.types.categorisation import Categorisation, Category
+from lms_desktop.assessment.types.matching import MatchingPair
+from lms_desktop.i18n import _
+from lms_desktop.views.quizzes.items.body_editor import BodyEditor, EditorColumn, RowsEditor
+from lms_desktop.views.widgets.common import label
+
+
+class CategorisationEditor(BodyEditor):
+    """Has one row per item, so that an item can have several lines, formulas and images."""
+
+    def build(self) -> None:
+        columns = (EditorColumn("prompt", _("Item")), EditorColumn("answer", _("Category")))
+        self._rows = RowsEditor(f"{self.prefix}.items", columns, MatchingPair("", ""), _("Add item"), 4)
+        self._rows.set_value(
+            [
+                MatchingPair(item, group.name)
+                for group in self.original.categories
+                for item in group.items or [""]
+            ]
+            + [MatchingPair(item, "") for item in self.original.distractors]
+        )
+        self._rows.changed.connect(self.on_edit)
+        self.layout().addWidget(self._rows)
+        hint = _("Leave the category empty for an item that belongs in none.")
+        self.layout().addWidget(label(hint, "small", wrap=True))
+        self.bind_flag("by_category", _("Give credit per complete category instead of per item"))
+        self.bind_flag("all_or_nothing", _("No partial credit"))
+
+    def value(self) -> Categorisation:
+        items: dict[str, tuple[str, ...]] = {}
+        for row in self._rows.value():
+            items[row.answer] = items.get(row.answer, ()) + (row.prompt,) * bool(row.prompt)
+        distractors = items.pop("", ())
+        categories = tuple(Category(name, members) for name, members in items.items())
+        return replace(super().value(), categories=categories, distractors=distractors)
