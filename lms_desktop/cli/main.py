@@ -135,6 +135,10 @@ def _dispatch_internal(arguments: list[str]) -> int | None:
             from lms_desktop.documents.preview import server
 
             return server.main(*rest)
+        case ["play"]:
+            from lms_desktop.documents.media import server as media_server
+
+            return media_server.main()
         case ["sandbox", image]:
             from lms_desktop.sandbox import server as sandbox_server
 

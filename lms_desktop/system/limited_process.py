@@ -179,8 +179,9 @@ class LimitedProcess:
         while True:
             with suppress(Empty):
                 response = self._responses.get(timeout=self._limits.poll_s)
-                if response:
+                if response and monitor.exceeded_limit() != "memory":  # it can grow over many quick requests
                     return response
+                self.close()
                 raise ResourceLimitError
             if monitor.exceeded_limit():
                 self.close()

@@ -16,6 +16,7 @@ from lms_desktop.client.courses.versions import send_edit
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.preflight import CheckedFile, file_problem_error, inspect_all
+from lms_desktop.client.files.recordings import recording_of
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -76,10 +77,23 @@ async def prepare_materials(
             materials += [NewMaterial(title_from_file_name(group[0].name), relative)] if files else []
             continue
         errors += [file_problem_error("empty", entry.file.name) for entry in files if not entry.file.size]
-        materials += [
-            NewMaterial(title_from_file_name(entry.path.name), (entry,)) for entry in files if entry.file.size
-        ]
+        materials += _one_per_file([entry for entry in files if entry.file.size])
     return tuple(materials), tuple(errors)
+
+
+def _one_per_file(files: Sequence[CheckedFile]) -> list[NewMaterial]:
+    """Make a material of each file, except that subtitles join their recording."""
+    entries = [entry.file for entry in files]
+    pairs = [(entry, recording_of(entries, entry.file.name)) for entry in files]
+    subtitles = [(entry, recording) for entry, recording in pairs if recording is not None]
+    return [
+        NewMaterial(
+            title_from_file_name(entry.path.name),
+            (entry, *(subtitle for subtitle, owner in subtitles if owner is entry.file)),
+        )
+        for entry, recording in pairs
+        if recording is None
+    ]
 
 
 def _relative_to(folder: str, file: CheckedFile) -> CheckedFile:

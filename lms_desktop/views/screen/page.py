@@ -29,6 +29,8 @@ from lms_desktop.views.widgets.tasks import DeadlineTimer, ReloadTimer, TaskScop
 
 LOADING_INDICATOR_DELAY_MS = 300
 RELOAD_DELAY_MS = 60
+PLAYING_PROPERTY = "playing"
+"""A Qt property that is true on a widget while it plays a recording."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,7 +143,7 @@ class Page(QWidget):
     @property
     def prevents_idle_lock(self) -> bool:
         """Whether the user counts as present even without any input."""
-        return False
+        return any(child.property(PLAYING_PROPERTY) for child in self.findChildren(QWidget))
 
     def refresh(self) -> None:
         """Start loading the page, cancelling any load in progress."""

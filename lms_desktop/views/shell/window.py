@@ -376,14 +376,16 @@ class AppWindow(QWidget):
     # Locking and signing out
 
     def _desktop_idle_seconds(self) -> float:
-        """Return the seconds since a student last worked in another program. This never counts for staff."""
+        """Return the seconds since the user last watched a video, or a student worked in another program."""
         from lms_desktop.client.session import Role
         from lms_desktop.views.shell import desktop_activity
 
-        if self.session is None or self.session.person.role is not Role.STUDENT:
-            return math.inf
-        if self.shell is not None and self.shell.page is not None and self.shell.page.prevents_idle_lock:
+        is_student = self.session is not None and self.session.person.role is Role.STUDENT
+        page = self.shell.page if self.shell is not None else None
+        if page is not None and (is_student or page.can_project) and page.prevents_idle_lock:
             return 0
+        if not is_student:
+            return math.inf
         idle = desktop_activity.idle_seconds()
         return time.time() - self.copy_watcher.last_save if idle is None else idle
 

@@ -21,6 +21,7 @@ from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.temp_files import write_temp_file
 from lms_desktop.documents.office.conversion import convert_document, needs_conversion
+from lms_desktop.formats.file_types import FileType
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.printing import print_pdf
@@ -35,7 +36,7 @@ FileLabel = str | FileEntry | Callable[[], str | FileEntry]
 SAFE_EXTENSIONS = frozenset((
     "pdf", "png", "jpg", "jpeg", "gif", "bmp", "webp", "tif", "tiff", "heic", "svg", "txt", "md", "csv",
     "tsv", "json", "xml", "html", "htm", "css", "ipynb", "rtf", "odt", "ods", "odp", "docx", "xlsx", "pptx",
-    "sb3", "sb2", "mp3", "ogg", "wav", "flac", "mp4", "webm", "mov", "zip", "db", "sqlite",
+    "sb3", "sb2", "zip", "db", "sqlite", "srt", "vtt", *FileType.MEDIA.value.split(),
 ))
 """File types that their default application displays rather than executes."""
 MACRO_EXTENSIONS = frozenset((

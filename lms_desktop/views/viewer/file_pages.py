@@ -14,6 +14,7 @@ from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.generated_files import classify_paths, display_order_key
 from lms_desktop.client.files.integrity import name_problem
 from lms_desktop.client.session import Role
+from lms_desktop.formats.subtitles import is_subtitle
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.courses.assignments import RequiredFile
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -263,6 +264,7 @@ def default_file(files: Sequence[FileEntry], required: Sequence[RequiredFile] = 
             file.damaged or not file.size or bool(name_problem(file.name)),
             file.name in generated,
             not matches_requirements(required, file.name),
+            is_subtitle(file.name),
             display_order_key(file.name),
         ),
     )

@@ -15,6 +15,7 @@ from PySide6.QtWidgets import QStackedWidget, QWidget
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.client.files.recordings import read_subtitles
 from lms_desktop.documents.office.conversion import needs_conversion
 from lms_desktop.documents.preview.content import (
     ArchiveListing,
@@ -26,6 +27,7 @@ from lms_desktop.documents.preview.content import (
 )
 from lms_desktop.documents.preview.document import PreviewDocument, open_file
 from lms_desktop.documents.preview.messages import ExtractRequest, ExtractResult, OpenResult
+from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.school import limits
 from lms_desktop.system.limited_process import ResourceLimitError
@@ -33,6 +35,7 @@ from lms_desktop.views.viewer.archive_view import ArchiveView
 from lms_desktop.views.viewer.csv_view import CsvView
 from lms_desktop.views.viewer.file_actions import Siblings
 from lms_desktop.views.viewer.find_bar import TextFindBar
+from lms_desktop.views.viewer.media_view import MediaView
 from lms_desktop.views.viewer.pdf_viewer import PROBLEM_MESSAGES, PdfViewer
 from lms_desktop.views.viewer.rich_text_view import RichTextView
 from lms_desktop.views.viewer.text_view import TextView
@@ -189,6 +192,8 @@ class FileView(QWidget):
 
     def preload(self, name: str, data: bytes) -> None:
         """Start rendering a file, for a later `show_file` call with the same `data` object."""
+        if file_type(name) is FileType.MEDIA:
+            return
         if self._preloaded is None or self._preloaded[0] is not data:
             self._discard_preloaded()
             self._preloaded = data, asyncio.ensure_future(open_file(data, name))
@@ -264,6 +269,9 @@ class FileView(QWidget):
 
     async def _show(self, files: list[_OpenFile]) -> None:
         """Show the last file. The preceding ones are the archives that contain it."""
+        if file_type(files[-1].name) is FileType.MEDIA:
+            await self._show_media(files)
+            return
         if needs_conversion(files[-1].name, files[-1].preview or files[-1].data):
             self.close_file(_("Preparing the preview ..."))
         document, result = await self._load(files[-1])
@@ -299,6 +307,20 @@ class FileView(QWidget):
         self._archive = content if isinstance(content, ArchiveListing) else None
         if not isinstance(view, ArchiveView):
             self._add_zoom_controls(view, tools)  # only now has the view inherited its font
+
+    async def _show_media(self, files: list[_OpenFile]) -> None:
+        file, subtitles = files[-1], {}
+        if isinstance(file.container, StoredFiles):
+            subtitles = await read_subtitles(file.container, file.name)
+        self._open_files = files
+        self.reader.close_document()
+        player = MediaView(
+            self._area, file.data, {self.format_name(name): data for name, data in subtitles.items()}
+        )
+        tools_slot = wrap_layout(hbox())
+        self._switch_to(
+            wrap_layout(vbox(hbox(None, tools_slot), player, stretch=1)), player.surface, tools_slot
+        )
 
     def _create_view(self, content: PreviewContent, document: PreviewDocument) -> QWidget:
         match content:

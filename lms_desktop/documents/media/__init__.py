@@ -1,0 +1,1 @@
+"""Video and audio playback in a subprocess that holds no keys."""
