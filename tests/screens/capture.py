@@ -183,6 +183,7 @@ async def capture_student(camera: Camera, school: DemoSchool) -> None:
     await wait_for_layout()
     camera.capture("class-answers", window)
     await camera.capture_page("grades", window, Route("grades"))
+    await camera.capture_page("calendar", window, Route("calendar"))
     await camera.capture_page("submissions", window, Route("my_submissions"))
     submission, *_older = (await history_api.load_submission_history(session)).entries
     name = submission.name

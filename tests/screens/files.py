@@ -14,7 +14,8 @@ from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.resources import resource
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
-from tests.views.barrier import wait_for_render
+from lms_desktop.views.viewer.media_view import MediaView
+from tests.views.barrier import wait_for_render, wait_until_shown
 from tests.views.camera import Camera
 from tests.views.school import current_page
 
@@ -134,3 +135,14 @@ async def file_screens(camera: Camera, window: AppWindow) -> None:
         page.chooser.activated.emit(number)
         await wait_for_render(window)
         camera.capture(f"file-{file.name.rpartition('.')[2]}", window)
+
+
+async def video_screen(camera: Camera, window: AppWindow) -> None:
+    """Capture the video that the current page shows."""
+    player = current_page(window).findChild(MediaView)
+    assert player is not None
+    await wait_until_shown(lambda: not player.surface.image.isNull())
+    first = player.surface.image.copy()
+    player.seek(19_000)
+    await wait_until_shown(lambda: player.surface.image != first)
+    camera.capture("video", window)

@@ -33,6 +33,7 @@ PAGES = {
     "student": ("home.dashboard", "StudentDashboard"),
     "instructor": ("home.dashboard", "InstructorDashboard"),
     "administrator": ("home.dashboard", "AdministratorDashboard"),
+    "calendar": ("home.calendar", "CalendarPage"),
     "courses": ("courses.course", "CoursesPage"),
     "course": ("courses.course", "CoursePage"),
     "student_view": ("courses.course", "StudentViewPage"),
@@ -78,10 +79,12 @@ NAV_ITEMS = {
         ("grades", N_("Grades"), "grades"),
         ("my_submissions", N_("My submissions"), "receipt"),
         ("questions", N_("Discussions"), "question"),
+        ("calendar", N_("Calendar"), "calendar"),
     ),
     Role.INSTRUCTOR: (
         ("instructor", N_("Dashboard"), "today"),
         ("staff_questions", N_("Discussions"), "question"),
+        ("calendar", N_("Calendar"), "calendar"),
     ),
     Role.ADMINISTRATOR: (
         ("administrator", N_("Dashboard"), "today"),
@@ -90,10 +93,13 @@ NAV_ITEMS = {
         ("backup", N_("Backups"), "shield"),
         ("audit", N_("Audit log"), "history"),
         ("announcements", N_("Announcements"), "inbox"),
-        ("staff_questions", N_("Discussions"), "question"),  # only if they teach a course
+        ("staff_questions", N_("Discussions"), "question"),
+        ("calendar", N_("Calendar"), "calendar"),
     ),
 }
 """Each role's sidebar items as (route name, label, icon). The first is the home page."""
+TEACHING_ITEMS = ("staff_questions", "calendar")
+"""The items that an administrator has only while they teach a course."""
 NAV_ICONS = {name: icon_name for items in NAV_ITEMS.values() for name, _title, icon_name in items} | {
     "settings": "settings",
     "courses": "archive",
@@ -127,7 +133,8 @@ class Sidebar(QFrame):
         for item, count_badge in zip(items, self.badges.values(), strict=True):
             item.setLayout(hbox(None, count_badge, margins=(0, 0, 4, 0)))
         if role == Role.ADMINISTRATOR:
-            self._items["staff_questions", 0].hide()  # shown later if they teach a course
+            for name in TEACHING_ITEMS:
+                self._items[name, 0].hide()
         settings = self._create_item(Route("settings"), _("Settings"), "settings")
         inner = QWidget()
         for part in (*items, self._courses, settings):
@@ -175,9 +182,8 @@ class Sidebar(QFrame):
             self._course_box.addWidget(item)
         self.fit_width(self.window().width())
         if self._role == Role.ADMINISTRATOR:
-            self._items["staff_questions", 0].setVisible(
-                any(course.teaches for course in courses if not course.archived)
-            )
+            for name in TEACHING_ITEMS:
+                self._items[name, 0].setVisible(any(row.teaches for row in courses if not row.archived))
         if self._role != Role.STUDENT or any(course.archived for course in courses):
             self._course_box.addWidget(self._create_item(Route("courses"), _("All courses"), "archive"))
         self.set_current(self._current)

@@ -236,7 +236,7 @@ class MediaView(QWidget):
         return changes
 
     async def _run(self, data: bytes) -> None:
-        message = _(PROBLEMS["format"])
+        message = PROBLEMS["format"]
         try:
             async with aclosing(play(data, self._take_changes)) as states:
                 async for state in states:
@@ -244,9 +244,9 @@ class MediaView(QWidget):
                         break
                     self._show_state(state)
         except ResourceLimitError:
-            message = _("The player stopped unexpectedly. Open the file again, or use another program.")
+            message = N_("The player stopped unexpectedly. Open the file again, or use another program.")
         self._show_playing(False)
-        self.notice.set_message(message, "danger")
+        self.notice.set_message(_(message), "danger")
         self.surface.setEnabled(False)
         self._controls.hide()
 

@@ -211,7 +211,7 @@ class KeyboardScenario:
         """Ask and follow up"""
         yusuf = self.open_on("C")
         await yusuf.sign_in_by_keyboard("yusuf")
-        await yusuf.press("ctrl+5")
+        await yusuf.press("ctrl+6")
         await eventually(lambda: yusuf.active_widgets("course.ask"), "the course")
         await yusuf.press_button("course.ask")
         await yusuf.settle()
@@ -233,7 +233,7 @@ class KeyboardScenario:
         """Set up a course in five minutes"""
         omar = self.open_on("B")
         await omar.sign_in_by_keyboard("omar")
-        await omar.press("ctrl+4")
+        await omar.press("ctrl+5")
         await omar.settle()
         await omar.press_button("courses.new")
         await omar.set_text("course_dialog.title", "Data Structures")
@@ -273,7 +273,7 @@ class KeyboardScenario:
         """Reset a student"""
         omar = self.open_on("C")
         await omar.sign_in_by_keyboard("omar")
-        await omar.press("ctrl+3")
+        await omar.press("ctrl+4")
         await eventually(lambda: omar.active_widgets("course.tabs"), "the course")
         await omar.settle()
         await omar.select_tab("People")

@@ -1,0 +1,102 @@
+"""Due dates across a user's courses, and their export as iCalendar (RFC 5545)."""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+
+from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.courses.assignments import AssignmentRow, list_assignments
+from lms_desktop.school.courses.courses import CourseRow, list_courses
+from lms_desktop.school.courses.overrides import Accommodations
+from lms_desktop.school.deadlines import MINUTE, NO_DUE_DATE, DeadlineSource
+from lms_desktop.school.submissions.submission_status import list_assignment_statuses, list_student_statuses
+
+
+@dataclass(frozen=True, slots=True)
+class CalendarEntry:
+    """One due date of an assignment or quiz.
+
+    Attributes:
+        due: Unix time in ms. For a student, it includes their extension.
+        is_done: The student has submitted or has a grade, and is not asked to resubmit.
+        students: For staff, the names of the students whose extension ends then.
+    """
+
+    course: CourseRow
+    row: AssignmentRow
+    due: int
+    is_done: bool = False
+    students: tuple[str, ...] = ()
+
+    @property
+    def note(self) -> str:
+        """Says that the date is an extension, without naming anyone. Otherwise empty."""
+        if count := len(self.students):
+            return ngettext("Extension for {n} student", "Extension for {n} students", count).format(n=count)
+        return _("Extended for you") if self.due != self.row.content.due else ""
+
+
+async def load_calendar(session: Session) -> list[CalendarEntry]:
+    """Return the due dates in the active courses that the user takes or teaches, in order of time.
+
+    A student's omit the work that they are exempt from. Staff get a further entry for each extended date.
+    """
+    user_id, accommodations = session.person.number, await load_accommodations(session)
+    own = {row.assignment: row for row in await session.query(list_student_statuses, user_id, accommodations)}
+    extended = {override.assignment for override in accommodations if override.until is not None}
+    entries: list[CalendarEntry] = []
+    for course in await session.query(list_courses, user_id):
+        if course.archived or not (course.teaches or course.is_student):
+            continue
+        for row in await session.query(list_assignments, course.course):
+            if row.archived or row.content.due == NO_DUE_DATE:
+                continue
+            entry, status = CalendarEntry(course, row, row.content.due), own.get(row.assignment)
+            if course.teaches:
+                entries.append(entry)
+                if row.assignment in extended:
+                    entries += await _load_extensions(session, entry, accommodations)
+            elif status is not None and not (status.exempt or status.is_waived or status.is_inactive):
+                is_done = bool(status.submission or status.released) and not status.needs_resubmission
+                entries.append(replace(entry, due=status.due, is_done=is_done))
+    return sorted((entry for entry in entries if entry.due != NO_DUE_DATE), key=lambda entry: entry.due)
+
+
+async def _load_extensions(
+    session: Session, entry: CalendarEntry, accommodations: Accommodations
+) -> list[CalendarEntry]:
+    assignment = entry.row.assignment
+    overrides = tuple(override for override in accommodations if override.assignment == assignment)
+    names = defaultdict(list)
+    for status in await session.query(list_assignment_statuses, assignment, session.person.number, overrides):
+        if status.reason is DeadlineSource.EXTENSION and not status.exempt:
+            names[status.due].append(status.name)
+    return [replace(entry, due=due, students=tuple(students)) for due, students in names.items()]
+
+
+def to_icalendar(entries: Sequence[CalendarEntry], cluster_id: bytes, now_ms: int) -> bytes:
+    """Return an iCalendar file with one event per entry, in UTC. It names no students.
+
+    An assignment keeps its UID, and SEQUENCE grows with `now_ms`, so that importing a later export moves the
+    event instead of duplicating it.
+    """
+    import icalendar
+
+    calendar = icalendar.Calendar()
+    calendar.add("prodid", "-//LMS Desktop//Due dates//EN")
+    calendar.add("version", "2.0")
+    for entry in entries:
+        event, due = icalendar.Event(), datetime.fromtimestamp(entry.due // 1000, UTC)
+        suffix = f"-{entry.due}" if entry.students else ""
+        event.add("uid", f"{cluster_id.hex()[:16]}-{entry.row.stable_id}{suffix}@lms-desktop")
+        event.add("dtstamp", datetime.fromtimestamp(now_ms // 1000, UTC))
+        event.add("sequence", now_ms // MINUTE)
+        event.add("dtstart", due)
+        details = ", ".join(filter(None, (entry.course.content.title, entry.note)))
+        event.add("summary", f"{entry.row.content.title} ({details})")
+        event.add("transp", "TRANSPARENT")
+        calendar.add_component(event)
+    return bytes(calendar.to_ical())
