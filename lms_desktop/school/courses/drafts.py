@@ -365,11 +365,11 @@ def publish_to_course(
     if plan_id is not None:
         plan_id = require_plan_id(db, course, None if draft is None else draft.draft, plan_id)
     stable_id = item = add_first_revision(db, command.content, ctx)
-    if plan_id is not None:
-        set_plan_record(db, course, plan_id, item, is_section=is_section)
     if draft is not None:
         stable_id = _carry_over(db, course, draft.draft, item)
         _delete_draft(db, draft.draft)
+    if plan_id is not None:  # last, because a scheduled item has the same ID as its draft
+        set_plan_record(db, course, plan_id, item, is_section=is_section)
     return Publication(item, scheduled_by, stable_id)
 
 
