@@ -21,14 +21,18 @@ from lms_desktop.trust.tutor_messages import (
     MAX_ATTACHED_TEXT_LENGTH,
     MAX_HISTORY_TURNS,
     MAX_QUESTION_LENGTH,
+    MAX_SOURCES,
     QUESTION_ID_BYTES,
     AnswerStatus,
     QuotedPassage,
+    StudyTask,
 )
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Hash, Record
 
 MAX_FRAME_BYTES = 1 << 20
 SAFETY_TIMEOUT_S = 90.0
+REVIEW_QUESTIONS_PER_ANSWER = MAX_SOURCES // 2
+DRAFTS_PER_DOCUMENT = 8
 SAMPLE_COURSE = 0
 """The built-in sample course, which administrators can use to test the tutor."""
 FAULT_PREFIX = "fault: "
@@ -85,7 +89,7 @@ class DocumentFile(Record):
 class Document(Record):
     """A published material or assignment with its indexable files. `document` is its record ID.
 
-    `skipped` names the attachments of other types.
+    `skipped` names the attachments of other types. `section` is the title of its section of the course.
     """
 
     document: int
@@ -94,6 +98,7 @@ class Document(Record):
     text: str
     files: Annotated[tuple[DocumentFile, ...], Meta(max_length=MAX_FILES)] = ()
     skipped: Annotated[tuple[str, ...], Meta(max_length=MAX_FILES)] = ()
+    section: str = ""
 
 
 class IndexCourse(TutorMessage):
@@ -138,6 +143,7 @@ class AuthorisedQuestion(TutorMessage):
     steps: Annotated[int, Meta(ge=1, le=3)] = 3
     solutions: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)] = ()
     attached_text: Annotated[str, Meta(max_length=MAX_ATTACHED_TEXT_LENGTH)] = ""
+    study: StudyTask | None = None
 
 
 class Cancel(TutorMessage):
@@ -295,6 +301,14 @@ class RelevanceReason(StrEnum):
     WORKED_EXAMPLE = "worked_example"
 
     DRAFT = "draft"  # the student attached a draft that does not cover the quoted tasks yet
+
+    # Study help.
+    SUMMARY = "summary"  # the sources are key points, in reading order
+    WHICH_DOCUMENT = "which_document"  # the sources, without quotes, are the documents that may be meant
+    NO_DOCUMENT = "no_document"  # no readable document or page has that name
+    PRACTICE = "practice"  # the sources alternate between a review question and its passage
+    EXPLANATION = "explanation"  # of a quiz answer
+    QUESTION_DRAFT = "question_draft"  # the text is a quiz question about the only source
 
     UNSURE = "unsure"
     OFF_TOPIC = "off_topic"

@@ -22,6 +22,7 @@ MAX_ATTACHED_TEXT_LENGTH: Final = 4_000
 MAX_HISTORY_TURNS: Final = 6
 """Maximum number of (question, answer) pairs sent as context."""
 MAX_REASON_LENGTH: Final = 300
+MAX_SOURCES: Final = 8
 MAX_UNSUPPORTED_SPANS: Final = 64
 _MAX_HISTORY_BYTES: Final = 16_100  # fits the longest pair alongside the longest question
 _DIGEST_TAG = domain_tag("ask-digest")
@@ -33,6 +34,32 @@ SimilarityScore = Annotated[int, Meta(ge=-10_000, le=10_000)]
 FileIndex = Annotated[int, Meta(ge=0, lt=MAX_FILES)]
 """Zero-based index into a document's files."""
 HistoryText = Annotated[str, Meta(max_length=MAX_QUESTION_LENGTH)]
+
+
+class StudyKind(IntEnum):
+    """The kinds of study help."""
+
+    SUMMARY = 1
+    PRACTICE = 2
+    EXPLANATION = 3
+    """The question's text is a quiz question, and its attached text is the student's answer."""
+    QUESTION_DRAFT = 4
+    """For course staff only."""
+
+
+class StudyTask(Record):
+    """Study help that was requested with a button. The tutor recognises typed requests itself.
+
+    Attributes:
+        document: The material to summarise or to draft a question from.
+        file: Which of its files to summarise.
+        offset: How many review questions or drafts the app has already received.
+    """
+
+    kind: StudyKind
+    document: Count = 0
+    file: FileIndex = 0
+    offset: Count = 0
 
 
 class TutorQuestion(SignedRecord):
@@ -59,6 +86,7 @@ class TutorQuestion(SignedRecord):
     history: Annotated[tuple[tuple[HistoryText, HistoryText], ...], Meta(max_length=MAX_HISTORY_TURNS)] = ()
     confirmed: bool = False
     attached_text: Annotated[str, Meta(max_length=MAX_ATTACHED_TEXT_LENGTH)] = ""
+    study: StudyTask | None = None
 
     def digest(self, cluster_id: bytes) -> bytes:
         """Return the 32-byte hash, signature included, by which an answer refers to this question."""
@@ -136,7 +164,7 @@ class TutorAnswer(SignedRecord):
     reason: Annotated[str, Meta(max_length=MAX_REASON_LENGTH)] = ""
     engine: Annotated[str, Meta(max_length=100)] = ""
     text: Annotated[str, Meta(max_length=4_000)] = ""
-    sources: Annotated[tuple[QuotedPassage, ...], Meta(max_length=8)] = ()
+    sources: Annotated[tuple[QuotedPassage, ...], Meta(max_length=MAX_SOURCES)] = ()
     unsupported: Annotated[tuple[tuple[int, int], ...], Meta(max_length=MAX_UNSUPPORTED_SPANS)] = ()
 
     def __post_init__(self) -> None:

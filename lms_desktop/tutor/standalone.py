@@ -67,6 +67,7 @@ class TrialResult:
         score: Relevance from 0 to 1000, to be compared with `threshold`.
         quotes: The sources or, if the question was not answered, the nearest passage.
         answer: The generated text, if a language model answered.
+        unsupported: The sentences of `answer` that were not found in the quotes.
         problem: The error message, if answering failed.
         safety_message: Whether a student would see the safety message first, and no refusal.
     """
@@ -81,6 +82,7 @@ class TrialResult:
     answer: str
     problem: str
     safety_message: bool
+    unsupported: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,8 +154,9 @@ def _make_documents(folder: Path, files: Iterable[Path]) -> tuple[Document, ...]
             assignment_files.append(DocumentFile(len(assignment_files), str(path), sha256, path.name))
         else:
             number = _ASSIGNMENT_ID + 1 + len(materials)
-            attachment = DocumentFile(0, str(path), sha256)
-            materials.append(Document(number, "material", path.stem, "", (attachment,)))
+            attachment = DocumentFile(0, str(path), sha256, path.name)
+            section = " / ".join(path.parent.relative_to(folder).parts)
+            materials.append(Document(number, "material", path.stem, "", (attachment,), section=section))
     if assignment_files:
         materials.insert(0, Document(_ASSIGNMENT_ID, "assignment", "", "", tuple(assignment_files)))
     return tuple(materials)
@@ -271,6 +274,9 @@ class Trial:
             answer=end.text if isinstance(end, AnswerFinished) and end.engine == "generative" else "",
             problem=str(end.message) if isinstance(end, AnswerFailed) else "",
             safety_message=detected,
+            unsupported=tuple(end.text[slice(*span)] for span in end.unsupported)
+            if isinstance(end, AnswerFinished)
+            else (),
         )
 
     def close(self) -> None:

@@ -64,7 +64,7 @@ from lms_desktop.tutor.ingest.assignment_tasks import Task, parse_tasks
 from lms_desktop.tutor.ingest.chunking import split_sentences
 from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.llm import loader
-from lms_desktop.tutor.llm.generation import AnswerGenerator
+from lms_desktop.tutor.llm.generation import AnswerGenerator, warm_up
 from lms_desktop.tutor.llm.grounding import GroundingChecker, SolutionGuard
 from lms_desktop.tutor.llm.model_store import ModelError, active_model_path
 from lms_desktop.tutor.relevance.classifier import (
@@ -91,6 +91,8 @@ from lms_desktop.tutor.retrieval.search import (
     source_sentence_vectors,
 )
 from lms_desktop.tutor.routing import TASK_REASONS, QuestionRouter, RoutedQuestion
+from lms_desktop.tutor.study.help import StudyAnswer, StudyHelp
+from lms_desktop.tutor.study.outline import Part, build_outline
 from lms_desktop.tutor.task_hints import (
     HINT_LEVELS,
     TOPICALITY_REASONS,
@@ -232,6 +234,7 @@ class IndexedCourse:
         is_text_indexed: All available text is indexed, although OCR may still be pending.
         is_complete: Every document was available and has been indexed in full.
         tasks: The tasks of each assignment, by document ID.
+        outline: The materials that a student can name.
     """
 
     index: CourseIndex
@@ -239,6 +242,7 @@ class IndexedCourse:
     is_text_indexed: bool
     is_complete: bool
     tasks: Mapping[int, tuple[Task, ...]]
+    outline: tuple[Part, ...] = ()
 
     def route(self, request: AuthorisedQuestion, classification: Classification) -> RoutedQuestion:
         """Put a classified question into the context of its conversation and assignment."""
@@ -425,7 +429,14 @@ class IndexerThread(threading.Thread):
             if document.kind == "assignment"
         }
         classifier = RelevanceClassifier(course_index, background)
-        self._snapshots[course] = IndexedCourse(course_index, classifier, is_text_indexed, is_complete, tasks)
+        self._snapshots[course] = IndexedCourse(
+            course_index,
+            classifier,
+            is_text_indexed,
+            is_complete,
+            tasks,
+            outline=build_outline(documents, course_index.passages),
+        )
         size = sum(snapshot.nbytes for snapshot in self._snapshots.values())
         for number in sorted(self._snapshots, key=lambda key: self._last_used.get(key, 0.0)):
             if size > MAX_SNAPSHOT_BYTES and number != course:
@@ -575,6 +586,9 @@ class RetrievalThread(threading.Thread):
     ) -> None:
         """Retrieve sources for a classified question, then answer it or pass it to the language model."""
         request = pending.request
+        if (study := answer_study_request(request, course)) is not None:
+            self._respond_to_study(pending, course, classification, study)
+            return
         routed = course.route(request, classification)
         decision = routed.classification.decision
         is_answered = decision.verdict is AnswerStatus.ANSWERED
@@ -598,10 +612,37 @@ class RetrievalThread(threading.Thread):
             return
         self._report(QuestionUpdate(request.id, SourcesRetrieved(sources)))
         if generation is not None and sources and decision.reason not in HINT_LEVELS:
-            generation.submit(request, build_grounding(request, course, routed, sources), pending.deadline)
+            generation.submit(
+                request, build_grounding(request, course, routed, sources), pending.deadline, decision.reason
+            )
             self._pending.remove(pending)
         else:
             self._finish(pending, AnswerFinished("extractive", extractive_answer(sources), ()))
+
+    def _respond_to_study(
+        self,
+        pending: _PendingQuestion,
+        course: IndexedCourse,
+        classification: Classification,
+        study: StudyAnswer,
+    ) -> None:
+        request, (reason, sources, topic) = pending.request, study
+        if not course.is_text_indexed:
+            pending.tried_snapshot = course  # half a document would give a misleading summary
+            return
+        self._report(QuestionUpdate(request.id, study.decision))
+        self._report(QuestionUpdate(request.id, SourcesRetrieved(sources)))
+        is_written = reason in (RelevanceReason.EXPLANATION, RelevanceReason.QUESTION_DRAFT) or (
+            reason is RelevanceReason.SUMMARY and not request.assignment  # it could be the task
+        )
+        if self._generation is not None and is_written and sources and not request.hints_only:
+            routed = RoutedQuestion(classification._replace(decision=study.decision))
+            grounding = build_grounding(replace(request, assignment=0), course, routed, sources)
+            self._generation.submit(request, grounding, pending.deadline, reason)
+            self._pending.remove(pending)
+        else:
+            text = topic if reason is RelevanceReason.PRACTICE else extractive_answer(sources[:MAX_QUOTES])
+            self._finish(pending, AnswerFinished("extractive", text, ()))
 
     def _fail(self, pending: _PendingQuestion, code: str, message: Text, *, retryable: bool = True) -> None:
         self._finish(pending, AnswerFailed(code, message, retryable))
@@ -657,6 +698,24 @@ def select_sources(
         return decision, task_help.explain()
     reason, sources = task_help.next_hint(routed.hints_given, request.steps)
     return replace(decision, reason=reason), sources
+
+
+def answer_study_request(request: AuthorisedQuestion, course: IndexedCourse) -> StudyAnswer | None:
+    """Return a summary, review questions or other study help, or None for an ordinary question."""
+
+    def search(text: str) -> tuple[QuotedPassage, ...]:
+        question = replace(request, text=text, history=(), assignment=0, attached_text="", confirmed=True)
+        (result,) = classify_questions([(course.classifier, question)])
+        if result.decision.verdict is AnswerStatus.DECLINED:
+            return ()
+        routed = RoutedQuestion(
+            result._replace(decision=replace(result.decision, reason=RelevanceReason.ON_TOPIC))
+        )
+        return select_sources(question, course, routed, will_generate=False)[1]
+
+    hidden = {*request.closed, *request.solutions}
+    parts = [part for part in course.outline if part.document not in hidden]
+    return StudyHelp(course.index, course.classifier.encoder, parts, search).respond(request)
 
 
 def build_grounding(
@@ -722,9 +781,11 @@ class GenerationThread(threading.Thread):
         """The resident bytes of the engine's own process, if it has one."""
         return self._generator.backend.subprocess_memory if self._generator is not None else 0
 
-    def submit(self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float) -> None:
+    def submit(
+        self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float, reason: str = ""
+    ) -> None:
         """Queue a question and its sources, to be answered before `deadline` (monotonic seconds)."""
-        self._loop.call_soon_threadsafe(self._submit, request, grounding, deadline)
+        self._loop.call_soon_threadsafe(self._submit, request, grounding, deadline, reason)
 
     def cancel(self, request_id: bytes) -> None:
         """Cancel a queued or running generation request."""
@@ -740,6 +801,8 @@ class GenerationThread(threading.Thread):
         with ExitStack() as stack:
             try:
                 backend = stack.enter_context(closing(loader.load_model(self._folder)))
+                with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
+                    runner.run(warm_up(backend))
                 self._generator = AnswerGenerator(backend, self._report)
                 ready = Ready("generative", backend.name, "")
             except ModelError as error:
@@ -756,9 +819,11 @@ class GenerationThread(threading.Thread):
                 self._generator.check_health()
             await asyncio.sleep(POLL_INTERVAL_S)
 
-    def _submit(self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float) -> None:
+    def _submit(
+        self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float, reason: str
+    ) -> None:
         if self._generator is not None:
-            self._generator.submit(request, grounding, deadline)
+            self._generator.submit(request, grounding, deadline, reason)
         else:
             finished = AnswerFinished("extractive", extractive_answer(grounding.sources), ())
             self._report(QuestionUpdate(request.id, finished))

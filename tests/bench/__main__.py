@@ -41,6 +41,7 @@ NAMES = (
     "hosts",
     "idle",
     "learners",
+    "llm",
     "machines",
     "people",
     "relevance",

@@ -32,6 +32,7 @@ from lms_desktop.client.people.roster import importer
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import history as history_api
 from lms_desktop.client.submissions import submit as submit_api
+from lms_desktop.client.tutor.insights import group_questions
 from lms_desktop.client.tutor.tutor import TutorState
 from lms_desktop.demo.launcher import DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
@@ -304,6 +305,12 @@ async def capture_staff_discussions(camera: Camera, window: AppWindow, course: i
     )
     await wait_for_layout()
     camera.capture("tutor-conversations", window)
+    absent = {**sample_conversations.DECLINED, "reason_code": "not_in_material"}
+    asked = sample_conversations.exchange(), sample_conversations.exchange("What is a hash table?", **absent)
+    page.insights.show_insights(group_questions(asked, {asked[0].author}))
+    page.tabs.setCurrentWidget(page.insights)
+    await wait_for_layout()
+    camera.capture("tutor-insights", window)
     page.tabs.setCurrentIndex(1)
     await wait_for_layout()
     camera.capture("tutor-settings", window)

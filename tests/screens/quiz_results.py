@@ -53,6 +53,7 @@ async def quiz_result_screens(camera: Camera, school: DemoSchool) -> None:
     await sign_in(school, window, "zofia")
     await camera.capture_page("quiz-grade", window, Route("assignment", quiz, "Quiz"))
     await camera.capture_page("quiz-review", window, Route("quiz_review", quiz, "Quiz"))
+    await camera.capture_page("practice", window, Route("practice", course, "Introduction to Algorithms"))
     await window.shutdown()
     window.close()
 

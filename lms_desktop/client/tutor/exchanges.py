@@ -17,7 +17,7 @@ from lms_desktop.school.machines.machines import MachineIdentityRow, list_machin
 from lms_desktop.school.people.people import list_signing_keys
 from lms_desktop.school.tutor.tutor import DocumentRow
 from lms_desktop.trust.tutor_messages import AnswerStatus as AnswerStatus
-from lms_desktop.trust.tutor_messages import TutorAnswer, TutorQuestion
+from lms_desktop.trust.tutor_messages import StudyTask, TutorAnswer, TutorQuestion
 from lms_desktop.wire import InvalidDataError
 
 MAX_PARTIAL_CHARS = 8_000
@@ -60,6 +60,15 @@ _REASON_MESSAGES = {
         "I won't write it for you, but here is an example from the course. Follow the same steps for your "
         "task. Where do you get stuck?"
     ),
+    "summary": "",
+    "which_document": N_("Which one do you mean? Choose it below, or type its title."),
+    "no_document": N_(
+        "The tutor found no material or page with that name that it can read. Use the title on the "
+        "course page."
+    ),
+    "practice": N_("Answer one question at a time. Those that you miss come back. Nothing is graded."),
+    "explanation": "",
+    "question_draft": "",
     "unsure": N_("The course materials may not cover this."),
     "off_topic": N_("This does not look like a question about this course."),
     "not_in_material": N_("This is related to the subject, but the course materials do not cover it."),
@@ -85,6 +94,11 @@ def describe_reason(reason: str, question: TutorQuestion) -> str:
     ):
         return error.explain()
     return _(_REASON_MESSAGES.get(reason, reason))
+
+
+def has_supported_text(text: str, unsupported: Iterable[tuple[int, int]]) -> bool:
+    """Return whether any of a generated text lies outside its unsupported spans."""
+    return len(text.split()) > sum(len(text[start:end].split()) for start, end in unsupported)
 
 
 def describe_failure(code: str) -> str:
@@ -137,6 +151,7 @@ class Exchange(ExchangeHeader):
     error: str = ""
     reason_code: str = ""
     records: RecordAnswer | None = None
+    study: StudyTask | None = None
 
     @property
     def is_records_lookup(self) -> bool:
@@ -151,7 +166,12 @@ class Exchange(ExchangeHeader):
     @property
     def may_need_instructor(self) -> bool:
         """Whether an answer may not be enough: it is uncertain or unclear, or the student wants more time."""
-        reasons = (RelevanceReason.LATE, RelevanceReason.REPHRASE, RelevanceReason.TRACEBACK)
+        reasons = (
+            RelevanceReason.LATE,
+            RelevanceReason.REPHRASE,
+            RelevanceReason.TRACEBACK,
+            RelevanceReason.EXPLANATION,
+        )
         return self.is_weak_match or self.reason_code in reasons
 
     @property
@@ -281,6 +301,7 @@ class ExchangeVerifier:
             unsupported=answer.unsupported,
             answered_by=self.machines[answer.machine].name,
             reason_code=answer.reason,
+            study=question.study,
         )
 
     def build_unfinished(
@@ -294,6 +315,7 @@ class ExchangeVerifier:
             confirmed=question.confirmed,
             reason=reason,
             text=partial,
+            study=question.study,
         )
 
 

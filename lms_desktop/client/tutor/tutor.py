@@ -46,6 +46,8 @@ from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.tutor_messages import MAX_ATTACHED_TEXT_LENGTH as MAX_ATTACHED_TEXT_LENGTH
 from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH as MAX_QUESTION_LENGTH
 from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, AnswerStatus, TutorQuestion, truncate_history
+from lms_desktop.trust.tutor_messages import StudyKind as StudyKind
+from lms_desktop.trust.tutor_messages import StudyTask as StudyTask
 from lms_desktop.wire import WireError
 
 MAX_HISTORY_EXCHANGES = 6  # earlier exchanges sent as context
@@ -66,6 +68,7 @@ class TutorRelevance:
     threshold: int
     reason: str
     nearest: Source | None
+    reason_code: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,6 +152,7 @@ class TutorRequest:
         self._confirmed = confirmed
         self.attached_text = ""
         """The student's draft or error message, sent with the question."""
+        self.study: StudyTask | None = None
         self._started = self._stored = self._locked = False
         self._machine = 0
         self._documents: dict[int, DocumentRow] = {}
@@ -219,6 +223,7 @@ class TutorRequest:
                 history=truncate_history(await self._load_history(), self.attached_text),
                 confirmed=self._confirmed,
                 attached_text=self.attached_text,
+                study=self.study,
             ).sign(session.cluster_id, keys.signing)
         except WireError as error:
             raise InvalidInputError(str(error), location="question") from error
@@ -258,7 +263,9 @@ class TutorRequest:
                 case tutor_protocol.RelevanceChecked():
                     nearest = None if update.nearest is None else self._resolve_source(update.nearest)
                     status, reason = AnswerStatus(update.verdict), describe_reason(update.reason, question)
-                    yield TutorRelevance(status, update.score, update.threshold, reason, nearest)
+                    yield TutorRelevance(
+                        status, update.score, update.threshold, reason, nearest, update.reason
+                    )
                 case tutor_protocol.SourcesRetrieved(sources=sources):
                     yield TutorSources(tuple(map(self._resolve_source, sources)))
                 case TextDelta(text=text):
@@ -421,6 +428,52 @@ class TutorRequest:
         person = self._session.person
         scope = (self._conversation, self._course, self._assignment)
         return ExchangeHeader(*scope, person.number, person.name, question.time_ms, machine, status)
+
+
+class UnsavedRequest(TutorRequest):
+    """A request that belongs to no conversation. Its history is at most the `previous` question."""
+
+    def __init__(
+        self, session: Session, course: int, assignment: int | None, text: str, previous: str = ""
+    ) -> None:
+        super().__init__(session, course, assignment, b"", text, False)
+        self._previous = previous
+
+    async def result(self) -> Exchange:
+        """Send the request and return the exchange. If it is unfinished, its `reason` says why.
+
+        Raises:
+            ClientError: The tutor is busy, or the request failed to start; see `TutorRequest`.
+        """
+        exchange = None
+        async for update in self:
+            if isinstance(update, TutorAnswered | TutorFailed):
+                exchange = update.exchange
+        if exchange is None:
+            raise ClientError(_("The tutor is busy."), hint=_("Try again in a few minutes."))
+        return exchange
+
+    async def _load_history(self) -> list[tuple[str, str]]:
+        return [(self._previous, "")] if self._previous else []
+
+    async def _store(
+        self, header: ExchangeHeader, question: TutorQuestion, content: ExchangeContent
+    ) -> tuple[WriteResult | None, str]:
+        return None, ""
+
+
+async def run_study_task(session: Session, *, course: int, task: StudyTask, text: str = "") -> Exchange:
+    """Fetch review questions or a drafted question without storing the exchange.
+
+    Raises:
+        ClientError: The tutor is off, busy or unreachable, or did not finish.
+    """
+    request = UnsavedRequest(session, course, None, text or "*")
+    request.study = task
+    exchange = await request.result()
+    if exchange.status is AnswerStatus.UNFINISHED:
+        raise ClientError(exchange.reason, hint=_("Try again in a few minutes."))
+    return exchange
 
 
 def new_conversation_id() -> bytes:

@@ -5,13 +5,12 @@ from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
-from lms_desktop.client.encryption import ExchangeContent
-from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError, file_read_error
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_read_error
 from lms_desktop.client.files.csv_export import save_csv
-from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import safety
-from lms_desktop.client.tutor.exchanges import Exchange, ExchangeHeader
-from lms_desktop.client.tutor.tutor import TutorAnswered, TutorFailed, TutorRequest
+from lms_desktop.client.tutor.exchanges import Exchange
+from lms_desktop.client.tutor.tutor import UnsavedRequest
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.formats.csv_table import CsvFormatError
 from lms_desktop.i18n import _
@@ -21,28 +20,9 @@ from lms_desktop.protocol.question_lists import (
     read_questions,
     validate_questions,
 )
-from lms_desktop.trust.tutor_messages import TutorQuestion
 
 TrialResult = tuple[TrialQuestion, Exchange]
 CSV_COLUMNS = ("question", "previous", "verdict", "reason", "quotes", "answer")
-
-
-class _TrialRequest(TutorRequest):
-    """A request that is not stored and whose history is at most one preceding question."""
-
-    def __init__(
-        self, session: Session, course: int, assignment: int | None, question: TrialQuestion
-    ) -> None:
-        super().__init__(session, course, assignment, b"", question.question, False)
-        self._previous = question.previous
-
-    async def _load_history(self) -> list[tuple[str, str]]:
-        return [(self._previous, "")] if self._previous else []
-
-    async def _store(
-        self, header: ExchangeHeader, question: TutorQuestion, content: ExchangeContent
-    ) -> tuple[WriteResult | None, str]:
-        return None, ""
 
 
 async def read_questions_csv(path: Path) -> str:
@@ -84,12 +64,7 @@ async def try_question(
     """
     detected = asyncio.Event()
     await safety.check_message(session, question.question, detected.set)
-    exchange: Exchange | None = None
-    async for update in _TrialRequest(session, course, assignment, question):
-        if isinstance(update, TutorAnswered | TutorFailed):
-            exchange = update.exchange
-    if exchange is None:
-        raise ClientError(_("The tutor is busy."), hint=_("Try again in a few minutes."))
+    exchange = await UnsavedRequest(session, course, assignment, *question).result()
     if detected.is_set():
         note = _("Students see the safety message first and are not shown a refusal.")
         return replace(exchange, reason=f"{note} {exchange.reason}".strip())

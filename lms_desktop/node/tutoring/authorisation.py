@@ -22,7 +22,7 @@ from lms_desktop.school.tutor.tutor import (
     get_tutor_policy,
     tutor_disabled_assignments,
 )
-from lms_desktop.trust.tutor_messages import TutorQuestion
+from lms_desktop.trust.tutor_messages import StudyKind, TutorQuestion
 
 MAX_QUESTION_AGE_MS = 10 * 60_000
 HOUR_S = 3_600.0
@@ -74,6 +74,9 @@ class QuestionAuthoriser:
             raise PeerError(
                 "not_allowed", translatable("You must be enrolled in this course to use its tutor")
             )
+        is_draft = request.study is not None and request.study.kind is StudyKind.QUESTION_DRAFT
+        if is_draft and not teaches:
+            raise PeerError("not_allowed", translatable("Only course staff can draft quiz questions"))
         if not self._is_open(request):
             raise PeerError(
                 "not_allowed", translatable("The course or assignment does not exist or has been archived")
@@ -88,7 +91,9 @@ class QuestionAuthoriser:
             self._check_rate_limit(request, setting)
         closed = tutor_disabled_assignments(self._db, request.course, now)
         solutions = embargoed_solutions(self._db, request.course)
-        return TutorPermit(request, setting.mode == TutorMode.HINTS, setting.steps, closed, solutions)
+        return TutorPermit(
+            request, setting.mode == TutorMode.HINTS and not is_draft, setting.steps, closed, solutions
+        )
 
     def _is_open(self, request: TutorQuestion) -> bool:
         row = self._db.execute(

@@ -205,6 +205,7 @@ class QuestionDispatcher:
                     question.permit.steps,
                     tuple(sorted(question.permit.solutions)),
                     request.attached_text,
+                    request.study,
                 )
             )
             if not question.sent:
@@ -383,6 +384,13 @@ class QuestionDispatcher:
 def _fingerprint(request: TutorQuestion) -> bytes:
     """Hash a question's content, independently of its author."""
     content = wire.encode(
-        (request.course, request.assignment, request.text, request.history, request.attached_text)
+        (
+            request.course,
+            request.assignment,
+            request.text,
+            request.history,
+            request.attached_text,
+            request.study,
+        )
     )
     return hashlib.blake2b(content, digest_size=16).digest()

@@ -121,7 +121,9 @@ class CourseLibrary:
                     path = self._assemble_file(row, entry, start)
                     indexable.append(DocumentFile(number, path, entry.sha256, file.name))
                 offset += file.size
-        return Document(row.document, row.kind, row.title, row.text, tuple(indexable), tuple(skipped))
+        return Document(
+            row.document, row.kind, row.title, row.text, tuple(indexable), tuple(skipped), row.section
+        )
 
     def _assemble_file(self, row: DocumentRow, attachment: FileEntry, offset: int) -> str:
         """Extract the file at `offset` in the blob and return its path, or "" if it is unavailable."""

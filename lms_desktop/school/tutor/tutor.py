@@ -10,6 +10,7 @@ from lms_desktop.school import deadlines, limits
 from lms_desktop.school.courses.assignments import Assignment, require_course_assignment
 from lms_desktop.school.courses.courses import can_view_student_sql, is_enrolled, is_staff, require_staff
 from lms_desktop.school.courses.materials import Files, Material
+from lms_desktop.school.courses.plan import section_title_sql
 from lms_desktop.school.encrypted_items import (
     ITEM_COLUMNS,
     EncryptedItem,
@@ -347,6 +348,7 @@ class DocumentRow(Row):
     title: str
     text: str
     files: Files
+    section: str = ""
 
 
 _SETTINGS = f"""
@@ -485,8 +487,8 @@ def list_conversation_exchanges(db: Database, conversation: bytes) -> list[Excha
 def list_course_documents(db: Database, course: int) -> list[DocumentRow]:
     """Return a course's unarchived materials and assignments in publication order, without external links."""
     cursor = db.execute(
-        """
-        SELECT document, kind, content FROM (
+        f"""
+        SELECT document, kind, content, {section_title_sql("document")} AS section FROM (
             SELECT m.material AS document, 'material' AS kind, r.content, m.position
             FROM school_materials m JOIN school_revisions r ON r.revision = m.revision
             WHERE m.course = :course AND NOT m.archived

@@ -160,3 +160,14 @@ class AnswerFilter:
         return detected == expected or (
             detected != "en" and detect_language(f"{self._question} {text}") == expected
         )
+
+
+class DraftFilter(AnswerFilter):
+    """Passes a drafted quiz question through unchecked, because its wrong answers are meant to be false."""
+
+    def _emit(self, *, is_final: bool) -> str:
+        text = REASONING_BLOCK.sub("", self._output).strip()
+        self.is_complete = text.count(QUESTION_LABEL) > 1
+        if is_final:
+            self.text = text[:MAX_ANSWER_CHARS]
+        return self.text

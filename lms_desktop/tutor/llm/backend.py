@@ -41,10 +41,12 @@ class Backend(ABC):
     Attributes:
         name: The model's name.
         slots: How many requests it should be given at once. It batches them itself.
+        prefix_caches: How many concurrent requests fill its caches of prompt prefixes. 0 for a server.
     """
 
     name: str
     slots: int
+    prefix_caches = 0
 
     @abstractmethod
     def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:

@@ -1,9 +1,8 @@
-"""Builds prompts and turns a backend's streams into checked answers."""
+"""Turns a backend's streams into checked answers."""
 
 import asyncio
-import re
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import aclosing, suppress
 from functools import partial
 from typing import Final
@@ -15,12 +14,13 @@ from lms_desktop.protocol.tutor import (
     AuthorisedQuestion,
     QuestionUpdate,
     Ready,
+    RelevanceReason,
     TextDelta,
     WorkerBusy,
     WorkerReport,
 )
 from lms_desktop.tutor.llm import scheduler
-from lms_desktop.tutor.llm.answer_filter import CONTEXT_LABEL, QUESTION_LABEL, AnswerFilter
+from lms_desktop.tutor.llm.answer_filter import AnswerFilter, DraftFilter
 from lms_desktop.tutor.llm.backend import (
     Backend,
     BackendError,
@@ -29,96 +29,9 @@ from lms_desktop.tutor.llm.backend import (
     PromptTooLongError,
 )
 from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.llm.prompts import build_prompts, candidate_prompts
 from lms_desktop.tutor.llm.scheduler import FairQueue, QueueEntry
 from lms_desktop.tutor.retrieval.search import extractive_answer
-
-# --- prompts ---
-
-SYSTEM_PROMPT: Final = (
-    "You are the tutor of a course at a school. Answer the student's question in at most four short "
-    "sentences, in the language of the question. Start with the answer and say it simply. Use only what the "
-    "course says below; if it does not answer the question, say so. For an error message, explain what it "
-    "means and which line to check. Never do the student's assignment."
-)
-ANSWER_LABEL: Final = "Answer:"
-
-STUDENT_WORK_LABEL: Final = "What I have so far:"
-MAX_STUDENT_WORK_CHARS: Final = 1_200  # keep the tail, where the student is stuck and errors appear
-
-MAX_PROMPT_CHARS: Final = 8_000  # for servers such as Ollama, which truncate a long prompt silently
-MIN_PASSAGE_CHARS: Final = 80  # a passage truncated below this is dropped
-MAX_HISTORY_CHARS: Final = 400  # per previous question or answer
-
-ChatHistory = Sequence[tuple[str, str]]
-
-_CONTROL_TOKEN: Final = re.compile(
-    r"<[|｜][^\s<>]{1,40}>|<[^\s<>]{1,40}\|>|</?(?:s|think|bos|eos|\w+_of_turn)>|\[/?(?:INST|SYSTEM_PROMPT)\]"
-)
-"""The turn markers of common chat templates. Servers honour them even inside a message."""
-
-
-def candidate_prompts(question: str, history: ChatHistory, passages: Sequence[str]) -> Iterator[Prompt]:
-    """Yield ever shorter prompts, to be tried until one fits the model's context window.
-
-    They lose, in this order: older exchanges, lower-ranked passages, the last exchange, and the end of the
-    top passage. The last prompt has only the question.
-
-    Args:
-        question: The student's question.
-        history: Previous (question, answer) pairs, oldest first.
-        passages: Retrieved passages, best first.
-    """
-    sanitize = partial(_CONTROL_TOKEN.sub, " ")
-    turns = [
-        (sanitize(asked)[:MAX_HISTORY_CHARS], sanitize(reply)[:MAX_HISTORY_CHARS]) for asked, reply in history
-    ]
-    question, excerpts = sanitize(question), [sanitize(passage) for passage in passages]
-    while True:
-        text = build_completion_prompt(question, turns, excerpts)
-        if len(text) <= MAX_PROMPT_CHARS:
-            yield Prompt(build_chat_messages(question, turns, excerpts), text)
-        if len(turns) > 1:
-            del turns[0]
-        elif len(excerpts) > 1:
-            del excerpts[-1]
-        elif turns:
-            del turns[0]
-        elif excerpts:
-            shorter = excerpts[0][: len(excerpts[0]) // 2].rsplit(" ", 1)[0]
-            excerpts = [shorter] if len(shorter) >= MIN_PASSAGE_CHARS else []
-        else:
-            return
-
-
-def build_chat_messages(question: str, history: ChatHistory, passages: Sequence[str]) -> list[dict[str, str]]:
-    """Return the prompt for a chat model as a list of `role` and `content` messages."""
-    messages = [{"role": "system", "content": SYSTEM_PROMPT}]
-    for past_question, past_answer in history:
-        messages += [
-            {"role": "user", "content": past_question},
-            {"role": "assistant", "content": past_answer},
-        ]
-    request = "\n\n".join([*_context_section(passages), f"{QUESTION_LABEL} {question}"])
-    return [*messages, {"role": "user", "content": request}]
-
-
-def build_completion_prompt(question: str, history: ChatHistory, passages: Sequence[str]) -> str:
-    """Return the prompt for a base model, which continues it with a space and the answer."""
-    parts = _context_section(passages)
-    parts += [
-        f"{QUESTION_LABEL} {past_question}\n{ANSWER_LABEL} {past_answer}"
-        for past_question, past_answer in history
-    ]
-    parts.append(f"{QUESTION_LABEL} {question}\n{ANSWER_LABEL}")
-    return "\n\n".join(parts)
-
-
-def _context_section(passages: Sequence[str]) -> list[str]:
-    """Sort passages by text rather than by rank, so that more prompts hit the prefix cache."""
-    return [CONTEXT_LABEL, *sorted(passages)] if passages else []
-
-
-# --- answers ---
 
 STALL_TIMEOUT_S: Final = 300.0
 """An engine that has had work for this long without producing a token is considered hung."""
@@ -135,13 +48,18 @@ _FAILURE_MESSAGES: Final = {
 }
 
 
-def format_question(request: AuthorisedQuestion) -> str:
-    """Return the text of the question, followed by any work that the student attached."""
-    return (
-        f"{request.text}\n{STUDENT_WORK_LABEL} {request.attached_text[-MAX_STUDENT_WORK_CHARS:]}"
-        if request.attached_text
-        else request.text
-    )
+async def warm_up(backend: Backend) -> None:
+    """Fill the engine's prefix caches, so that the first students wait no longer than later ones."""
+
+    async def read_prefix() -> None:
+        with suppress(BackendError, TimeoutError):  # a real question will report it
+            prompt = next(candidate_prompts("Why?", (), ["..."]))
+            async with asyncio.timeout(STALL_TIMEOUT_S), aclosing(backend.stream(prompt)) as chunks:
+                async for chunk in chunks:
+                    if chunk.text:
+                        break
+
+    await asyncio.gather(*(read_prefix() for _ in range(backend.prefix_caches)))
 
 
 def final_updates(request_id: bytes, answer_filter: AnswerFilter, reason: str) -> list[QuestionUpdate]:
@@ -202,13 +120,16 @@ class AnswerGenerator:
         """The total throughput across requests, or 0 before the first answer."""
         return round(self._tokens / self._busy_s) if self._busy_s else 0
 
-    def submit(self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float) -> None:
+    def submit(
+        self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float, reason: str = ""
+    ) -> None:
         """Queue a question. A request whose ID is already in progress is ignored.
 
         Args:
             request: The authorised question.
             grounding: Holds the retrieved passages, best first.
             deadline: The time on `clock` after which the request fails.
+            reason: The question's `RelevanceReason`, which selects the instruction.
         """
         if request.id in self._tasks:
             return
@@ -217,9 +138,9 @@ class AnswerGenerator:
         if entry is None:
             self._report(QuestionUpdate(request.id, WorkerBusy()))
             return
-        passages = [source.quote for source in grounding.sources]
-        prompts = candidate_prompts(format_question(request), request.history, passages)
-        answer_filter = AnswerFilter(request.text, grounding)
+        prompts = build_prompts(request, reason, grounding.sources)
+        filter_type = DraftFilter if reason == RelevanceReason.QUESTION_DRAFT else AnswerFilter
+        answer_filter = filter_type(request.text, grounding)
         task = self._tasks[request.id] = asyncio.create_task(
             self._answer(entry, prompts, answer_filter, deadline)
         )

@@ -10,7 +10,7 @@ import msgspec
 import psutil
 from filelock import FileLock, Timeout
 
-from lms_desktop.errors import Text, as_text, translatable
+from lms_desktop.errors import Text, as_text, join_texts, translatable
 from lms_desktop.i18n import N_
 from lms_desktop.protocol.models import (
     ModelAction,
@@ -33,6 +33,7 @@ _DESCRIPTIONS = {
     "smollm2-360m": N_("SmolLM2 360M. For computers with little memory. Often wrong. English only."),
     "gpt2": N_("GPT-2. For demonstrations only: it does not follow instructions."),
 }
+_UNTESTED_DOWNLOAD = N_("This download has not been tested; the same model was tested in another file.")
 _CPU_PREFERENCE = ("smollm3-gguf", "smollm2-gguf", "smollm2-360m-gguf", "smollm2-360m")
 _GPU_PREFERENCE = ("smollm3", "smollm2")
 
@@ -143,6 +144,8 @@ def _option(name: str, info: ModelInfo, *, installed: bool = False) -> ModelOpti
         problem = as_text(error)
     description = _DESCRIPTIONS.get(name.removesuffix("-gguf"))
     text = translatable(description) if description else ""
+    if isinstance(LANGUAGE_MODELS.get(name), GgufRelease):
+        text = join_texts(text, translatable(_UNTESTED_DOWNLOAD))
     return ModelOption(name, text, info.file_bytes, model_store.required_memory(info), installed, problem)
 
 

@@ -61,6 +61,7 @@ class TransformersBackend(Backend):
         if len(self._tokenizer) > model.get_input_embeddings().num_embeddings:
             raise BackendError(translatable("the tokenizer does not match the model"))
         self.name, self.slots = info.name, _count_slots(model, context_length)
+        self.prefix_caches = int(bool(self._tokenizer.chat_template))  # a base model gets no instructions
         self._max_prompt_tokens = context_length - answer_budget(context_length)
         eos = model.generation_config.eos_token_id
         self._stop_tokens = {*(eos if isinstance(eos, list) else [eos]), self._tokenizer.eos_token_id} - {

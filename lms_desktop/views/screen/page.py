@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QProgressBar, QStackedLayout, QWidget
 from lms_desktop.client.errors import ClientError, SignedOutError
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.session import Session
+from lms_desktop.client.tutor.practice import PracticeRound
 from lms_desktop.client.workspaces.manager import WorkspaceManager
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
@@ -55,6 +56,7 @@ class PageContext:
         run_in_background: Like `TaskScope.start`, for tasks that continue after the user leaves the page.
         run_save: Runs a background save that must finish before the user locks the app or signs out.
         tutor_chats: Open tutor conversations by (course, assignment). Cleared on lock.
+        practice_rounds: The latest practice round of each course. Cleared on lock.
         presence: Defers dialogs while the app is locked.
         rewrapper: Rewraps students' earlier work in the courses that the user teaches.
     """
@@ -67,6 +69,7 @@ class PageContext:
     run_in_background: Callable[..., Any]
     run_save: Callable[[Coroutine[Any, Any, bool]], Any]
     tutor_chats: dict[tuple[int, int | None], TutorChat]
+    practice_rounds: dict[int, PracticeRound]
     presence: Presence
     rewrapper: Rewrapper
     intervals: Intervals

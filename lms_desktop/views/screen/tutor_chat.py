@@ -21,6 +21,7 @@ from lms_desktop.client.tutor.exchanges import (
     attach_record_answers,
 )
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.notifications import describe_error
 
@@ -78,19 +79,22 @@ class ExchangeState:
     problem: str = ""
     exchange: Exchange | None = None
     attached_text: str = ""
+    reason_code: str = ""
+    study: api.StudyTask | None = None
 
     def with_update(self, update: api.TutorUpdate) -> ExchangeState:
         """Return the state after applying a streamed update from the tutor."""
         match update:
             case api.QuestionQueued(position, eta):
                 return replace(self, phase=ExchangePhase.QUEUED, position=position, eta_ms=eta)
-            case api.TutorRelevance(status, _, _, reason, nearest):
+            case api.TutorRelevance(status, _, _, reason, nearest, reason_code):
                 return replace(
                     self,
                     phase=ExchangePhase.ANSWERING if status is AnswerStatus.ANSWERED else self.phase,
                     status=status,
                     reason=reason,
                     nearest=nearest,
+                    reason_code=reason_code,
                 )
             case api.TutorSources(sources):
                 return replace(self, sources=sources)
@@ -172,12 +176,20 @@ def state_from_exchange(exchange: Exchange) -> ExchangeState:
         problem=exchange.error,
         exchange=exchange,
         attached_text=exchange.attached_text,
+        reason_code=exchange.reason_code,
+        study=exchange.study,
     )
 
 
 def relevance_label(state: ExchangeState) -> str:
     """Return a localised label for the result of the relevance check, or "" if none applies."""
     if state.help_text or (state.exchange is not None and state.exchange.is_records_lookup):
+        return ""
+    if state.reason_code in (
+        RelevanceReason.SUMMARY,
+        RelevanceReason.WHICH_DOCUMENT,
+        RelevanceReason.PRACTICE,
+    ):
         return ""
     if state.confirmed and state.status is AnswerStatus.ANSWERED:
         return _("Confirmed as related to this course")
@@ -267,7 +279,14 @@ class TutorChat(QObject):
         """Whether the latest question is still being answered."""
         return bool(self.states) and self.states[-1].is_running
 
-    async def ask(self, text: str, *, attached_text: str = "", confirmed: bool = False) -> None:
+    async def ask(
+        self,
+        text: str,
+        *,
+        attached_text: str = "",
+        confirmed: bool = False,
+        study: api.StudyTask | None = None,
+    ) -> None:
         """Send a question and stream the answer into `states`. Errors are recorded there, not raised.
 
         If the previous question failed without being stored, this one replaces it.
@@ -275,7 +294,7 @@ class TutorChat(QObject):
         if self.states and self.states[-1].failure and self.states[-1].exchange is None:
             self.states.pop()
         state = ExchangeState(
-            text, confirmed, self._session.person.name, now_ms(), attached_text=attached_text
+            text, confirmed, self._session.person.name, now_ms(), attached_text=attached_text, study=study
         )
         self.states.append(state)
         index = len(self.states) - 1
@@ -289,6 +308,7 @@ class TutorChat(QObject):
             attached_text=attached_text,
             confirmed=confirmed,
         )
+        self._request.study = study
         await asyncio.gather(self._check_safety(index), self._stream_updates(self._request, index))
 
     async def _stream_updates(self, request: api.TutorRequest, index: int) -> None:

@@ -111,6 +111,7 @@ class Shell(QWidget):
             run_in_background=self.tasks.start,
             run_save=self.pending_saves.start,
             tutor_chats={},
+            practice_rounds={},
             presence=Presence(self),
             rewrapper=Rewrapper(session),
             intervals=intervals,
@@ -681,6 +682,7 @@ class Shell(QWidget):
         for conversation in self.context.tutor_chats.values():
             self.tasks.start(conversation.cancel())
         self.context.tutor_chats.clear()
+        self.context.practice_rounds.clear()
         await self.context.workspaces.suspend()
         if self.tasks.running:
             await asyncio.wait(self.tasks.running, timeout=timeout_s)

@@ -57,6 +57,7 @@ PAGES = {
     "grading": ("grading.grading_page", "GradingPage"),
     "gradebook": ("gradebook.page", "GradebookPage"),
     "course_grades": ("gradebook.course_grades", "CourseGradesPage"),
+    "practice": ("quizzes.attempts.practice", "PracticePage"),
     "ask": ("tutor.tutor_chat", "TutorChatPage"),
     "questions": ("discussions.student_discussions", "StudentDiscussionsPage"),
     "staff_questions": ("discussions.staff_discussions", "StaffDiscussionsPage"),

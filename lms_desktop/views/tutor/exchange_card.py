@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from PySide6.QtCore import Qt, QTimer
 from PySide6.QtWidgets import QFrame, QPushButton
 
 from lms_desktop.client.courses.sources import Source
-from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange
+from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange, has_supported_text
 from lms_desktop.client.tutor.record_answers import LinkTarget
 from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.screen.tutor_chat import BUSY, ExchangeState, progress_text, relevance_label
 from lms_desktop.views.tutor.safety import SafetyCard
@@ -26,6 +28,7 @@ from lms_desktop.views.widgets.common import (
     clear_layout,
     hbox,
     label,
+    list_row,
     pill,
     plain_tooltip,
     relabel,
@@ -45,6 +48,7 @@ _LINKS = {
     LinkTarget.SUBMISSIONS: ("my_submissions", N_("View my submissions")),
     LinkTarget.GRADES: ("grades", N_("View my grades")),
 }
+_OFFERS = (RelevanceReason.PRACTICE, RelevanceReason.WHICH_DOCUMENT)  # shown as buttons, not as quotes
 ATTACHMENT_HEIGHT = 110  # pixels; longer attachments scroll
 REDRAW_INTERVAL_MS = 60  # throttles layout while an answer streams
 RELEVANCE_ICONS = {
@@ -103,6 +107,8 @@ class ExchangeActions:
     ask_instructor: Callable[[ExchangeState], Any] | None = None
     navigate: Callable[[Route], Any] | None = None
     report_risk: Callable[[str], Any] | None = None
+    summarise: Callable[[str, Source], Any] | None = None
+    practise: Callable[[str], Any] | None = None
 
 
 def create_source_card(
@@ -176,8 +182,9 @@ class ExchangeCard(QFrame):
         self._engine = label("", "small", wrap=True)
         self.answer = GeneratedText(f"{name}.answer")
         self._unsupported_note = label("", "small", tone="warning", wrap=True)
+        self._generated_title = label("", "strong")
         self._generated = Card(
-            hbox(label(_("Generated answer"), "strong"), pill(_("AI"), "warning"), None),
+            hbox(self._generated_title, pill(_("AI"), "warning"), None),
             self._engine,
             self.answer,
             self._unsupported_note,
@@ -247,7 +254,7 @@ class ExchangeCard(QFrame):
             self._show_relevance(state)
         if self._has_changed("sources", state.sources):
             clear_layout(self._sources)
-            self._show_sources(state.sources)
+            self._show_sources(() if state.reason_code in _OFFERS else state.sources)
         self._generated.setVisible(bool(state.generated_text))
         if state.generated_text:
             self.answer.show_text(state.generated_text, state.unsupported)
@@ -269,6 +276,19 @@ class ExchangeCard(QFrame):
             clear_layout(self._footer)
             self._show_footer(state)
             self._pages.raise_()  # Tab follows the order of the children.
+        if state.generated_text:
+            self._place_generated(has_supported_text(state.generated_text, state.unsupported))
+
+    def _place_generated(self, is_supported: bool) -> None:
+        """Put generated text above the quotes only if they support some of it."""
+        self._generated_title.setText(
+            _("Generated answer") if is_supported else _("Not confirmed by the course")
+        )
+        if self._has_changed("supported", is_supported):
+            layout = self.layout()
+            layout.removeWidget(self._generated)
+            layout.insertWidget(layout.indexOf(self._footer) if is_supported else -1, self._generated)
+        (self._pages if is_supported else self._generated).raise_()
 
     def _has_changed(self, part: str, value: Any) -> bool:
         if self._rendered.get(part, self) == value:
@@ -301,6 +321,8 @@ class ExchangeCard(QFrame):
         is_lookup = state.exchange is not None and state.exchange.is_records_lookup
         if state.status is AnswerStatus.ANSWERED and state.reason and not is_lookup:
             self._relevance.addWidget(label(state.reason, wrap=True))  # how to use the passages below
+        if not state.is_running:
+            self._show_offers(state)
         if state.hides_refusal or state.status not in (AnswerStatus.BORDERLINE, AnswerStatus.DECLINED):
             return
         declined = state.status is AnswerStatus.DECLINED
@@ -339,6 +361,20 @@ class ExchangeCard(QFrame):
             buttons.append(self._create_instructor_button(state, text, "primary" if declined else ""))
         if buttons:
             self._relevance.addLayout(hbox(*buttons, None))
+
+    def _show_offers(self, state: ExchangeState) -> None:
+        name, practise, summarise = self.objectName(), self._actions.practise, self._actions.summarise
+        if state.reason_code == RelevanceReason.PRACTICE and practise is not None:
+            start = button(
+                _("Start practice"), f"{name}.practice", kind="primary", on_click=lambda: practise(state.text)
+            )
+            self._relevance.addLayout(hbox(start, None))
+        elif state.reason_code == RelevanceReason.WHICH_DOCUMENT and summarise is not None:
+            for number, source in enumerate(state.sources, 1):
+                choose = partial(summarise, state.question, source)
+                self._relevance.addWidget(
+                    list_row(f"{name}.choice.{number}", source.title, source.name, on_click=choose)
+                )
 
     def _create_instructor_button(self, state: ExchangeState, text: str, kind: str) -> QPushButton:
         return button(

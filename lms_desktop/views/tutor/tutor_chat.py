@@ -151,11 +151,12 @@ class TutorChatPage(Page):
         menu.addAction(_("Save as PDF ...")).triggered.connect(lambda: self._save_as(".pdf"))
         menu.addAction(_("Save as text ...")).triggered.connect(lambda: self._save_as(".txt"))
         self._more_button.setMenu(menu)
+        practice = button(_("Practice"), "ask.practice", on_click=lambda: self._practise(""))
         status_row = hbox(self._status_icon, self._status, None, gap=6)
         self._header = wrap_layout(
             hbox(
                 vbox(label(_("Ask the tutor"), "title"), self._subtitle, status_row, gap=2),
-                vbox(hbox(self._new_button, self._history_button, self._more_button, gap=2), None),
+                vbox(hbox(practice, self._new_button, self._history_button, self._more_button, gap=2), None),
                 stretch=0,
             )
         )
@@ -166,8 +167,9 @@ class TutorChatPage(Page):
             "tutor",
             _("Ask about this course") if self._is_course_wide else _("Ask about this assignment"),
             _(
-                "The tutor answers from the course materials and cites its sources. If it cannot help, you "
-                "can ask your instructor."
+                "The tutor answers from the course materials and cites its sources. You can also type "
+                "“summarise week 3” or “quiz me on chapter 2”. "
+                "If it cannot help, you can ask your instructor."
             )
             if self._is_student
             else _(
@@ -370,6 +372,8 @@ class TutorChatPage(Page):
             cancel=self._cancel,
             retry=self._retry,
             confirm=self._confirm,
+            summarise=self._summarise,
+            practise=self._practise,
             ask_instructor=self.ask_instructor if self._is_student else None,
             navigate=self.context.navigate,
             report_risk=self._tell_instructor if self._is_student else None,
@@ -419,7 +423,9 @@ class TutorChatPage(Page):
             )
             self.tasks.start(check, key="safety")
 
-    def _start(self, text: str, attached_text: str, *, confirmed: bool = False) -> None:
+    def _start(
+        self, text: str, attached_text: str, *, confirmed: bool = False, study: api.StudyTask | None = None
+    ) -> None:
         if not self._chat.is_running:
             chat = self._chat
             last = len(chat.states) - 1
@@ -429,16 +435,25 @@ class TutorChatPage(Page):
                 self._exchanges.removeWidget(card)
                 card.deleteLater()
             # Owned by the shell, so the answer keeps streaming if the user leaves the page.
-            self.context.run_in_background(chat.ask(text, attached_text=attached_text, confirmed=confirmed))
+            self.context.run_in_background(
+                chat.ask(text, attached_text=attached_text, confirmed=confirmed, study=study)
+            )
             self._update_controls()
 
     def _retry(self, state: ExchangeState) -> None:
-        self._start(state.question, state.attached_text, confirmed=state.confirmed)
+        self._start(state.question, state.attached_text, confirmed=state.confirmed, study=state.study)
         self.composer.setFocus()
 
     def _confirm(self, state: ExchangeState) -> None:
         self._start(state.question, state.attached_text, confirmed=True)
         self.composer.setFocus()
+
+    def _summarise(self, request: str, document: Source) -> None:
+        self._start(request, "", study=api.StudyTask(api.StudyKind.SUMMARY, document.document, document.file))
+        self.composer.setFocus()
+
+    def _practise(self, topic: str) -> None:
+        self.context.navigate(Route("practice", self._course, self._course_title, topic))
 
     def _cancel(self) -> None:
         self.tasks.start(self._chat.cancel())

@@ -24,6 +24,7 @@ from lms_desktop.client.tutor import conversations as conversations_api
 from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor import tutor_settings as settings_api
 from lms_desktop.client.tutor.conversations import Conversation
+from lms_desktop.client.tutor.insights import load_insights
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes
@@ -37,6 +38,7 @@ from lms_desktop.views.screen.tutor_chat import (
     tutor_status_label,
 )
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard
+from lms_desktop.views.tutor.insights import InsightsTab
 from lms_desktop.views.tutor.tutor_trial import TutorTrialDialog
 from lms_desktop.views.viewer.citation_panel import CitationPanel, CitationSplitter
 from lms_desktop.views.viewer.file_actions import FileActions
@@ -100,6 +102,8 @@ class TutorManagementPage(Page):
             vbox(hbox(note, self._edit_button, stretch=0), self.settings, None, gap=10, margins=(0, 10, 0, 0))
         )
         self.tabs.addTab(tab, _("Settings"))
+        self.insights = InsightsTab(self)
+        self.tabs.addTab(self.insights, _("Insights"))
         head = hbox(
             vbox(label(_("Tutor"), "display"), self._title, self._status, gap=2),
             None,
@@ -148,9 +152,10 @@ class TutorManagementPage(Page):
             widget.setVisible(course.is_staff)  # teaching assistants only read their group's conversations
         self.tabs.setTabVisible(1, course.is_staff)
         self.show_settings(await settings_api.list_settings(self.session, course=self._course))
-        self.conversations.show_conversations(
-            course.content.title,
-            await conversations_api.list_course_conversations(self.session, course=self._course),
+        conversations = await conversations_api.list_course_conversations(self.session, course=self._course)
+        self.conversations.show_conversations(course.content.title, conversations)
+        self.insights.show_insights(
+            await load_insights(self.session, course=self._course, conversations=conversations)
         )
         await self._load_state()
 
@@ -187,6 +192,7 @@ class TutorManagementPage(Page):
         self._poll_timer.stop()
         super().close_page()
         self.conversations.cited.clear()
+        self.insights.cited.clear()
 
 
 def _inherits_course_setting(setting: TutorSettingRow) -> bool:

@@ -7,8 +7,9 @@ from collections.abc import Sequence
 from lms_desktop.protocol.tutor import AuthorisedQuestion, QuestionUpdate, WorkerReport
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.llm.backend import Backend, Prompt
-from lms_desktop.tutor.llm.generation import AnswerGenerator, candidate_prompts
+from lms_desktop.tutor.llm.generation import AnswerGenerator
 from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.llm.prompts import candidate_prompts
 
 TEXT = "The reef grows where the water is warm and clear. It bleaches when the water is too warm for long. "
 SOURCE = QuotedPassage(1, 1, TEXT, 900)

@@ -16,12 +16,12 @@ from lms_desktop.protocol.tutor import (
 )
 from lms_desktop.tutor.llm.backend import Backend, BackendError, Chunk, EngineStoppedError, Prompt
 from lms_desktop.tutor.llm.generation import (
-    MAX_PROMPT_CHARS,
     STALL_TIMEOUT_S,
     AnswerGenerator,
-    candidate_prompts,
+    warm_up,
 )
 from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.llm.prompts import MAX_PROMPT_CHARS, build_prompts, candidate_prompts
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from tests.support.polling import eventually
 from tests.tutor.llm.support import ANSWER, DEADLINE_S, SOURCE, make_prompt, make_request, wait_until_idle
@@ -53,6 +53,31 @@ def test_turn_markers_are_stripped(token: str) -> None:
 def test_code_keeps_its_layout() -> None:
     code = "if a < b or c > d:\n    print('<b>')"
     assert make_prompt(code, (), [code]).text.count(code) == 2
+
+
+def test_only_short_evidence_and_the_question_follow_the_constant_prefix() -> None:
+    request = replace(make_request(1, "Why does ice sink?"), history=(("earlier", "reply"),))
+    sources = [replace(SOURCE, quote=word * 50) for word in ("alpha ", "beta ")]
+    *prefix, last = next(build_prompts(request, "on_topic", sources)).messages
+    assert prefix == make_prompt("Why?").messages[:-1]
+    assert "alpha" in last["content"]
+    assert "beta" not in last["content"]
+    assert "assumes something false" in last["content"].partition(request.text)[2]
+    assert "earlier" in str(next(build_prompts(request, "follow_up", sources)).messages)
+
+
+def test_warm_up_reaches_every_cache_at_once_and_survives_errors() -> None:
+    async def scenario() -> None:
+        backend = ManualBackend()
+        backend.prefix_caches = 2
+        warming = asyncio.create_task(warm_up(backend))
+        await eventually(lambda: backend.open_streams == 2)
+        backend.output.put_nowait(Chunk("Because"))
+        backend.output.put_nowait(BackendError("down"))
+        await warming
+        assert backend.open_streams == 0
+
+    asyncio.run(scenario())
 
 
 class ManualBackend(Backend):

@@ -10,8 +10,8 @@ import pytest
 
 from lms_desktop.tutor.llm import loader, model_store
 from lms_desktop.tutor.llm.backend import EngineStoppedError, Prompt, PromptTooLongError, answer_budget
-from lms_desktop.tutor.llm.generation import SYSTEM_PROMPT
 from lms_desktop.tutor.llm.model_store import ModelError
+from lms_desktop.tutor.llm.prompts import SYSTEM_PROMPT
 from lms_desktop.tutor.llm.transformers_backend import TransformersBackend, encode_prompt
 from tests.tutor.llm.support import TEXT, generate, make_prompt
 from tests.tutor.tools.sample_model import make_sample_model

@@ -20,8 +20,8 @@ from lms_desktop.system.filesystem import replace
 from lms_desktop.tutor.ingest.chunking import Passage, chunk_document
 from lms_desktop.tutor.ingest.extraction import TextCache, extract_text
 from lms_desktop.tutor.llm import loader
-from lms_desktop.tutor.llm.generation import build_completion_prompt
 from lms_desktop.tutor.llm.model_store import ModelError
+from lms_desktop.tutor.llm.prompts import build_completion_prompt
 
 if TYPE_CHECKING:
     import torch

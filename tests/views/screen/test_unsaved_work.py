@@ -39,6 +39,7 @@ OpenApp = Callable[[str], Actor]
 WITHOUT_AUTOSAVE = {
     **dict.fromkeys(("CommentBankDialog", "DiagnosticsDialog", "PaletteDialog"), "a search box"),
     "_CohortListDialog": "a search box",
+    "DraftQuestionsDialog": "chooses a material; the question editor autosaves",
     "CrashDialog": "read-only",
     "LostChangesDialog": "read-only",
     "PlacementDialog": "a question about the files just dropped",

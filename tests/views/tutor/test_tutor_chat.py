@@ -15,7 +15,7 @@ from lms_desktop.client.discussions import discussions as questions_api
 from lms_desktop.client.tutor import tutor as api
 from lms_desktop.school.tutor.tutor import DocumentKind, TutorMode, TutorPolicyRow
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.screen.tutor_chat import ExchangeState
+from lms_desktop.views.screen.tutor_chat import ExchangeState, state_from_exchange
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard
 from lms_desktop.views.viewer.generated_text import UNSUPPORTED_HINT, GeneratedText
 from tests.tutor import scans
@@ -406,3 +406,15 @@ def test_streaming_is_throttled_but_final_answer_renders_immediately(themed_app,
     assert rendered == [state.text]
     card.show_state_throttled(state.with_update(api.TutorAnswered(sample_conversations.exchange(), None)))
     assert rendered[-1] == sample_conversations.GENERATED_ANSWER
+
+
+@pytest.mark.parametrize("is_supported", [True, False])
+def test_quote_leads_unless_some_generated_text_is_supported(qtbot, is_supported: bool) -> None:
+    text = "The range is always small. It is halved."
+    spans = ((0, 26),) if is_supported else ((0, 26), (27, len(text)))
+    card = ExchangeCard("card", ExchangeActions(lambda _source: None), "UTC")
+    qtbot.addWidget(card)
+    card.show_state(state_from_exchange(sample_conversations.exchange(text=text, unsupported=spans)))
+    card.show()
+    assert (card._generated.y() < card._pages.y()) == is_supported
+    assert ("Not confirmed" in card._generated_title.text()) != is_supported

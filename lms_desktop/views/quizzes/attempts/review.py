@@ -5,6 +5,8 @@ import hashlib
 from collections.abc import Iterator, Sequence
 from functools import partial
 
+from PySide6.QtWidgets import QPushButton
+
 from lms_desktop.assessment.attempt_scores import ScoredResponse, attempt_total
 from lms_desktop.assessment.prompts import ResponseFile
 from lms_desktop.client.courses.course import get_assignment
@@ -13,15 +15,19 @@ from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.review import ReviewedAttempt, load_own_review
 from lms_desktop.client.quizzes.submitting import read_response_file
+from lms_desktop.client.tutor.practice import describe_response
+from lms_desktop.client.tutor.tutor import StudyKind, StudyTask
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.tutor_chat import TutorChat
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_view import FileView
-from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, clear_layout, label, vbox
+from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, button, clear_layout, hbox, label, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 
 
@@ -50,6 +56,23 @@ class ResponseCard(Card):
             self.body.addWidget(Banner(_("This question was withdrawn. Everyone gets its full points.")))
         elif not scored.is_manual:
             self.view.show_review(scored.result.review)
+
+
+def explain_button(name: str, context: PageContext, quiz: QuizRow, scored: ScoredResponse) -> QPushButton:
+    """Create the button that asks the tutor about a scored answer, under the quiz's tutor setting."""
+
+    def explain() -> None:
+        key = quiz.course, quiz.assignment
+        if key in context.tutor_chats:
+            context.run_in_background(context.tutor_chats[key].cancel())
+        chat = context.tutor_chats[key] = TutorChat(context.session, *key)
+        question, answer = describe_response(scored)
+        context.run_in_background(
+            chat.ask(question, attached_text=answer, study=StudyTask(StudyKind.EXPLANATION))
+        )
+        context.navigate(Route("ask", quiz.course, quiz.title, quiz.assignment))
+
+    return button(_("Explain this"), name, icon_name="tutor", on_click=explain)
 
 
 def _preview_upload(page: Page, submission: SubmissionRow | None, file: ResponseFile) -> None:
@@ -111,6 +134,9 @@ class QuizReviewPage(Page):
             if scored.result.comment:
                 card.body.addWidget(label(_("Instructor's comment"), "strong"))
                 card.body.addWidget(label(scored.result.comment, wrap=True, selectable=True))
+            if scored.prompt.fields and not scored.result.is_withdrawn:
+                explain = explain_button(f"quiz_review.explain.{number}", self.context, quiz, scored)
+                card.body.addLayout(hbox(explain, None))
             self._cards.addWidget(card)
             await asyncio.sleep(0)  # a long quiz must not freeze the window
         self._shown = attempt, content

@@ -22,6 +22,7 @@ from lms_desktop.views.quizzes.bank.browser import (
     new_question_button,
     notify_saved,
 )
+from lms_desktop.views.quizzes.bank.draft_questions import DraftQuestionsDialog
 from lms_desktop.views.quizzes.bank.quiz_dialog import QuizDialog
 from lms_desktop.views.quizzes.bank.quiz_entries import plan_summary
 from lms_desktop.views.quizzes.bank.transfer_dialogs import QuestionExportDialog, QuestionImportDialog
@@ -145,6 +146,12 @@ class ItemBankPage(Page):
             self._edit_button,
             self._more,
             None,
+            button(
+                _("Draft with AI ..."),
+                "bank.draft",
+                icon_name="tutor",
+                on_click=lambda: DraftQuestionsDialog(self, self.context, self.bank).open(),
+            ),
             button(_("Import ..."), "bank.import", icon_name="upload", on_click=self._import),
             self._export_button,
             new,

@@ -55,12 +55,12 @@ class ItemView(QWidget):
     def set_read_only(self, read_only: bool) -> None:
         self.answer.set_read_only(read_only)
 
-    def show_review(self, review: ItemReview | None) -> None:
+    def show_review(self, review: ItemReview | None, *, is_self_marked: bool = False) -> None:
         """Show the score, the correct answer and the feedback, or hide them."""
         clear_layout(self._review)
         if review is None:
             return
-        if self.prompt.fields:
+        if self.prompt.fields and not is_self_marked:
             self._review.addWidget(Banner(*self._result(review)))
         if text := self._solution(review) + review.feedback:
             feedback = ItemText(f"{self.answer.prefix}.feedback", text, self.prompt.images + review.images)

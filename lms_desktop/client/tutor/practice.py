@@ -1,0 +1,201 @@
+"""Ungraded practice with a course's practice quizzes and the review questions in its materials.
+
+Only practice quizzes are opened, whose keys students already have. Answers and results are never stored.
+"""
+
+from collections import deque
+from dataclasses import dataclass
+from typing import Final
+
+from lms_desktop.assessment.attempt_scores import ResponseMark, ScoredResponse, score_response
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.prompts import ItemPrompt, Response
+from lms_desktop.assessment.text import item_plain_text
+from lms_desktop.assessment.types.blanks import BLANK_MARKER
+from lms_desktop.assessment.types.file_upload import FileUpload
+from lms_desktop.assessment.types.true_false import TrueFalse
+from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.courses.sources import Source, list_documents
+from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.quizzes.publishing import load_quiz, load_student_paper
+from lms_desktop.client.session import Session
+from lms_desktop.client.tutor.tutor import MAX_QUESTION_LENGTH, StudyKind, StudyTask, run_study_task
+from lms_desktop.formats.course_references import Reference, parse_reference
+from lms_desktop.i18n import _
+from lms_desktop.protocol.tutor import REVIEW_QUESTIONS_PER_ANSWER
+from lms_desktop.school.courses.assignments import list_assignments
+from lms_desktop.school.quizzes.quizzes import QuizRow, list_running_exams
+
+RETRY_GAP: Final = 3
+"""A missed question returns after this many others."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class QuizQuestion:
+    """A question of a practice quiz, with the text-only item that introduces it, if any."""
+
+    quiz: QuizRow
+    item: QuizItem
+    prompt: ItemPrompt
+    introduction: ItemPrompt | None
+
+    def score(self, response: Response) -> ScoredResponse:
+        """Check a response. If the result `is_manual`, the student marks it."""
+        return score_response(self.item, self.prompt, response, ResponseMark())
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class ReviewQuestion:
+    """A question from a material. `passage` has no quote if the tutor found nothing that answers it."""
+
+    question: Source
+    passage: Source
+
+
+PracticeQuestion = QuizQuestion | ReviewQuestion
+
+
+class PracticeRound:
+    """A queue of questions that ends when each has been answered correctly or skipped.
+
+    Attributes:
+        topic: A week, title or subject in the student's words, or "" for the whole course.
+        response: What the student has entered for the current question.
+        is_checked: The current question's answer is shown.
+        missed: The questions that were answered wrongly at least once.
+        problems: Why some questions could not be loaded.
+    """
+
+    def __init__(self, session: Session, course: int, topic: str) -> None:
+        self.topic = topic
+        self.queue: deque[PracticeQuestion] = deque()
+        self.response: Response | None = None
+        self.is_checked = False
+        self.correct: set[PracticeQuestion] = set()
+        self.missed: set[PracticeQuestion] = set()
+        self.skipped = 0
+        self.problems: list[str] = []
+        self._session, self._course = session, course
+        self._has_quizzes = False
+        self._review_offset: int | None = 0
+
+    @property
+    def has_more(self) -> bool:
+        """Whether the tutor may have further review questions."""
+        return self._review_offset is not None
+
+    async def load(self) -> None:
+        """Fetch more questions if no new one is left in the queue.
+
+        Raises:
+            InvalidInputError: The student is taking an exam.
+        """
+        if await self._session.query(list_running_exams, self._session.person.number):
+            raise InvalidInputError(_("Practice is off until you submit your exam."))
+        if not self._has_quizzes:
+            self.queue += await self._load_quiz_questions()
+            self._has_quizzes = True
+        is_running_out = len(self.queue) <= RETRY_GAP and self.missed.issuperset(self.queue)
+        if is_running_out and self.response is None and not self.is_checked:
+            self.queue.extendleft(reversed(await self._load_review_questions()))
+
+    def advance(self, *, is_correct: bool | None) -> None:
+        """Record the current question's result, or None to skip it. Call `load` afterwards."""
+        question = self.queue.popleft()
+        self.response, self.is_checked = None, False
+        if is_correct is None:
+            self.skipped += 1
+        elif is_correct:
+            self.correct.add(question)
+        else:
+            self.missed.add(question)
+            self.queue.insert(RETRY_GAP, question)
+
+    async def _load_review_questions(self) -> list[ReviewQuestion]:
+        if (offset := self._review_offset) is None:
+            return []
+        task = StudyTask(StudyKind.PRACTICE, offset=offset)
+        try:
+            sources = (
+                await run_study_task(self._session, course=self._course, task=task, text=self.topic)
+            ).sources
+        except ClientError as error:
+            sources = ()
+            self.problems.append(_("Review questions could not be loaded. {error}").format(error=error))
+        questions = list(map(ReviewQuestion, sources[::2], sources[1::2]))
+        self._review_offset = (
+            offset + len(questions) if len(questions) == REVIEW_QUESTIONS_PER_ANSWER else None
+        )
+        return questions
+
+    async def _load_quiz_questions(self) -> list[QuizQuestion]:
+        wanted = parse_reference(self.topic)
+        documents = await list_documents(self._session, course=self._course)
+        sections = {document.document: document.section for document in documents}
+        listed = {
+            item.record for item in (await load_plan(self._session, self._course)).items if not item.archived
+        }
+        questions = {}
+        for row in await self._session.query(list_assignments, self._course):
+            if row.quiz is None or not row.quiz.practice or row.closed or row.assignment not in listed:
+                continue
+            try:
+                drawn = await self._draw(await load_quiz(self._session, row.assignment))
+            except ClientError as error:
+                self.problems.append(f"{row.content.title}: {error}")
+                continue
+            for question in drawn:
+                if _is_about(wanted, question, sections.get(row.assignment, "")):
+                    options = frozenset(
+                        option for field in question.prompt.fields for option in field.options
+                    )
+                    questions[question.item.text, options] = question
+        return list(questions.values())
+
+    async def _draw(self, quiz: QuizRow) -> list[QuizQuestion]:
+        paper = await load_student_paper(self._session, quiz)
+        assert paper.answer_key is not None
+        questions, introduction = [], None
+        for prompt in paper.draw(self._session.person.number, await self._session.now_ms()):
+            if not prompt.fields:
+                introduction = prompt
+            elif prompt.item not in quiz.withdrawn and prompt.kind != FileUpload.kind():
+                questions.append(
+                    QuizQuestion(quiz, paper.answer_key.items[prompt.item], prompt, introduction)
+                )
+        return questions
+
+
+def _is_about(wanted: Reference, question: QuizQuestion, section: str) -> bool:
+    name = parse_reference(f"{section} / {question.quiz.title} / {question.item.category}")
+    if wanted.numbers:
+        return name.has_numbers_of(wanted)
+    return 2 * len(wanted.words & (name.words | parse_reference(question.item.text).words)) >= len(
+        wanted.words
+    )
+
+
+def describe_response(scored: ScoredResponse) -> tuple[str, str]:
+    """Return the message and the attached text that ask the tutor to explain a quiz answer.
+
+    They have only what the student's results show: no correct answer unless it was released.
+    """
+    prompt, limit = scored.prompt, MAX_QUESTION_LENGTH // 3
+    question = BLANK_MARKER.sub("____", item_plain_text(prompt.text))[-2 * limit :] or _("Explain this")
+    if solution := _plain_answer(prompt, Response(prompt.item, scored.result.review.solution)):
+        question += "\n" + _("Correct answer: {answer}").format(answer=solution)[:limit]
+    answer = _plain_answer(prompt, scored.response)[:limit]
+    return question, _("My answer: {answer}").format(answer=answer) if answer else ""
+
+
+def _plain_answer(prompt: ItemPrompt, response: Response) -> str:
+    parts = []
+    for index, field in enumerate(prompt.fields):
+        chosen = [
+            item_plain_text(field.options[option]) for option in response.chosen(len(field.options), index)
+        ]
+        if field.kind == TrueFalse.kind():
+            chosen = [_(option) for option in chosen]
+        if value := ", ".join(chosen) or response.value(index):
+            parts.append(f"{item_plain_text(field.label)}: {value}" if field.label else value)
+    return "; ".join(parts)

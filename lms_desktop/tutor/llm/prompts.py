@@ -1,0 +1,179 @@
+"""The language model's prompts.
+
+Reading the prompt takes most of a CPU's time, so the instructions and examples form a constant prefix, which
+engines cache. Only short evidence, the question and a one-line instruction follow it.
+"""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
+from typing import Final
+
+from lms_desktop.protocol.tutor import AuthorisedQuestion, RelevanceReason
+from lms_desktop.trust.tutor_messages import QuotedPassage
+from lms_desktop.tutor.llm.answer_filter import CONTEXT_LABEL, QUESTION_LABEL
+from lms_desktop.tutor.llm.backend import Prompt
+from lms_desktop.tutor.retrieval.text_analysis import detect_language
+
+SYSTEM_PROMPT: Final = (
+    "You are a school tutor. Answer from the course text only, in at most three short sentences, in the "
+    "language of the question. Students often assume something false: if the text contradicts the question, "
+    "correct it first. Show each step of a calculation. If the text does not answer the question, say so. "
+    "Never do the student's assignment."
+)
+_EXAMPLES: Final = (
+    (
+        "Sound is a vibration of matter, so it cannot cross a vacuum.",
+        "Why does sound travel fastest in a vacuum?",
+        "Sound does not travel in a vacuum at all. It needs matter that can vibrate.",
+    ),
+    (
+        "Density is mass divided by volume.",
+        "What is the density of 60 g in 20 ml?",
+        "Density is mass divided by volume. So it is 60 / 20 = 3 g per ml.",
+    ),
+    (
+        "Owing to the scarcity of labour after the plague, wages rose.",
+        "why did wages go up",
+        "Wages went up because there were too few workers after the plague.",
+    ),
+)
+# Small models ignore this in the system prompt, but follow it after the question.
+_CHECK_PREMISE: Final = "If the question assumes something false, say so first."
+_INSTRUCTIONS: Final[Mapping[str, str]] = {
+    RelevanceReason.REPHRASE: "Explain it again in new, everyday words, as if to a child.",
+    RelevanceReason.TRACEBACK: "Explain what the error means and which line to check.",
+    RelevanceReason.SUMMARY: "Summarise the text above in three short sentences.",
+    RelevanceReason.EXPLANATION: "Explain why the correct answer is right.",
+}
+_DRAFT_INSTRUCTION: Final = (
+    "Write one multiple-choice question about the main fact of the text, in the language of the text. Give "
+    "one short correct answer and three short answers that are plausible but false."
+)
+_DRAFT_EXAMPLES: Final = (
+    (
+        "Owing to the scarcity of labour after the plague, wages rose.",
+        "Question: Why did wages rise after the plague?\nCorrect: Workers were scarce\n"
+        "Wrong: Harvests were larger\nWrong: The king ordered it\nWrong: Taxes were abolished",
+    ),
+    (
+        "The kidneys filter the blood. They remove urea and excess water.",
+        "Question: Which organs remove urea from the blood?\nCorrect: The kidneys\n"
+        "Wrong: The lungs\nWrong: The intestines\nWrong: The tonsils",
+    ),
+)
+EVIDENCE_CHARS: Final = 450  # further quotes are added to the best one while they fit
+ANSWER_LABEL: Final = "Answer:"
+
+STUDENT_WORK_LABEL: Final = "What I have so far:"
+MAX_STUDENT_WORK_CHARS: Final = 1_200  # keep the tail, where the student is stuck and errors appear
+
+MAX_PROMPT_CHARS: Final = 8_000  # for servers such as Ollama, which truncate a long prompt silently
+MIN_PASSAGE_CHARS: Final = 80  # a passage truncated below this is dropped
+MAX_HISTORY_TURNS: Final = 2
+MAX_HISTORY_CHARS: Final = 400  # per previous question or answer
+
+ChatHistory = Sequence[tuple[str, str]]
+
+_CONTROL_TOKEN: Final = re.compile(
+    r"<[|｜][^\s<>]{1,40}>|<[^\s<>]{1,40}\|>|</?(?:s|think|bos|eos|\w+_of_turn)>|\[/?(?:INST|SYSTEM_PROMPT)\]"
+)
+"""The turn markers of common chat templates. Servers honour them even inside a message."""
+
+
+def build_prompts(
+    request: AuthorisedQuestion, reason: str, sources: Sequence[QuotedPassage]
+) -> Iterator[Prompt]:
+    """Return the `candidate_prompts` for a question, given its `RelevanceReason` and its sources."""
+    quotes = [source.quote for source in sources]
+    if reason == RelevanceReason.QUESTION_DRAFT:
+        return iter([_draft_prompt(_CONTROL_TOKEN.sub(" ", quotes[0]))])
+    if reason == RelevanceReason.SUMMARY:
+        quotes = ["\n".join(quotes)]
+    # The first source for a task is the task itself.
+    while len(quotes) > 1 + (reason == RelevanceReason.TASK) and sum(map(len, quotes)) > EVIDENCE_CHARS:
+        del quotes[-1]
+    question, instruction = request.text, _INSTRUCTIONS.get(reason, _CHECK_PREMISE)
+    if request.attached_text:
+        label = "" if reason == RelevanceReason.EXPLANATION else f"{STUDENT_WORK_LABEL} "
+        question += f"\n{label}{request.attached_text[-MAX_STUDENT_WORK_CHARS:]}"
+    if detect_language(request.text) != "en":
+        instruction += " Answer in the language of the question."
+    is_new_topic = reason in (RelevanceReason.ON_TOPIC, RelevanceReason.SUMMARY)
+    return candidate_prompts(
+        question, () if is_new_topic else request.history[-MAX_HISTORY_TURNS:], quotes, instruction
+    )
+
+
+def candidate_prompts(
+    question: str, history: ChatHistory, passages: Sequence[str], instruction: str = ""
+) -> Iterator[Prompt]:
+    """Yield ever shorter prompts, to be tried until one fits the model's context window.
+
+    They lose, in this order: older exchanges, lower-ranked passages, the last exchange, and the end of the
+    top passage. The last prompt has only the question.
+
+    Args:
+        question: The student's question.
+        history: Previous (question, answer) pairs, oldest first.
+        passages: Retrieved passages, best first.
+        instruction: Follows the question, for chat models only.
+    """
+    sanitize = partial(_CONTROL_TOKEN.sub, " ")
+    turns = [
+        (sanitize(asked)[:MAX_HISTORY_CHARS], sanitize(reply)[:MAX_HISTORY_CHARS]) for asked, reply in history
+    ]
+    question, excerpts = sanitize(question), [sanitize(passage) for passage in passages]
+    while True:
+        text = build_completion_prompt(question, turns, excerpts)
+        if len(text) <= MAX_PROMPT_CHARS:
+            yield Prompt(build_chat_messages(f"{question}\n{instruction}".rstrip(), turns, excerpts), text)
+        if len(turns) > 1:
+            del turns[0]
+        elif len(excerpts) > 1:
+            del excerpts[-1]
+        elif turns:
+            del turns[0]
+        elif excerpts:
+            shorter = excerpts[0][: len(excerpts[0]) // 2].rsplit(" ", 1)[0]
+            excerpts = [shorter] if len(shorter) >= MIN_PASSAGE_CHARS else []
+        else:
+            return
+
+
+def build_chat_messages(question: str, history: ChatHistory, passages: Sequence[str]) -> list[dict[str, str]]:
+    """Return the prompt for a chat model as a list of `role` and `content` messages."""
+    examples = [(_user_message(asked, [passage]), answer) for passage, asked, answer in _EXAMPLES]
+    return _chat(SYSTEM_PROMPT, [*examples, *history], _user_message(question, passages))
+
+
+def _draft_prompt(passage: str) -> Prompt:
+    messages = _chat(_DRAFT_INSTRUCTION, _DRAFT_EXAMPLES, passage)
+    return Prompt(messages, "".join(f"{message['content']}\n" for message in messages))
+
+
+def _chat(system: str, turns: ChatHistory, last: str) -> list[dict[str, str]]:
+    messages = [{"role": "system", "content": system}]
+    for user, assistant in turns:
+        messages += [{"role": "user", "content": user}, {"role": "assistant", "content": assistant}]
+    return [*messages, {"role": "user", "content": last}]
+
+
+def _user_message(question: str, passages: Sequence[str]) -> str:
+    return "\n".join([*_context_section(passages), "", f"{QUESTION_LABEL} {question}"]).lstrip()
+
+
+def build_completion_prompt(question: str, history: ChatHistory, passages: Sequence[str]) -> str:
+    """Return the prompt for a base model, which continues it with a space and the answer."""
+    parts = _context_section(passages)
+    parts += [
+        f"{QUESTION_LABEL} {past_question}\n{ANSWER_LABEL} {past_answer}"
+        for past_question, past_answer in history
+    ]
+    parts.append(f"{QUESTION_LABEL} {question}\n{ANSWER_LABEL}")
+    return "\n\n".join(parts)
+
+
+def _context_section(passages: Sequence[str]) -> list[str]:
+    """Sort passages by text rather than by rank, so that more prompts hit the prefix cache."""
+    return [CONTEXT_LABEL, *sorted(passages)] if passages else []

@@ -1,0 +1,1 @@
+"""Study help: summaries, review questions and explanations of quiz answers."""

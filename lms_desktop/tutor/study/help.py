@@ -1,0 +1,199 @@
+"""Answers study requests from the course index. None of it needs a language model."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from lms_desktop.formats.course_references import Reference, parse_reference
+from lms_desktop.protocol.tutor import (
+    DRAFTS_PER_DOCUMENT,
+    REVIEW_QUESTIONS_PER_ANSWER,
+    AuthorisedQuestion,
+    RelevanceChecked,
+    RelevanceReason,
+)
+from lms_desktop.trust.tutor_messages import MAX_SOURCES, AnswerStatus, QuotedPassage, StudyKind, StudyTask
+from lms_desktop.tutor.retrieval.encoder import Encoder
+from lms_desktop.tutor.retrieval.index import CourseIndex
+from lms_desktop.tutor.retrieval.search import retrieve
+from lms_desktop.tutor.study.outline import Part, is_ambiguous, match_parts
+from lms_desktop.tutor.study.requests import TypedRequest, parse_request
+from lms_desktop.tutor.study.review_questions import find_review_questions
+from lms_desktop.tutor.study.summaries import key_points, summarise
+
+TOPIC_PASSAGES: Final = 4
+TOPIC_SIMILARITY: Final = 0.4  # the cosine at which a review question is about a topic
+
+
+class StudyAnswer(NamedTuple):
+    """The response to a study request. `RelevanceReason` says what the sources are.
+
+    Attributes:
+        topic: For practice, the words that name what to practise, or "" for the whole course.
+    """
+
+    reason: RelevanceReason
+    sources: tuple[QuotedPassage, ...] = ()
+    topic: str = ""
+
+    @property
+    def decision(self) -> RelevanceChecked:
+        """The verdict. Practice needs no sources, because the app adds the practice quizzes."""
+        if self.sources or self.reason is RelevanceReason.PRACTICE:
+            return RelevanceChecked(AnswerStatus.ANSWERED, 1000, 0, self.reason, None)
+        return RelevanceChecked(AnswerStatus.DECLINED, 0, 0, self.reason, None)
+
+
+@dataclass(frozen=True, slots=True)
+class StudyHelp:
+    """Study help for one request.
+
+    Attributes:
+        parts: The materials that may be quoted.
+        search: Returns the quotes from those that answer a question, best first; none if it is not covered.
+    """
+
+    index: CourseIndex
+    encoder: Encoder
+    parts: Sequence[Part]
+    search: Callable[[str], tuple[QuotedPassage, ...]]
+
+    def respond(self, request: AuthorisedQuestion) -> StudyAnswer | None:
+        """Return the answer, or None if the message is an ordinary question."""
+        if request.study is not None:
+            return self._run_task(request.study, request.text)
+        if request.attached_text:
+            return None
+        typed, previous = parse_request(request.text), request.history[-1][0] if request.history else ""
+        earlier = parse_request(previous)
+        if typed is None or not typed.is_explicit:
+            if request.assignment:  # "explain part 2" is about the assignment
+                return None
+            if earlier and (answer := self._continue(earlier, typed.target if typed else request.text)):
+                return answer
+            return self._summarise(typed.target) if typed and self._names_part(typed.target) else None
+        wanted = parse_reference(typed.target)
+        is_vague = not (wanted.words or wanted.numbers or wanted.labels)
+        if typed.kind is StudyKind.PRACTICE:
+            return self._practise((earlier.target if earlier else previous) if is_vague else typed.target, 0)
+        return None if is_vague and (previous or request.assignment) else self._summarise(typed.target)
+
+    def _run_task(self, task: StudyTask, text: str) -> StudyAnswer:
+        parts = [part for part in self.parts if part.document == task.document]
+        match task.kind:
+            case StudyKind.SUMMARY:
+                return self._summarise_parts(
+                    self._on_pages([part for part in parts if part.file == task.file], parse_reference(text))
+                )
+            case StudyKind.PRACTICE:
+                return self._practise(text, task.offset)
+            case StudyKind.EXPLANATION:
+                sources = self.search(text)
+                return StudyAnswer(
+                    RelevanceReason.EXPLANATION if sources else RelevanceReason.NOT_IN_MATERIAL, sources
+                )
+            case StudyKind.QUESTION_DRAFT:
+                points = key_points(
+                    self.index, [row for part in parts for row in part.rows], DRAFTS_PER_DOCUMENT
+                )
+                return StudyAnswer(RelevanceReason.QUESTION_DRAFT, points[task.offset : task.offset + 1])
+
+    def _names_part(self, target: str) -> bool:
+        """Tell "what is week 3 about" from "what is osmosis" and "what does week 3 say about osmosis"."""
+        wanted = parse_reference(target)
+        if not wanted.labels - {"course", "part", "unit"} and not any(label for label, _ in wanted.numbers):
+            return False
+        if not wanted.words:
+            return bool(wanted.numbers or wanted.pages)
+        return any(wanted.words <= part.name.words for part in self._match(wanted))
+
+    def _continue(self, earlier: TypedRequest, target: str) -> StudyAnswer | None:
+        """Repeat a request for "and week 4?", or complete it with a reply to "Which one do you mean?"."""
+        if not (earlier.is_explicit or self._names_part(earlier.target)):
+            return None
+        wanted, before = parse_reference(target), parse_reference(earlier.target)
+        if earlier.kind is StudyKind.PRACTICE:
+            return self._practise(target, 0) if self._names_part(target) and not wanted.pages else None
+        choices = self._match(before)
+        if wanted.pages and not (wanted.words or wanted.numbers):
+            return self._offer(wanted, choices) if choices else None
+        if is_ambiguous(before, choices) and (wanted.words or wanted.numbers):
+            chosen = match_parts(wanted, choices, self.index.passages)
+            if any(wanted.words <= part.name.words for part in chosen):
+                return self._offer(replace(wanted, pages=wanted.pages or before.pages), chosen)
+        return self._summarise(target) if self._names_part(target) else None
+
+    def _match(self, wanted: Reference) -> list[Part]:
+        return match_parts(wanted, self.parts, self.index.passages)
+
+    def _summarise(self, target: str) -> StudyAnswer | None:
+        wanted = parse_reference(target)
+        if matches := self._match(wanted):
+            return self._offer(wanted, matches)
+        if any(label for label, _ in wanted.numbers) or not wanted.words:
+            return StudyAnswer(RelevanceReason.NO_DOCUMENT)
+        if not self.search(target):
+            return StudyAnswer(RelevanceReason.NO_DOCUMENT) if wanted.labels else None
+        if wanted.labels - {"course", "part", "section", "book"}:  # "the lecture about osmosis"
+            parts = self._match(replace(wanted, words=frozenset(), numbers=frozenset()))
+            best = self._topic_rows(target, parts)[:1]
+            return self._offer(wanted, [part for part in parts if {*best} & {*part.rows}])
+        points = summarise(self.index, [sorted(self._topic_rows(target, self.parts))])
+        return StudyAnswer(RelevanceReason.SUMMARY, points) if points else None
+
+    def _offer(self, wanted: Reference, matches: Sequence[Part]) -> StudyAnswer:
+        """Summarise the matches, or ask which one is meant."""
+        matches = self._on_pages(matches, wanted)
+        if not is_ambiguous(wanted, matches):
+            return self._summarise_parts(matches)
+        starts = (self.index.passages[part.rows[0]] for part in matches[:MAX_SOURCES])
+        choices = tuple(QuotedPassage(start.document, start.page, "", 0, start.file) for start in starts)
+        return StudyAnswer(RelevanceReason.WHICH_DOCUMENT, choices)
+
+    def _summarise_parts(self, parts: Sequence[Part]) -> StudyAnswer:
+        points = summarise(self.index, [part.rows for part in parts])
+        return StudyAnswer(RelevanceReason.SUMMARY if points else RelevanceReason.NO_DOCUMENT, points)
+
+    def _on_pages(self, parts: Sequence[Part], wanted: Reference) -> list[Part]:
+        """Narrow the parts to the wanted pages, if any, and drop those without text."""
+        pages, passages = wanted.pages, self.index.passages
+        narrowed = (
+            replace(part, rows=tuple(row for row in part.rows if not pages or passages[row].page in pages))
+            for part in parts
+        )
+        return [part for part in narrowed if part.rows]
+
+    def _topic_rows(self, topic: str, parts: Sequence[Part]) -> list[int]:
+        excluded = {passage.document for passage in self.index.passages} - {part.document for part in parts}
+        hits = retrieve(self.index, topic, self.encoder.encode_queries([topic])[0], TOPIC_PASSAGES, excluded)
+        return [self.index.passages.index(hit.passage) for hit in hits]
+
+    def _practise(self, target: str, offset: int) -> StudyAnswer:
+        wanted = parse_reference(target)
+        named = self._on_pages(self._match(wanted), wanted)
+        questions = find_review_questions(self.index, (row for part in named for row in part.rows))
+        if not questions and (named or (wanted.words and self.search(target))):
+            # The questions on a lecture or a topic are often in a textbook or on a revision sheet.
+            rows = [row for part in named for row in part.rows] or self._topic_rows(target, self.parts)
+            topic = self.index.passage_vectors[rows]
+            scored = [
+                (float((topic @ question.vector).max(initial=0) / np.linalg.norm(question.vector)), question)
+                for question in find_review_questions(
+                    self.index, (row for part in self.parts for row in part.rows)
+                )
+            ]
+            questions = [
+                question
+                for score, question in sorted(scored, key=lambda pair: -pair[0])
+                if score >= TOPIC_SIMILARITY
+            ]
+        sources: list[QuotedPassage] = []
+        for question in questions[offset : offset + REVIEW_QUESTIONS_PER_ANSWER]:
+            asked = question.quote
+            own_page = QuotedPassage(asked.document, asked.page, "", 0, asked.file)
+            found = [question.answer] if question.answer else self.search(question.stem)
+            sources += asked, next((quote for quote in found if question.stem not in quote.quote), own_page)
+        topic_name = target if wanted.words or wanted.numbers else ""
+        return StudyAnswer(RelevanceReason.PRACTICE, tuple(sources), topic_name)

@@ -1,0 +1,82 @@
+"""Extractive summaries: the sentence nearest to the centroid of each stretch of text.
+
+See Radev et al., "Centroid-based summarization of multiple documents" (2004).
+"""
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+import numpy as np
+
+from lms_desktop.trust.tutor_messages import MAX_SOURCES, QuotedPassage
+from lms_desktop.tutor.ingest.chunking import Passage
+from lms_desktop.tutor.retrieval.index import CourseIndex
+from lms_desktop.tutor.retrieval.search import MAX_QUOTE_CHARS
+
+KEY_POINTS: Final = 6
+_MIN_POINT_CHARS: Final = 100
+_STANDALONE_BONUS: Final = 0.15  # added to a cosine
+_STANDALONE: Final = re.compile(
+    r"(?!(?:It|Its|This|These|That|Those|They|Their|He|She|His|Her|Such|But|And|So|Then|Thus|However|Here|Figure"
+    r"|For example|If not|Answers)\b)(?!.*\bFigure \d)[^\W\da-z].{60,}[.。]"
+)
+
+
+def summarise(index: CourseIndex, parts: Sequence[Sequence[int]]) -> tuple[QuotedPassage, ...]:
+    """Return key points from across some documents, each given as its rows of `index.passages`."""
+    parts = [rows for rows in parts if _explanations(index, rows)] or parts
+    if len(parts) > MAX_SOURCES:
+        return key_points(index, [row for rows in parts for row in rows], MAX_SOURCES)
+    count = min(KEY_POINTS, MAX_SOURCES // max(1, len(parts)))
+    return tuple(point for rows in parts for point in key_points(index, rows, count))
+
+
+def key_points(index: CourseIndex, rows: Sequence[int], count: int) -> tuple[QuotedPassage, ...]:
+    """Return up to `count` quotes in reading order. Text as short as a slide is quoted in full."""
+    passages = [index.passages[row] for row in rows]
+    if len(rows) <= count and sum(len(passage.text) for passage in passages) <= MAX_QUOTE_CHARS:
+        return tuple(quote_span(passage, 0, len(passage.text)) for passage in passages)
+    sentences = _explanations(index, rows) or np.flatnonzero(np.isin(index.sentence_rows, rows)).tolist()
+    theme = index.sentence_vectors[sentences].mean(axis=0)
+    points = {}
+    for stretch in np.array_split(sentences, min(count, (len(sentences) + 1) // 2)):
+        vectors = index.sentence_vectors[stretch]
+        centroid = vectors.mean(axis=0) + theme
+        spans = [_locate(index, sentence) for sentence in stretch]
+        is_standalone = [
+            bool(_STANDALONE.fullmatch(passage.text, start, end)) for passage, start, end in spans
+        ]
+        best = int(
+            (
+                vectors @ centroid / np.linalg.norm(centroid) + _STANDALONE_BONUS * np.array(is_standalone)
+            ).argmax()
+        )
+        passage, start, end = spans[best]
+        for following, next_start, next_end in spans[best + 1 :]:
+            if following is not passage or next_start > end + 1 or end - start >= _MIN_POINT_CHARS:
+                break
+            end = next_end
+        points[passage.text[start:end]] = quote_span(passage, start, end)
+    return tuple(points.values())
+
+
+def quote_span(passage: Passage, start: int, end: int) -> QuotedPassage:
+    """Quote `passage.text[start:end]`, without a relevance score."""
+    return QuotedPassage(passage.document, passage.page, passage.markdown(start, end), 0, passage.file)
+
+
+def _explanations(index: CourseIndex, rows: Sequence[int]) -> list[int]:
+    """Return the rows of `index.sentence_vectors`, without review questions, objectives and contents."""
+    return [
+        index.sentence_slice(row).start + position
+        for row in rows
+        for position, (_, end) in enumerate(index.passages[row].sentences)
+        if index.passages[row].text[end - 1] != "?"
+    ]
+
+
+def _locate(index: CourseIndex, sentence: int) -> tuple[Passage, int, int]:
+    row = int(index.sentence_rows[sentence])
+    passage = index.passages[row]
+    return passage, *passage.sentences[sentence - index.sentence_slice(row).start]

@@ -1,0 +1,80 @@
+"""A language model's answers to twenty questions about the demo's readings, and their cost in CPU seconds.
+
+Set `LMS_BENCH_MODEL` to the model's directory. Each answer is printed beside the expected one, for a reader
+to judge. `--quick` asks every other question and stops at the first token.
+
+`first_token_cpu_s` includes the safety and relevance checks, retrieval and reranking. It and `answer_cpu_s`
+are medians. `cited` counts the answers with a citation, out of `generated`.
+"""
+
+import csv
+import os
+import re
+import shutil
+import statistics
+import tempfile
+from collections.abc import AsyncGenerator, Mapping
+from contextlib import aclosing, closing
+from pathlib import Path
+from unittest import mock
+
+import psutil
+
+from lms_desktop.protocol.question_lists import TrialQuestion
+from lms_desktop.resources import resource
+from lms_desktop.tutor import standalone
+from lms_desktop.tutor.llm import loader
+from lms_desktop.tutor.llm.backend import Chunk, Prompt
+
+QUESTIONS = Path(__file__).parents[1] / "tutor" / "evaluation" / "llm_questions.csv"
+READINGS = ("reefs.pdf", "zones.pdf", "searching.pdf")
+
+
+def measure(quick: bool) -> Mapping[str, float]:
+    """Ask the questions one at a time."""
+    model = Path(os.environ["LMS_BENCH_MODEL"])
+    backend = loader.load_model(model)
+    stream, first_tokens = backend.stream, list[float]()
+
+    async def timed_stream(prompt: Prompt) -> AsyncGenerator[Chunk, None]:
+        async with aclosing(stream(prompt)) as chunks:
+            async for chunk in chunks:
+                if chunk.text and not first_tokens:
+                    first_tokens.append(_cpu_seconds())
+                yield chunk._replace(is_stop=chunk.is_stop or (quick and bool(chunk.text)))
+
+    first, total, answers = [], [], []
+    with (
+        tempfile.TemporaryDirectory(prefix="lms-bench-") as name,
+        mock.patch.object(backend, "stream", timed_stream),
+        mock.patch.object(loader, "load_model", return_value=backend),
+        mock.patch.object(standalone, "DEADLINE_MS", 900_000),
+    ):
+        for reading in READINGS:
+            shutil.copy(resource("courses", reading), name)
+        with closing(standalone.Trial(standalone.load_trial_course(Path(name)), Path(name), model)) as trial:
+            trial.build_index(lambda _done, _total: None)
+            for row in list(csv.DictReader(QUESTIONS.read_text("utf-8").splitlines()))[:: 2 if quick else 1]:
+                first_tokens.clear()
+                started = _cpu_seconds()
+                result = trial.ask(TrialQuestion(row["question"], row["previous"]))
+                if first_tokens:
+                    first.append(first_tokens[0] - started)
+                    total.append(_cpu_seconds() - started)
+                answers.append(result.answer)
+                print(f"{row['kind']}: {row['previous']} {row['question']} ({result.reason})")
+                print(
+                    f"  expected: {row['expected']}\n  quoted: {result.quotes and result.quotes[0].quote!r}"
+                )
+                print(f"  answer: {result.answer!r}", flush=True)
+    metrics = {"first_token_cpu_s": statistics.median(first)}
+    if not quick:
+        metrics["answer_cpu_s"] = statistics.median(total)
+        metrics["generated"] = sum(map(bool, answers))
+        metrics["cited"] = sum(bool(re.search(r"\[\d\]", answer)) for answer in answers)
+    return metrics
+
+
+def _cpu_seconds() -> float:
+    process = psutil.Process()
+    return sum(sum(member.cpu_times()[:2]) for member in (process, *process.children()))

@@ -1,0 +1,248 @@
+"""A student's revision for a test and the instructor's tools, in real windows with a real tutor."""
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+from PySide6.QtWidgets import QRadioButton
+
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, build_quiz
+from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
+from lms_desktop.assessment.types.single_choice import SingleChoice
+from lms_desktop.client.courses import course as courses
+from lms_desktop.client.courses import materials
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.grading.grades import preview_release, release_grades
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.quizzes.attempt import start_attempt
+from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz, publish_quiz
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.submit import wait_for_submission
+from lms_desktop.client.tutor import tutor
+from lms_desktop.demo.language_model import share_model
+from lms_desktop.demo.school import DemoSchool, due_in_days
+from lms_desktop.demo.tutoring import host_tutor
+from lms_desktop.protocol.local import ItemState
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material, MaterialPublish
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.screen.tutor_chat import ExchangeState
+from tests.tutor.scripted_gguf import write_scripted_gguf
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+from tests.views.runner import Runner
+from tests.views.school import open_session
+
+OpenApp = Callable[..., Actor]
+PAGES = {
+    "Enzyme action": (
+        "An enzyme is a protein that speeds up a reaction. The substrate fits into its active site."
+    ),
+    "Enzyme conditions": "When it is too hot, an enzyme loses its shape and stops working.",
+    "Check yourself": "1. Where does the substrate fit into an enzyme?",
+}
+GENERATED = "An enzyme that gets too hot loses its shape."
+DRAFT = "Question: What is an enzyme?\nCorrect: A protein\nWrong: A sugar\nWrong: a protein\nWrong: Some fat"
+TIMEOUT_S = 120.0
+
+
+@dataclass(frozen=True)
+class Biology:
+    """A course with one week of pages."""
+
+    school: DemoSchool
+    instructor: Session
+    student: Session
+    course: int
+
+    async def add_quiz(self, text: str, right: str, wrong: str, *, practice: bool) -> int:
+        item = QuizItem(
+            text, SingleChoice((WeightedAnswer(right, FULL_CREDIT), WeightedAnswer(wrong)), False)
+        )
+        key = build_quiz(QuizPlan((FixedQuestion(1),), QuizSettings(practice)), {1: item}, bytes(32))
+        content = Assignment(
+            "Warm-up" if practice else "Quiz", "", None, due_in_days(3, "17:00"), self.instructor.zone, 0
+        )
+        return await publish_quiz(self.instructor, self.course, content, key)
+
+    async def fail_graded_quiz(self) -> int:
+        quiz = await self.add_quiz(
+            "What does heat do to an enzyme?", "It loses its shape", "It dies", practice=False
+        )
+        attempt = await start_attempt(self.student, quiz)
+        attempt.answer(Response(0, ("1",)))
+        await wait_for_submission(self.student, item=await attempt.submit(), until=ItemState.ACCEPTED)
+        await QuizScorer(self.instructor, quiz).score()
+        await release_grades(self.instructor, preview=await preview_release(self.instructor, assignment=quiz))
+        return quiz
+
+    async def start_tutor(self, model: Path | None) -> None:
+        if model is not None:
+            share_model(model, self.school.nodes[0].data)
+        await host_tutor(await open_session(self.school, "ines"), self.school.nodes[0])
+        while True:
+            state = await tutor.get_tutor_state(self.student, course=self.course)
+            if state.engine == ("generative" if model else "extractive") and state.done >= len(PAGES):
+                return
+            await asyncio.sleep(0.1)
+
+
+@pytest.fixture
+def biology(school: DemoSchool, run: Runner) -> Biology:
+    async def create() -> Biology:
+        omar, mia = await open_session(school, "omar"), await open_session(school, "mia")
+        course = (await courses.create_course(omar, Course("Biology", "BIO", ""))).record_id
+        await courses.enrol(omar, course=course, students=(mia.person.number,))
+        await materials.add_section(omar, course=course, title="Week 2")
+        for title, text in PAGES.items():
+            await omar.send(MaterialPublish(course, Material(title, None, text=text)), label=title)
+        return Biology(school, omar, mia, course)
+
+    return run(create())
+
+
+def visit(actor: Actor, route: Route) -> None:
+    actor.window.shell.navigate(route)
+    actor.settle()
+
+
+def answer(actor: Actor, number: int) -> ExchangeState:
+    chat = actor.page._chat
+    actor.run.until(lambda: len(chat.states) == number and not chat.is_running, timeout_s=TIMEOUT_S)
+    assert not chat.states[-1].failure_message
+    return chat.states[-1]
+
+
+def say(actor: Actor, text: str) -> ExchangeState:
+    number = len(actor.page._chat.states) + 1
+    actor.type("ask.question", text)
+    actor.press("ask.send")
+    return answer(actor, number)
+
+
+def choose(actor: Actor, option: int) -> None:
+    [radio for radio in actor.page.findChildren(QRadioButton) if radio.isVisible()][option].click()
+    actor.press("practice.check")
+
+
+@pytest.mark.parametrize("generated", ["", GENERATED], ids=["quotes", "llm"])
+def test_student_revises_for_a_test(
+    biology: Biology, open_app: OpenApp, run: Runner, tmp_path: Path, generated: str
+) -> None:
+    quiz = run(biology.fail_graded_quiz())
+    run(biology.add_quiz("What is an enzyme made of?", "Protein", "Starch", practice=True))
+    run(
+        biology.start_tutor(write_scripted_gguf(tmp_path / "llm", generated) if generated else None),
+        timeout_s=TIMEOUT_S,
+    )
+    mia = open_app("A").sign_in("mia")
+
+    visit(mia, Route("quiz_review", quiz))
+    mia.press("quiz_review.explain.1")
+    explanation = answer(mia, 1)
+    assert explanation.question.endswith("Correct answer: It loses its shape")
+    assert explanation.attached_text == "My answer: It dies"
+    assert explanation.sources[0].title == "Enzyme conditions"
+    assert explanation.generated_text == (generated and f"{generated} [1]")
+
+    visit(mia, Route("ask", biology.course, "Biology"))
+    assert {source.title for source in say(mia, "summarise week 2").sources} == {
+        "Enzyme action",
+        "Enzyme conditions",
+    }
+    mia.find("ask.exchange.1.source.2")
+    say(mia, "summarise the enzyme page")
+    mia.press("ask.exchange.2.choice.1")
+    assert [source.title for source in answer(mia, 3).sources] == ["Enzyme action"]
+
+    say(mia, "quiz me on week 2")
+    mia.press("ask.exchange.4.practice")
+    choose(mia, 1)
+    mia.wait_for_text("Incorrect")
+    mia.press("practice.explain")
+    assert "protein" in answer(mia, 1).sources[0].quote
+    mia.window.shell.go_back()
+    mia.press("practice.next")
+    mia.type("practice.answer", "In the active site")
+    assert find_label_problems(mia.window) == []
+    mia.press("practice.check")
+    assert "fits into its active site" in mia.find("practice.passage").accessibleName()
+    assert mia.find("practice.answer").toPlainText() == "In the active site"
+    mia.press("practice.right")
+    mia.wait_for_text("You missed this one earlier.")
+    choose(mia, 0)
+    mia.press("practice.next")
+    mia.wait_for_text("Right the first time: 1 of 2")  # the graded quiz was not used
+
+    visit(mia, Route("practice", biology.course, "Biology", "week 5"))
+    mia.wait_for_text("No practice questions")
+
+    run(
+        edit_quiz_settings(
+            biology.instructor, run(load_quiz(biology.instructor, quiz)), QuizSettings(show_answers=False)
+        )
+    )
+    visit(mia, Route("quiz_review", quiz))
+    mia.press("quiz_review.explain.1")
+    assert answer(mia, 1).question == "What does heat do to an enzyme?"
+
+
+def test_instructor_sees_what_is_asked_and_reviews_drafts(
+    biology: Biology, open_app: OpenApp, run: Runner, tmp_path: Path
+) -> None:
+    async def ask(session: Session, *texts: str) -> None:
+        for text in texts:
+            async for _update in tutor.ask(
+                session, course=biology.course, conversation=tutor.new_conversation_id(), text=text
+            ):
+                pass
+
+    omar = open_app("A").sign_in("omar")
+    visit(omar, Route("item_bank", biology.course, "Biology", "bank"))
+    omar.press("bank.draft")
+    dialog = omar.dialog("draft_questions")
+    omar.wait_until(dialog.material.count)
+    omar.press("draft_questions.ok")
+    omar.wait_for_text("not running a language model")
+    run(biology.start_tutor(write_scripted_gguf(tmp_path / "llm", DRAFT)), timeout_s=TIMEOUT_S)
+    omar.press("draft_questions.ok")
+    omar.press("draft_questions.1.review")
+    bank = dialog._bank
+    assert not bank.items
+    omar.press("item_dialog.ok")
+    omar.wait_until_closed("item_dialog")
+    (item,) = bank.items.values()
+    assert [(option.text, bool(option.credit)) for option in item.body.options] == [
+        ("A protein", True),
+        ("A sugar", False),
+        ("Some fat", False),
+    ]
+    assert "speeds up a reaction" in item.feedback
+    assert item.feedback.endswith("(Enzyme action)")
+    dialog.reject()
+    with pytest.raises(NodeRequestError, match="Only course staff"):
+        run(
+            tutor.run_study_task(
+                biology.student, course=biology.course, task=tutor.StudyTask(tutor.StudyKind.QUESTION_DRAFT)
+            )
+        )
+
+    hot, absent = "why does an enzyme stop working when it is too hot", "how do volcanoes form"
+    run(
+        ask(biology.student, hot, hot, absent, "who won the football match", "i want to die", "quiz me"),
+        timeout_s=TIMEOUT_S,
+    )
+    run(ask(biology.instructor, "what is an enzyme"))
+    visit(omar, Route("tutor", biology.course))
+    insights = omar.page.insights
+    omar.page.tabs.setCurrentWidget(insights)
+    omar.wait_for_text(f"{hot} (2)")
+    assert [(group.title, group.student_count) for group in insights.pages.rows.rows] == [
+        ("Enzyme conditions", 1)
+    ]
+    assert [group.title for group in insights.not_covered.rows.rows] == [absent]
