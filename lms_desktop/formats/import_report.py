@@ -9,7 +9,7 @@ class ImportStatus(StrEnum):
 
     SKIPPED = "skipped"
     CHANGED = "changed"
-    """Imported, but not exactly as it is in the file."""
+    """Imported, but not exactly as it is in the file, or over something that is here already."""
     READY = "ready"
     UNCHANGED = "unchanged"
     """It is here already, so there is nothing to do."""

@@ -47,7 +47,7 @@ class BackupQuestions(NamedTuple):
         questions: The latest version of each. Its `ids` are those of all versions, and "entry:ID".
         categories: Paths by category ID.
         random: The category ID of each question of type "random", which stood for a draw before Moodle 4.0.
-        tags: By question ID.
+        tags: The IDs and names of each question's tags, by its ID.
     """
 
     questions: list[ConvertedItem]
@@ -79,7 +79,9 @@ def read_backup_questions(xml: bytes, find_file: BackupFileFinder) -> BackupQues
                 name = child_text(question, "name", question.get("title") or ids[-1])
                 result = convert_item(name, partial(_read, question, sources, bank.categories[key]), find)
                 bank.questions.append(result._replace(ids=tuple(ids)))
-                bank.tags[question.get("id", "")] = tuple(map(str, question.xpath("tags/tag/name/text()")))
+                bank.tags[question.get("id", "")] = tuple(
+                    map(str, question.xpath("tags/tag/@id | tags/tag/name/text()"))
+                )
     return bank
 
 

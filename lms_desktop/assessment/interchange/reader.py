@@ -162,7 +162,7 @@ class _QuestionPackage:
         documents = {
             name: _decode(self._read(name))
             for name in self._entries
-            if not name or name.lower().endswith((".xml", ".qti", ".dat", ".gift"))
+            if re.fullmatch(r"(?i)|(?!web_resources/).*\.(xml|qti|dat|gift)", name)
         }
         kinds = {name: _root_tag(text) for name, text in documents.items()}
         order: dict[str, int] = {}

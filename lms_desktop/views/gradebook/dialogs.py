@@ -30,6 +30,7 @@ from lms_desktop.client.gradebook.reports import merge_reports, report_name, sav
 from lms_desktop.client.gradebook.settings import delete_manual_column, save_manual_column
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.records import load_record
+from lms_desktop.formats.import_report import ImportRow, ImportStatus
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import list_members
@@ -46,7 +47,7 @@ from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
 from lms_desktop.views.widgets.common import Banner, label, menu_button, named, set_visible
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.import_preview import ImportPreview
 
 
 class ManualColumnDialog(Dialog):
@@ -169,26 +170,11 @@ class PasteGradesDialog(Dialog):
         )
         self._context, self._session, self._course = context, context.session, course
         self._summary = Banner()
-        self._table: Table[CellEdit] = Table(
-            "paste_grades.cells",
-            _("Pasted grades"),
-            [
-                Column(_("Student"), lambda edit: edit.name, 170, strong=True),
-                Column(_("Column"), lambda edit: edit.item.title, 170, muted=True),
-                Column(
-                    _("Change"),
-                    lambda edit: f"{mark_text(edit.before.latest) or '–'} → {edit.text}",
-                    130,
-                    tone=lambda edit: "danger" if edit.error else "success",
-                ),
-                Column(_("Problem"), lambda edit: edit.error, tip=lambda edit: edit.error),
-            ],
-            identity=id,
-        )
+        self._preview = ImportPreview("paste_grades.preview", (_("Student"), _("Column"), _("Change")))
         hint = _(
             "Blank cells are ignored. To match rows by student, copy a column of names or usernames too."
         )
-        self.add(self._summary, self._table, label(hint, "muted", wrap=True))
+        self.add(self._summary, self._preview, label(hint, "muted", wrap=True))
         self._bar = add_progress_bar(self)
         self.on_submit = self._save
         self._show_edits(edits)
@@ -201,8 +187,14 @@ class PasteGradesDialog(Dialog):
         self._summary.set_message(
             text.format(changes=len(self._changes), invalid=len(invalid)), "warning" if invalid else "accent"
         )
-        self._table.set_rows(invalid + self._changes)
-        self._table.fit_to_rows(10)
+        self._preview.set_rows(
+            ImportRow(
+                (edit.name, edit.item.title, f"{mark_text(edit.before.latest) or '–'} → {edit.text}"),
+                ImportStatus.SKIPPED if edit.error else ImportStatus.READY,
+                (edit.error,),
+            )
+            for edit in invalid + self._changes
+        )
 
     async def _save(self) -> None:
         await confirm_edits(self, self._context, self._course, *immediate_edits(self._changes))

@@ -8,20 +8,20 @@ from pathlib import Path
 from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.client.grading import grade_csv as api
-from lms_desktop.client.grading.grade_csv import ImportLine, ImportPreview, ImportState
+from lms_desktop.client.grading.grade_csv import ImportLine, ImportState
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.formats.import_report import ImportRow, ImportStatus
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, label, named
 from lms_desktop.views.widgets.dialogs import Dialog
-from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.import_preview import ImportPreview
 
-MAX_VISIBLE_ROWS = 10
-STATE_BADGES = {
-    ImportState.CHANGE: (N_("Will be updated"), "success"),
-    ImportState.SAME: (N_("Unchanged"), ""),
-    ImportState.STALE: (N_("Out of date"), "warning"),
-    ImportState.REJECTED: (N_("Invalid"), "danger"),
+STATUSES = {
+    ImportState.CHANGE: ImportStatus.READY,
+    ImportState.SAME: ImportStatus.UNCHANGED,
+    ImportState.STALE: ImportStatus.SKIPPED,
+    ImportState.REJECTED: ImportStatus.SKIPPED,
 }
 
 
@@ -40,30 +40,14 @@ class GradeImportDialog(Dialog):
             parent, "grade_import", _("Import grades"), _("&Import"), context.messages, width=860
         )
         self._context = context
-        self._preview: ImportPreview | None = None
+        self._preview: api.ImportPreview | None = None
         self.summary = Banner("", "accent")
         self.bar = named(QProgressBar(), "grade_import.progress", _("Import progress"))
         self.bar.setTextVisible(False)
         self.bar.hide()
-        self.table: Table[ImportLine] = Table(
-            "grade_import.lines",
-            _("Rows to import"),
-            [
-                Column(_("Row"), lambda line: str(line.line), 60, right=True, key=lambda line: line.line),
-                Column(_("Student"), lambda line: line.name or line.username, 170, strong=True),
-                Column(
-                    "",
-                    lambda line: _(STATE_BADGES[line.state][0]),
-                    130,
-                    tone=lambda line: STATE_BADGES[line.state][1],
-                ),
-                Column(_("Points"), _points_change, 120, right=True),
-                Column(_("Feedback or reason"), _row_details, muted=True, tip=_row_details),
-            ],
-            identity=lambda line: line.line,
-        )
+        self.lines = ImportPreview("grade_import.preview", (_("Student"), _("Row"), _("Points")))
         hint = _("Blank cells are ignored. Grades are hidden from students until you release them.")
-        self.add(self.summary, self.bar, self.table, label(hint, "muted", wrap=True))
+        self.add(self.summary, self.bar, self.lines, label(hint, "muted", wrap=True))
         self.submit_button.setEnabled(False)
         self.on_submit = self._import
         self.accepted.connect(on_imported)
@@ -72,26 +56,17 @@ class GradeImportDialog(Dialog):
     async def _load_preview(self, assignment: int, path: Path) -> None:
         self.show_preview(await api.preview_import(self._context.session, assignment=assignment, path=path))
 
-    def show_preview(self, preview: ImportPreview) -> None:
+    def show_preview(self, preview: api.ImportPreview) -> None:
         """List the rows by status, with a summary."""
         self._preview = preview
         count = len(preview.changes)
         text = ngettext("{n} grade will change", "{n} grades will change", count).format(n=count)
-        others = {state: sum(line.state is state for line in preview.lines) for state in ImportState}
-        del others[ImportState.CHANGE]
-        parts = [
-            f"{_(STATE_BADGES[state][0]).lower()}: {number}" for state, number in others.items() if number
-        ]
         if preview.absent:
-            parts.append(_("not in the file: {n}").format(n=preview.absent))
-        self.summary.set_message(
-            f"{text}; {', '.join(parts)}." if parts else f"{text}.", "accent" if count else "warning"
-        )
-        order = list(ImportState)
-        self.table.set_rows(sorted(preview.lines, key=lambda line: (order.index(line.state), line.line)))
-        self.table.fit_to_rows(MAX_VISIBLE_ROWS)
+            text += "; " + _("not in the file: {n}").format(n=preview.absent)
+        self.summary.set_message(f"{text}.", "accent" if count else "warning")
+        self.lines.set_rows(map(_preview_row, preview.lines))
         self.submit_button.setEnabled(count > 0)
-        (self.submit_button if count else self.table).setFocus()
+        (self.submit_button if count else self.lines.table).setFocus()
         self.fit_to_content()
 
     async def _import(self) -> None:
@@ -118,6 +93,7 @@ def _points_change(line: ImportLine) -> str:
     return after if before == after else f"{before} \u2192 {after}"
 
 
-def _row_details(line: ImportLine) -> str:
+def _preview_row(line: ImportLine) -> ImportRow:
     feedback = line.after.feedback if line.after.feedback != line.before.feedback else ""
-    return " ".join(filter(None, (line.note, feedback)))
+    cells = (line.name or line.username, str(line.line), _points_change(line))
+    return ImportRow(cells, STATUSES[line.state], (line.note, feedback))

@@ -31,6 +31,7 @@ from lms_desktop.client.grading.rubrics import RescoreLine, inherit_factor, prev
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.views.grade_changes.preview import ChangesTable
+from lms_desktop.views.grading.rubric_import import RubricImportDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import (
@@ -267,7 +268,10 @@ class RubricDialog(Dialog):
 
     async def _import(self, path: Path) -> None:
         rubric = await asyncio.to_thread(import_rubric, path, format_rubric(self._base or Rubric()))
-        self.editor.set_criteria(format_rubric(rubric))
+        criteria = format_rubric(rubric)
+        dialog = RubricImportDialog(self, self.messages, criteria, self.editor.criteria)
+        dialog.accepted.connect(lambda: self.editor.set_criteria(criteria))
+        dialog.open()
 
     def _choose_export(self) -> None:
         choose_save_path(

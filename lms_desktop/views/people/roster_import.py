@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from PySide6.QtWidgets import QGridLayout, QSizePolicy, QTabWidget, QVBoxLayout, QWidget
@@ -24,13 +24,12 @@ from lms_desktop.client.people.roster.files import RosterTable
 from lms_desktop.client.people.roster.plan import (
     AccountChange,
     Leaver,
-    Newcomer,
     RosterOptions,
     RosterPlan,
     UncertainMatch,
 )
-from lms_desktop.client.people.roster.rows import RosterEntry
 from lms_desktop.client.session import Role
+from lms_desktop.formats.import_report import ImportRow, ImportStatus
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.cohorts.cohorts import EnrolmentRow
@@ -42,6 +41,7 @@ from lms_desktop.views.widgets.check_list import CheckList
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import Dialog, choose_file, choose_save_path, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.import_preview import ImportPreview
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -57,7 +57,7 @@ FIELD_LABELS = {
     RosterField.STATUS: N_("Status"),
 }
 DECISION_LABELS = {None: N_("Not decided"), True: N_("Same person"), False: N_("Different person")}
-UNCERTAIN_TAB, COURSES_TAB = 4, 5
+UNCERTAIN_TAB, COURSES_TAB = 2, 3
 FIELDS_PER_ROW = 6
 PREVIEW_DELAY_S = 0.15  # coalesces keystrokes
 
@@ -101,6 +101,9 @@ class ImportRosterDialog(Dialog):
             on_click=lambda: self._tabs.setCurrentIndex(COURSES_TAB),
         )
         self._course_notice = Banner("", "warning", review)
+        self._export = button(
+            _("E&xport skipped rows ..."), "import.export", kind="link", on_click=self._choose_export_path
+        )
         hint = _("Check which column holds each field. Only a name is required.")
         self.add(
             label(hint, "muted", wrap=True),
@@ -108,7 +111,7 @@ class ImportRosterDialog(Dialog):
             self._banner,
             self._course_notice,
             self._tabs,
-            hbox(self._reinvite, None),
+            hbox(self._reinvite, None, self._export),
         )
         self._stop.hide()
         self._show_plan(self.plan)
@@ -149,58 +152,23 @@ class ImportRosterDialog(Dialog):
         return options
 
     def _build_tabs(self) -> QTabWidget:
-        self._new: Table[Newcomer] = Table(
-            "import.add",
-            _("People to add"),
-            [
-                Column(_("Name"), lambda row: row.person.name, strong=True),
-                Column(_("Username"), lambda row: row.person.username, muted=True),
-                Column(_("Role"), lambda row: _(ROLE_LABELS[row.person.role]) if row.has_role else "", 140),
-                Column(_("Classes"), lambda row: ", ".join(row.classes)),
-            ],
-            identity=lambda row: row.person.username,
-        )
-        self._changed: Table[AccountChange] = Table(
-            "import.changed",
-            _("People to update"),
-            [
-                Column(_("Name"), lambda row: row.account.name, 200, strong=True),
-                Column(_("Username"), lambda row: row.account.username, 160, muted=True),
-                Column(_("Changes"), _format_change, tip=_format_change),
-            ],
-            identity=lambda row: row.account.person,
-        )
+        self._people = ImportPreview("import.preview", (_("Name"), _("Username"), _("Role")), 4)
         self._departed = PeoplePicker(
             "import.departed", _("Departed people"), _("Nobody has left the imported classes.")
         )
         self._departed.changed.connect(self._update_submit_button)
-        self._skipped: Table[RosterEntry] = Table(
-            "import.errors",
-            _("Rows that cannot be imported"),
-            [
-                Column(_("Row"), lambda row: str(row.line), 70, right=True, key=lambda row: row.line),
-                Column(_("Name"), lambda row: row.name or row.username, 200, strong=True),
-                Column(_("Problem"), _format_problem, tip=_format_problem),
-            ],
-            identity=lambda row: row.line,
-        )
-        export = button(
-            _("E&xport skipped rows ..."), "import.export", kind="link", on_click=self._choose_export_path
-        )
         hint = _("Select the people who have left. Their submissions and grades are kept.")
         tabs = named(QTabWidget(), "import.tabs", _("Import preview"))
         named(tabs.tabBar(), "import.tab_bar", _("Import preview"))
         for page in (
-            vbox(self._new),
-            vbox(self._changed),
+            vbox(self._people),
             vbox(label(hint, "muted", wrap=True), self._departed),
-            vbox(self._skipped, hbox(export, None)),
             self._build_matches(),
             self._build_courses(),
         ):
             page.setContentsMargins(0, 10, 0, 0)
             tabs.addTab(wrap_layout(page), "")
-        tabs.setFixedHeight(280)
+        tabs.setFixedHeight(330)
         return tabs
 
     def _build_matches(self) -> QVBoxLayout:
@@ -321,9 +289,8 @@ class ImportRosterDialog(Dialog):
     def _show_plan(self, plan: RosterPlan, departures: Sequence[EnrolmentRow] = ()) -> None:
         self._show_courses(departures)
         self.plan = plan
-        self._new.set_rows(plan.new)
-        self._changed.set_rows(plan.changed)
-        self._skipped.set_rows(plan.skipped)
+        self._people.set_rows(_preview_rows(plan))
+        self._export.setVisible(bool(plan.skipped))
         confirmed = self._departed.selected_people()
         self._departed.set_choices([_leaver_choice(leaver) for leaver in plan.departed])
         self._departed.select_people(confirmed)
@@ -331,17 +298,10 @@ class ImportRosterDialog(Dialog):
         if plan.unconfirmed:
             self._matches.clearSelection()
             self._matches.select(plan.unconfirmed[0].key)
-        counts = [len(rows) for rows in (plan.new, plan.changed, plan.departed, plan.skipped, plan.uncertain)]
-        for index, title in enumerate(
-            (
-                _("New ({n})"),
-                _("Changed ({n})"),
-                _("Departed ({n})"),
-                _("Skipped ({n})"),
-                _("Uncertain ({n})"),
-            )
-        ):
+        counts = [len(rows) for rows in (self._people.rows, plan.departed, plan.uncertain)]
+        for index, title in enumerate((_("People ({n})"), _("Departed ({n})"), _("Uncertain ({n})"))):
             self._tabs.setTabText(index, title.format(n=counts[index]))
+        counts[0] -= len(plan.unchanged)
         counts.append(len(departures))
         if plan.unconfirmed:
             self._tabs.setCurrentIndex(UNCERTAIN_TAB)
@@ -420,6 +380,21 @@ def _report(context: PageContext, plan: RosterPlan, result: importer.RosterResul
         context.messages.warning(_("The roster was only partly imported"), hint="\n".join(details))
 
 
+def _preview_rows(plan: RosterPlan) -> Iterator[ImportRow]:
+    for entry in plan.skipped:
+        problem = _("Row {line}: {problem}").format(line=entry.line, problem=entry.problem)
+        yield ImportRow((entry.name, entry.username, ""), ImportStatus.SKIPPED, (problem,))
+    for new in plan.new:
+        role = _(ROLE_LABELS[new.person.role]) if new.has_role else ""
+        joins = _("Joins {classes}").format(classes=", ".join(new.classes)) if new.classes else ""
+        yield ImportRow((new.person.name, new.person.username, role), ImportStatus.READY, (joins,))
+    for account, status, note in (
+        *((change.account, ImportStatus.CHANGED, _format_change(change)) for change in plan.changed),
+        *((account, ImportStatus.UNCHANGED, "") for account in plan.unchanged),
+    ):
+        yield ImportRow((account.name, account.username, _(ROLE_LABELS[account.role])), status, (note,))
+
+
 def _format_change(change: AccountChange) -> str:
     account, rename, parts = change.account, change.rename, []
     if rename is not None:
@@ -455,7 +430,3 @@ def _format_entry(match: UncertainMatch) -> str:
     return " · ".join(
         filter(None, (entry.name, entry.username, entry.email, entry.external_id, *entry.classes))
     )
-
-
-def _format_problem(entry: RosterEntry) -> str:
-    return entry.problem[:1].upper() + entry.problem[1:]

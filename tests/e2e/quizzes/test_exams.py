@@ -106,7 +106,7 @@ def test_attempt_reaches_staff_with_its_files_and_one_valid_receipt(
         history, paper = await history_of(classroom, quiz), await load_staff_paper(staff, quiz)
         assert await collect_attempts(staff, quiz, [history]) == []
         assert (texts(history), history.prompts(paper)) == (["tilt"], attempt.prompts)
-        assert (await get_assignment(student, quiz.assignment)).content.points == 2000
+        assert (await get_assignment(student, quiz.assignment)).content.points == 2200
         submission = history.versions[0].submission
         assert submission is not None
         assert submission.is_collected == is_collected

@@ -72,6 +72,9 @@ def test_new_rubric_is_validated_autosaved_and_exported(grader: Actor, tmp_path:
     grader.press("rubric.1.remove")
     grader.press("rubric.import")
     grader.choose_file(tmp_path / "rubric.csv")
+    assert [row.status for row in grader.find("rubric_import.preview").rows] == ["ready"]
+    grader.press("rubric_import.ok")
+    grader.wait_until_closed("rubric_import")
     grader.find("rubric.1.title")
     grader.press("rubric.ok")
     grader.wait_until_closed("rubric")

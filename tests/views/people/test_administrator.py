@@ -103,9 +103,12 @@ def test_csv_import_previews_invalid_rows_and_creates_invitations(ines: Actor, t
     ines.choose_file(roster)
     ines.find("import.default_role").setCurrentText("Student")
     ines.wait_for_text("2 new, 0 changed, 0 unchanged, 0 departed, 2 skipped.")
-    ines.find("import.tabs").setCurrentIndex(3)
-    errors = ines.find("import.errors").rows.rows
-    assert [row.line for row in errors] == [3, 4]
+    ines.find("import.preview.filter").setCurrentText("Skipped")
+    assert [row.notes[0][:5] for row in ines.find("import.preview.rows").rows.rows] == ["Row 3", "Row 4"]
+    ines.press("import.preview.save")
+    ines.choose_file(report := tmp_path / "report.csv")
+    ines.wait_until(report.exists)
+    assert [report.read_text("utf-8").count(status) for status in ("Skipped", "Ready")] == [2, 2]
     ines.press("import.ok", settle=False)
     assert set(invitation_codes(ines)) == {"nils", "ada"}
     ines.press("invitations.cancel", settle=False)

@@ -1,5 +1,6 @@
 """Import and export of questions, with a report of everything that is skipped or changed."""
 
+import asyncio
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -7,25 +8,20 @@ from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.assessment.interchange.conversion import ConvertedItem
 from lms_desktop.assessment.items import QuizItem
-from lms_desktop.client.files.csv_export import save_csv
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.transfer import export_questions, read_question_file
+from lms_desktop.formats.import_report import ImportRow
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.views.quizzes.bank.browser import format_question_count, notify_saved
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, button, label, named
-from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path
-from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.common import Banner, named
+from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.import_preview import ImportPreview
 
 
-def _status(row: ConvertedItem) -> tuple[str, str]:
-    if row.item is None:
-        return _("Skipped"), "danger"
-    return (_("Changed"), "warning") if row.notes else (_("Ready"), "success")
-
-
-def _details(row: ConvertedItem) -> str:
-    return " ".join(row.notes) or f"{_(row.item.body.LABEL)}: {row.item.title}"
+def _preview_row(row: ConvertedItem) -> ImportRow:
+    kind = _(row.item.body.LABEL) if row.item else ""
+    return ImportRow((row.source, kind), row.status, row.notes or (row.item.title,))
 
 
 class _TransferDialog(Dialog):
@@ -35,49 +31,23 @@ class _TransferDialog(Dialog):
         super().__init__(parent, name, title, submit_text, context.messages, width=900)
         self.summary = Banner()
         self.bar = named(QProgressBar(maximum=0, textVisible=False), f"{name}.progress", _("Progress"))
-        self.table: Table[ConvertedItem] = Table(
-            f"{name}.report",
-            _("Questions"),
-            [
-                Column(_("Question"), lambda row: row.source, 240, tip=lambda row: row.source),
-                Column(_("Status"), lambda row: _status(row)[0], 110, tone=lambda row: _status(row)[1]),
-                Column(_("Details"), _details, muted=True, tip=_details),
-            ],
-            identity=id,
-        )
-        details = label("", wrap=True, selectable=True)
-        self.table.row_selected.connect(lambda row: details.setText(_details(row) if row else ""))
-        self._save = button(
-            _("Save report ..."),
-            f"{name}.save",
-            on_click=lambda: choose_save_path(self, _("Save report"), "report.csv", self._save_report),
-        )
-        self.footer.insertWidget(0, self._save)
-        self.add(self.summary, self.bar, self.table, details)
-        self.table.hide()
-        self._save.hide()
+        self.preview = ImportPreview(f"{name}.preview", (_("Question"), _("Type")))
+        self.add(self.summary, self.bar, self.preview)
+        self.preview.hide()
         self.submit_button.setEnabled(False)
 
     def show_progress(self, count: int) -> None:
         self.summary.set_message(_("Questions so far: {count}").format(count=format_integer(count)))
 
-    def show_report(self, rows: Sequence[ConvertedItem], summary: str) -> None:
+    async def show_report(self, rows: Sequence[ConvertedItem], summary: str) -> None:
+        self.preview.set_rows(await asyncio.to_thread(lambda: list(map(_preview_row, rows))))
+        self.preview.setVisible(bool(rows))
         self.bar.hide()
         self.summary.set_message(summary, "warning" if any(row.notes for row in rows) else "success")
-        self.table.set_rows(sorted(rows, key=lambda row: (row.item is not None, not row.notes)))
-        self.table.fit_to_rows(8)
-        self.table.selectRow(0)
-        for widget in (self.table, self._save):
-            widget.setVisible(bool(rows))
 
     def show_error(self, error: Exception) -> bool:
         self.bar.hide()
         return super().show_error(error)
-
-    def _save_report(self, path: Path) -> None:
-        columns = self.table.rows.columns
-        rows = ([column.text(row) for column in columns] for row in self.table.rows.rows)
-        self.tasks.start(save_csv(path, [column.title for column in columns], rows), on_error=self.show_error)
 
 
 class QuestionImportDialog(_TransferDialog):
@@ -98,7 +68,7 @@ class QuestionImportDialog(_TransferDialog):
             changed=sum(bool(row.item and row.notes) for row in rows),
             skipped=len(rows) - len(self._items),
         )
-        self.show_report(rows, summary)
+        await self.show_report(rows, summary)
         self.submit_button.setEnabled(bool(self._items))
         self.submit_button.setFocus()
 
@@ -123,6 +93,6 @@ class QuestionExportDialog(_TransferDialog):
         report = await export_questions(path, items, self.show_progress)
         summary = _("Exported to {name}: {questions}. The file contains the answers, so keep it private.")
         count = len(items) - sum(row.item is None for row in report)
-        self.show_report(report, summary.format(name=path.name, questions=format_question_count(count)))
+        await self.show_report(report, summary.format(name=path.name, questions=format_question_count(count)))
         self.submit_button.setEnabled(True)
         self.cancel_button.hide()
