@@ -19,6 +19,8 @@ LEADING_NAME: Final = re.compile(
 _SIGNS: Final = str.maketrans("−–⁄’⋅", "--/'·")
 _DECIMAL: Final = r"(?:\d{1,3}(?:[ ']\d{3})+(?:[.,]\d+)?|[.,]?\d[\d.,]*)"
 _POWER: Final = r"10 ?(?:\^|\*\*) ?"
+_PERCENT: Final = r"%|per ?cent(?!im)|pour ?cent|por ?ci?ent|pro[zc]ent"
+_PERCENT_QUANTITIES: Final = r"efficiency|yield\b|humidit|interest rate|rate of interest|rendement|taux"
 _NUMBER: Final = re.compile(
     rf"(?P<sign>[-+]?) ?(?:(?:(?P<whole>\d+) )??(?P<top>{_DECIMAL}) ?/ ?(?P<bottom>-?{_DECIMAL})"
     rf"|(?:(?P<mantissa>{_DECIMAL}) ?(?:[eE]|[xX×*·] ?{_POWER})|{_POWER})"
@@ -30,6 +32,17 @@ _NUMBER: Final = re.compile(
 class Quantity(NamedTuple):
     value: Fraction
     unit: str
+
+    def without_percent(self) -> "Quantity":
+        """Return 0.5 for 50% or 500‰, and any other quantity as it is."""
+        if match := re.match(rf"(?i)\(?(?:({_PERCENT})|‰)", self.unit):
+            return Quantity(self.value / (100 if match[1] else 1000), "")
+        return self
+
+
+def is_about_percentages(text: str) -> bool:
+    """Return whether a question's plain text mentions a percentage, or something usually given as one."""
+    return re.search(rf"(?i){_PERCENT}|‰|\b(?:{_PERCENT_QUANTITIES})", text) is not None
 
 
 def normalise_unit(unit: str) -> str:
@@ -53,12 +66,16 @@ def parse_quantity(text: str, *, decimal_comma: bool = False, any_unit: bool = F
         return None
     if match["unit"] and not (any_unit or is_unit(match["unit"])):
         return None
+    whole, top = match["whole"], match["top"]
+    mixed = re.fullmatch(r"(\d+) ([1-9]\d\d)/(\d+)", f"{top}/{match['bottom']}")
+    if mixed and not whole and int(mixed[2]) < int(mixed[3]):  # a proper fraction, not a group of thousands
+        whole, top = mixed[1], mixed[2]
     try:
-        value = _decimal(match["top"] or match["mantissa"] or match["plain"] or "1", decimal_comma)
+        value = _decimal(top or match["mantissa"] or match["plain"] or "1", decimal_comma)
         value /= _decimal(match["bottom"] or "1", decimal_comma)
     except (ValueError, ZeroDivisionError):
         return None
-    value = (value + int(match["whole"] or 0)) * Fraction(10) ** int(match["exponent"] or 0)
+    value = (value + int(whole or 0)) * Fraction(10) ** int(match["exponent"] or 0)
     return Quantity(-value if match["sign"] == "-" else value, match["unit"] or "")
 
 

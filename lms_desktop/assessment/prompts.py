@@ -43,6 +43,7 @@ class AnswerField(Record):
         order: Option IDs in the order of one attempt, or empty for the stored order.
         variables: Those that an expression may use.
         form: How an expression must be written.
+        is_percentage: "50%" is read as 50 instead of 0.5.
     """
 
     kind: Line
@@ -53,6 +54,7 @@ class AnswerField(Record):
     order: Annotated[tuple[Count, ...], PARTS] = ()
     variables: Annotated[tuple[Line, ...], Meta(max_length=500)] = ()
     form: AlgebraicForm = "any"
+    is_percentage: bool = False
 
     @property
     def displayed_options(self) -> list[tuple[int, str]]:

@@ -50,6 +50,7 @@ def _read_number(text: str, field: AnswerField, decimal_comma: bool) -> Reading:
             _("Read as {number}, unit {unit}") if quantity.unit else _("Read as {number}, with no unit")
         )
     else:
+        quantity = quantity if field.is_percentage else quantity.without_percent()
         template = _("Read as {number}; “{unit}” is ignored") if quantity.unit else _("Read as {number}")
     return Reading(template.format(number=_localised(format_number(quantity.value, 15)), unit=quantity.unit))
 

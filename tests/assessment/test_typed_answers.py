@@ -5,10 +5,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from lms_desktop.assessment.algebra.parser import UnreadableExpressionError, parse_expression
+from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import AlgebraicForm, Response
 from lms_desktop.assessment.readings import read_input
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError, ItemBody, WeightedAnswer
+from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, NumericUnit
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 
@@ -29,8 +31,8 @@ def algebraic(key: str, form: AlgebraicForm = "any", variables: str = "x, y a b 
     [
         (
             "12",
-            "12 cm;12cm²;12 m/s^2;12 m s⁻¹;12 J/(kg·K);12 °C;12%;12 µF;12 kΩ",
-            "12²;12π;12pi;12x;12x+5;12e;12k",
+            "12 cm;12cm²;12 m/s^2;12 m s⁻¹;12 J/(kg·K);12 °C;1200%;12 µF;12 kΩ",
+            "12%;12²;12π;12pi;12x;12x+5;12e;12k",
         ),
         (
             "12",
@@ -52,6 +54,7 @@ def algebraic(key: str, form: AlgebraicForm = "any", variables: str = "x, y a b 
             "1½;1 ½ m;v=1.5;v_0 = 1,5 m/s;f(2) = 3/2;= 1.5;Δt ≈ 1.5",
             "2v=1.5;v²=1.5;v<1.5;-v=1.5;1.5=2;1.5½",
         ),
+        ("2.5", "2 100/200;1 000/400;2 250/500 m;2 500/1 000", "2100/200"),
         ("1", "1.0", "1½;1⅓;1¹⁄₂"),
         ("5", "$5;5 K;$5/m;5 dollars", "$5K;5K $;5m dollars;5B USD;£5 T"),
         ("5", "cost(2) = 5", "sqrt(x)=5;ln(y) = 5;log10(x)=5"),
@@ -225,3 +228,27 @@ def test_key_must_be_a_plain_number(key: str) -> None:
 @pytest.mark.parametrize(("key", "text"), [("1500.5", "1,500.5"), ("1500000", "1,500,000")])
 def test_unambiguous_thousands_separators_work_in_every_language(key: str, text: str) -> None:
     assert Numeric((NumericAnswer(key),)).evaluate(Response(0, (text,), decimal_comma=True)).fraction == 1
+
+
+@pytest.mark.parametrize(
+    ("text", "right", "wrong"),
+    [
+        ("What is the probability of heads?", "50%", "0.5%"),
+        ("What is a tenth of 5?", "500‰", "0.5 per cent"),
+        ("Write 50 percent as a decimal.", "0.5", "50%"),
+        ("What percentage of 200 is 1?", "0.5%", "50%"),
+        ("Quelle part, en % ?", "0,5 %", "50 %"),
+        ("1 of 200 is [[blank 1]]%.", "0.5 percent", "50%"),
+    ],
+)
+def test_percent_sign_means_hundredths_unless_the_question_is_about_percentages(
+    text: str, right: str, wrong: str
+) -> None:
+    body = Numeric((NumericAnswer("0.5"),))
+    item = QuizItem(text, FillInBlanks((Blank(body),)) if "blank" in text else body)
+    assert [item.review(Response(0, (typed,)), 100).points for typed in ("0.5", right, wrong)] == [
+        100,
+        100,
+        0,
+    ]
+    assert read_input(right, item.prompt().fields[0], False).text.startswith("Read as 0.5")

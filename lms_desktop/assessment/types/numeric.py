@@ -2,11 +2,12 @@
 
 from fractions import Fraction
 from functools import lru_cache
-from typing import Annotated, Final
+from typing import Annotated, Final, Self
 
 from msgspec import Meta
+from msgspec.structs import replace
 
-from lms_desktop.assessment.numbers import normalise_unit, parse_quantity
+from lms_desktop.assessment.numbers import is_about_percentages, normalise_unit, parse_quantity
 from lms_desktop.assessment.prompts import (
     PARTS,
     AnswerField,
@@ -14,6 +15,7 @@ from lms_desktop.assessment.prompts import (
     Markdown,
     Response,
 )
+from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.assessment.types.base import (
     FULL_CREDIT,
     Credit,
@@ -64,6 +66,7 @@ class Numeric(ItemBody, tag="numeric"):
     """A missing or unknown unit loses the share `unit_penalty` of the credit.
 
     Without a penalty the unit is optional, but an unknown one is wrong: 5 kg is not 5 m.
+    Without units, "50%" is 0.5, unless the answer `is_percentage`.
     """
 
     LABEL = N_("Numeric")
@@ -71,9 +74,13 @@ class Numeric(ItemBody, tag="numeric"):
     answers: Annotated[tuple[NumericAnswer, ...], PARTS] = ()
     units: Annotated[tuple[NumericUnit, ...], PARTS] = ()
     unit_penalty: Annotated[int, Meta(ge=0, le=FULL_CREDIT)] = 0
+    is_percentage: bool = False
+
+    def asked_with(self, text: str) -> Self:
+        return replace(self, is_percentage=self.is_percentage or _is_about_percentages(text))
 
     def fields(self) -> tuple[AnswerField, ...]:
-        return (AnswerField(self.kind(), has_unit=bool(self.units)),)
+        return (AnswerField(self.kind(), has_unit=bool(self.units), is_percentage=self.is_percentage),)
 
     def validate(self, text: str) -> None:
         require_correct_answer(answer.credit for answer in self.answers)
@@ -88,6 +95,8 @@ class Numeric(ItemBody, tag="numeric"):
         quantity = parse_quantity(response.value(), decimal_comma=response.decimal_comma, any_unit=True)
         if quantity is None:
             return Evaluation(Fraction(0))
+        if not (self.units or self.is_percentage) and is_unit(quantity.unit):
+            quantity = quantity.without_percent()
         multipliers = {normalise_unit(unit.name): unit.multiplier for unit in self.units}
         number, share = quantity.value, Fraction(1)
         if multiplier := multipliers.get(normalise_unit(quantity.unit)):
@@ -107,6 +116,11 @@ class Numeric(ItemBody, tag="numeric"):
         value = max(self.answers, key=lambda answer: answer.credit).value
         unit = next((unit.name for unit in self.units if exact_number(unit.multiplier) == 1), "")
         return (f"{0 if value == ANY_NUMBER else value} {unit}".strip(),)
+
+
+@lru_cache(maxsize=256)
+def _is_about_percentages(text: str) -> bool:
+    return is_about_percentages(item_plain_text(text))
 
 
 def require_unambiguous(*numbers: str) -> None:

@@ -55,6 +55,7 @@ class NumericEditor(BodyEditor):
         )
         self._ranges = label("", "small", wrap=True)
         self.layout().addWidget(self._ranges)
+        self.bind_flag("is_percentage", _("Always read 50% as 50, not as 0.5"))
         units = (
             EditorColumn("name", _("Unit"), TextInput),
             EditorColumn("multiplier", _("Multiplier (m: 1, cm: 100)"), TextInput),
