@@ -235,7 +235,8 @@ class _QuestionPackage:
                 yield result._replace(ids=(element.get("ident", ""),))
 
     def _groups(self, section: Element) -> Iterator[QuizGroup]:
-        groups = self._from_bank(child_text(section, "selection_ordering//sourcebank_ref"))
+        bank = child_text(section, "selection_ordering//sourcebank_ref")
+        groups = self._from_bank(bank) if bank else []
         for child in section:
             if child.tag == "item":
                 groups.append(self._items[child])
@@ -243,7 +244,7 @@ class _QuestionPackage:
                 groups += self._groups(child)
             elif child.tag == "bankentry_item":
                 entries = self._from_bank(child.get("sourcebank_ref", ""), child.get("item_ref", ""))
-                groups += (_worth(group, child.get("points_possible", "")) for group in entries)
+                groups.append(_worth(entries[0], child.get("points_possible", "")))
         points = child_text(section, "selection_ordering//points_per_item")
         count = child_text(section, "selection_ordering//selection_number")
         if groups and re.fullmatch("[0-9]{1,9}", count):
@@ -253,8 +254,6 @@ class _QuestionPackage:
 
     def _from_bank(self, bank: str, ident: str = "") -> list[QuizGroup]:
         """Return a bank's questions, or the one named `ident`. If there is none, the group is unusable."""
-        if not bank:
-            return []
         items = self._banks[bank].iter("item") if bank in self._banks else ()
         missing = QuizGroup((self._indexes[bank],) if bank in self._indexes else ())
         return [self._items[item] for item in items if ident in ("", item.get("ident"))] or [missing]
