@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from lms_desktop.client.courses import materials, staff
+from lms_desktop.client.courses import staff
 from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.grading.comment_bank import save_comment
 from lms_desktop.client.people.people import NewPerson
@@ -14,12 +14,11 @@ ASSISTANT = NewPerson("tariq", "Tariq Aziz", Role.INSTRUCTOR)
 
 
 async def seed_lab_group(instructor: Session, course: int, assistant: int, students: Sequence[int]) -> None:
-    """Give the assistant a group, and add a section with a complete/incomplete assignment."""
+    """Give the assistant a group, and add a complete/incomplete assignment."""
     await staff.save_group(
         instructor, course=course, group=None, title="Tuesday lab", students=students, assistants=[assistant]
     )
     await save_comment(instructor, course=course, text="Give an example to support this.")
-    await materials.add_section(instructor, course=course, title="Looking back")
     content = Assignment(
         "Reflection",
         "In a few sentences: what surprised you most, and what is still unclear?",

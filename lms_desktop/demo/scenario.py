@@ -97,7 +97,7 @@ class DemoScenario:
                 for file in stored.files:
                     await stored.read(file)
         report(_("Every node has a copy of the files."), indent=1)
-        await self._screenshot("1-course", self._student, Route("course", self._course, item="materials"))
+        await self._screenshot("1-course", self._student, Route("course", self._course))
 
     async def _submit(self) -> None:
         student, (name, data) = self._student, self._content.submission

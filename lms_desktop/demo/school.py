@@ -28,6 +28,7 @@ from lms_desktop.demo.gradebook import seed_gradebook
 from lms_desktop.demo.item_bank import seed_item_bank
 from lms_desktop.demo.lab_group import ASSISTANT, seed_lab_group
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode, close_nodes, create_demo_nodes
+from lms_desktop.demo.plan import arrange_weeks, seed_light_week
 from lms_desktop.demo.programming import seed_programming, start_workspace
 from lms_desktop.demo.quizzes import seed_quizzes
 from lms_desktop.demo.rubric import grade_sample
@@ -184,6 +185,9 @@ class DemoSchool:
                     instructor, students[1:], seeded[1][0], due_in_days(8, "17:00"), submit_file
                 )
                 await start_workspace(students[0], exercise)
+                await seed_light_week(instructor, seeded[2][0], due_in_days(4, "17:00"))
+                for number, spec in enumerate(sample_courses(), start=1):
+                    await arrange_weeks(instructor, seeded[number][0], spec["weeks"])
             await joining
             on_progress(_("Indexing materials and adding sample discussions"))
             await seed_discussions(instructor, students, *seeded[1], self.index_timeout_s)
@@ -251,7 +255,7 @@ class DemoSchool:
         """Populate one course and return the IDs of the course and its first assignment."""
         code = f"{''.join(word[0] for word in spec['title'].split()).upper()}-{number}"
         course_id = (
-            await course.create_course(instructor, Course(spec["title"], code, spec["text"]))
+            await course.create_course(instructor, Course(spec["title"], code, spec["text"], spec["colour"]))
         ).record_id
         student_ids = tuple(student.person.number for student in students)
         await course.enrol(instructor, course=course_id, students=student_ids)

@@ -27,6 +27,7 @@ NAMES = (
     "catchup",
     "cluster",
     "coldstart",
+    "course_plan",
     "demo",
     "encoder",
     "exam",

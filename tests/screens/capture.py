@@ -13,13 +13,15 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
+from tests.screens.plan import plan_screens
 from tests.screens.rubrics import rubric_screens
 from tests.screens.workspace import workspace_screens
+from tests.views.course_page import show_tab
 
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QPushButton, QTabWidget
+from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course as courses_api
@@ -342,12 +344,7 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     camera.capture("instructor-dashboard", window)
     first, *_ = await courses_api.list_courses(session)
     page = await courses_api.load_course_details(session, course=first.course)
-    await camera.capture_page("course-assignments", window, Route("course", first.course))
-    tabs = window.findChild(QTabWidget, "course.tabs")
-    for number, name in ((1, "course-materials"), (2, "course-announcements"), (3, "course-people")):
-        tabs.setCurrentIndex(number)
-        await wait_for_render(window)
-        camera.capture(name, window)
+    await camera.capture_page("course-people", window, Route("course", first.course, item="people"))
     context = shell.context
     card = next(row for row in page.assignments if not row.archived)
     for name, dialog in (
@@ -394,6 +391,7 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     await course_screens(camera, window, page)
     await item_bank_screens(camera, window)
     await material_screens(camera, school, window)
+    await plan_screens(camera, school, window)
     await workspace_screens(camera, school, window, first.course)
     await capture_staff_discussions(camera, window, first.course, page.row.content.title)
     await window.shutdown()
@@ -438,8 +436,7 @@ async def capture_assistant(camera: Camera, school: DemoSchool) -> None:
     first, *_ = await courses_api.list_courses(window.session)
     page = await courses_api.load_course_details(window.session, course=first.course)
     await camera.capture_page("assistant-course", window, Route("course", first.course))
-    window.findChild(QTabWidget, "course.tabs").setCurrentIndex(3)
-    await wait_for_render(window)
+    await show_tab(window, "people")
     camera.capture("assistant-people", window)
     work, title = next(row for row in page.assignments if not row.archived), page.row.content.title
     for screen, number in (

@@ -6,7 +6,7 @@ import time
 from typing import Any
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QDialog, QTabWidget
+from PySide6.QtWidgets import QDialog
 
 from lms_desktop.client.courses import announcements, drafts, extensions, versions
 from lms_desktop.client.courses import course as courses_api
@@ -31,6 +31,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
+from tests.views.course_page import show_tab
 from tests.views.school import current_page
 
 HOUR_MS = 3_600_000
@@ -90,11 +91,8 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
             reason="Ill all week",
         )
     await camera.capture_page("course-staff", window, Route("course", course))
-    tabs = window.findChild(QTabWidget, "course.tabs")
-    assert tabs is not None
-    for number, name in enumerate(("materials", "announcements", "people"), start=1):
-        tabs.setCurrentIndex(number)
-        await wait_for_render(window)
+    for name in ("announcements", "people"):
+        await show_tab(window, name)
         camera.capture(f"course-staff-{name}", window)
     await camera.capture_page("student-view", window, Route("student_view", course, "Student view"))
     for row in await courses_api.list_courses(session):

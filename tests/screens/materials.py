@@ -5,7 +5,7 @@ from __future__ import annotations
 import tempfile
 from pathlib import Path
 
-from PySide6.QtWidgets import QDialog, QTabWidget
+from PySide6.QtWidgets import QDialog
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import materials as api
@@ -19,11 +19,10 @@ from lms_desktop.views.courses.material_dialogs import (
     LinkDialog,
     MaterialFilesDialog,
     PageDialog,
-    SectionDialog,
 )
+from lms_desktop.views.plan.section_dialog import SectionDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
-from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
 from tests.views.school import open_window, sign_in
 
@@ -52,11 +51,6 @@ async def material_screens(camera: Camera, school: DemoSchool, window: AppWindow
     with tempfile.TemporaryDirectory() as folder:
         course = await _ensure_course(session, Path(folder))
         await camera.capture_page("materials-staff", window, Route("course", course))
-        tabs = window.findChild(QTabWidget, "course.tabs")
-        assert tabs is not None
-        tabs.setCurrentIndex(1)
-        await wait_for_render(window)
-        camera.capture("materials-staff", window)
         details = await courses_api.load_course_details(session, course=course)
         context, rows = shell.context, {row.content.title: row for row in details.materials}
         chosen = MaterialFilesDialog(window, context, course, lambda: None)
@@ -81,11 +75,6 @@ async def _capture_student_view(
     window = open_window(school, "B", camera.size)
     await sign_in(school, window, "mia")
     await camera.capture_page("materials-student", window, Route("course", course))
-    tabs = window.findChild(QTabWidget, "course.tabs")
-    assert tabs is not None
-    tabs.setCurrentIndex(1)
-    await wait_for_render(window)
-    camera.capture("materials-student", window)
     for name, title in (("page", "Chase the mouse"), ("link", "Ideas for games"), ("set", "Maze project")):
         route = Route("material", rows[title].material, title, course)
         await camera.capture_page(f"materials-{name}", window, route)

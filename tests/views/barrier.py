@@ -80,13 +80,13 @@ async def _pending_in_node(window: AppWindow, index: int) -> str:
 
 def _pending_in_window(window: AppWindow) -> str:
     shell = window.shell
-    if shell is None or shell.page is None or not shell.page.is_loaded:
+    if shell is None or shell.page is None or not shell.page.innermost.is_loaded:
         return "a page to load"
     if any(cover.isVisible() for cover in shell.findChildren(QWidget, "catch_up.cover")):
         return "the node to catch up"
     if any(dialog.isVisible() for dialog in window.findChildren(Dialog, "grade_changes")):
         return ""  # the task that opened it waits for the user
-    for owner in (window, shell, shell.page):
+    for owner in (window, shell, shell.page, shell.page.innermost):
         if owner.tasks.running:
             return f"a task of {type(owner).__name__}"
     checks: tuple[tuple[type[QObject], Callable[[Any], object]], ...] = (

@@ -95,7 +95,7 @@ def current_page(window: AppWindow) -> Page:
     """Return the page that a signed-in window shows."""
     assert window.shell is not None
     assert window.shell.page is not None
-    return window.shell.page
+    return window.shell.page.innermost
 
 
 async def sign_in(school: DemoSchool, window: AppWindow, username: str) -> None:

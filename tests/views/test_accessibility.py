@@ -33,7 +33,6 @@ from lms_desktop.views.courses.material_dialogs import (
     LinkDialog,
     MaterialFilesDialog,
     PageDialog,
-    SectionDialog,
 )
 from lms_desktop.views.courses.publishing import ScheduleDialog
 from lms_desktop.views.courses.roster import DueDateDialog, ExemptionDialog, ExtensionDialog
@@ -47,6 +46,7 @@ from lms_desktop.views.machines.machine_dialogs import (
 )
 from lms_desktop.views.people.invitations import InvitationsDialog
 from lms_desktop.views.people.people import AddPersonDialog, EditPersonDialog
+from lms_desktop.views.plan.section_dialog import SectionDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.settings import SchoolSettingsDialog

@@ -49,8 +49,8 @@ from lms_desktop.school.courses.materials import (
     Solutions,
     list_materials,
 )
-from lms_desktop.school.courses.plan import PlanMove, list_plan_entries
-from lms_desktop.school.courses.sections import Section, SectionPublish, list_sections
+from lms_desktop.school.courses.plan import PlanEntryRow, PlanMove, list_plan_entries
+from lms_desktop.school.courses.sections import Section, SectionPublish, SectionRow, list_sections
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
 from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.machines.lifecycle import get_school
@@ -168,6 +168,8 @@ async def preview_copy(
     assignments = await session.query(list_assignments, course)
     comment_rows = await session.query(list_records, BankComment.TYPE, session.person.number, course)
     entries = await session.query(list_plan_entries, course)
+    sections = await session.query(list_sections, course)
+    published = _publication_times(entries, sections, materials, assignments)
     plan_ids = {entry.record: entry.plan_id for entry in entries}
     records = await _load_course_records(session, course, assignments)
     now = await session.now_ms()
@@ -183,12 +185,12 @@ async def preview_copy(
             )
         return record
 
-    def get_visibility(row: MaterialRow | AssignmentRow) -> Visibility:
-        plan_id = plan_ids.get(row.material if isinstance(row, MaterialRow) else row.assignment)
+    def get_visibility(row: MaterialRow | AssignmentRow | SectionRow, record: int) -> Visibility:
+        plan_id = plan_ids.get(record)
         if get_solved_assignment(row.content) is not None:
             return Visibility(is_draft=True, plan_id=plan_id)
-        publish_at = shift_by_days(row.published, days, session.zone)[0]
-        if setup_ms is None or row.published <= start + setup_ms:
+        publish_at = shift_by_days(published[record], days, session.zone)[0]
+        if setup_ms is None or published[record] <= start + setup_ms:
             return Visibility(plan_id=plan_id)
         return Visibility(True, publish_at if publish_at > now else None, plan_id=plan_id)
 
@@ -201,16 +203,13 @@ async def preview_copy(
         )
 
     copied = [
-        copy_assignment(row.content, row.assignment, row.stable_id, get_visibility(row))
+        copy_assignment(row.content, row.assignment, row.stable_id, get_visibility(row, row.assignment))
         for row in assignments
         if not row.archived and row.quiz is None  # Quizzes are copied unpublished, with the question bank.
     ]
     contents: list[tuple[Content, Visibility]] = [
-        *(
-            (row.content, Visibility(plan_id=row.plan_id))
-            for row in await session.query(list_sections, course)
-        ),
-        *((row.content, get_visibility(row)) for row in materials if not row.archived),
+        *((row.content, get_visibility(row, row.section)) for row in sections),
+        *((row.content, get_visibility(row, row.material)) for row in materials if not row.archived),
     ]
     for draft in await list_drafts(session, course=course):
         publish_at = None if get_solved_assignment(draft.content) else shift_optional(draft.row.scheduled_at)
@@ -239,6 +238,24 @@ async def preview_copy(
         course,
         tuple(entry.plan_id for entry in entries if entry.record or entry.plan_id in quizzes),
     )
+
+
+def _publication_times(
+    entries: Sequence[PlanEntryRow],
+    sections: Sequence[SectionRow],
+    materials: Sequence[MaterialRow],
+    assignments: Sequence[AssignmentRow],
+) -> dict[int, int]:
+    """Return Unix ms by record. A section counts as published no later than its contents."""
+    times = {row.section: row.published for row in sections}
+    times |= {row.material: row.published for row in materials}
+    times |= {row.assignment: row.published for row in assignments}
+    section = None
+    for entry in entries:
+        section = entry.record if entry.is_section else section
+        if section in times and entry.record in times:
+            times[section] = min(times[section], times[entry.record])
+    return times
 
 
 async def _load_course_records(

@@ -71,7 +71,6 @@ from lms_desktop.school.queries import Row
 from lms_desktop.school.submissions.submission_status import (
     ProgressRow,
     SubmissionStatusRow,
-    initial_status,
     list_course_progress,
     list_student_statuses,
 )
@@ -81,7 +80,7 @@ R = TypeVar("R", bound=Row)
 
 @dataclass(frozen=True, slots=True)
 class CourseDetails:
-    """The data shown on a course page.
+    """A course's content and people.
 
     Attributes:
         statuses: The student's own submission statuses by assignment id. Empty for other users.
@@ -171,35 +170,39 @@ async def load_course_details(session: Session, *, course: int) -> CourseDetails
     )
 
 
-def as_student(details: CourseDetails) -> CourseDetails:
-    """Reduce a staff member's `details` to what a student who has submitted nothing would see."""
-    assignments = tuple(row for row in details.assignments if not row.archived)
-    return dataclasses.replace(
-        details,
-        row=replace(details.row, is_staff=False, is_assistant=False, is_student=True),
-        materials=tuple(replace(row, read=row.revision) for row in details.materials if not row.archived),
-        assignments=assignments,
-        statuses={row.assignment: initial_status(row, details.row) for row in assignments},
-        announcements=tuple(replace(row, new=False) for row in details.announcements if not row.withdrawn),
-        groups=(),
-        members=(),
-        progress={},
-        drafts=(),
+@dataclass(frozen=True, slots=True)
+class CourseHeader:
+    """What every tab of a course shows. `assisted_groups` are the titles of the user's groups."""
+
+    row: CourseRow
+    instructors: tuple[str, ...]
+    assisted_groups: tuple[str, ...]
+    unread_announcements: int
+
+
+async def load_course_header(session: Session, course: int) -> CourseHeader:
+    """Load a course's header. Raises `InvalidInputError` if this machine does not have the course yet."""
+    row = await get_course(session, course)
+    groups = await session.query(list_groups, course) if row.is_assistant else []
+    announcements = await list_announcements(session, course) if row.teaches or row.is_student else []
+    return CourseHeader(
+        row,
+        tuple(member.name for member in await session.query(list_members, course) if member.staff),
+        tuple(group.title for group in groups if session.person.number in group.assistants),
+        sum(item.new for item in announcements),
     )
 
 
 async def reload_progress(session: Session, details: CourseDetails, changes: ChangeSet) -> CourseDetails:
-    """Update a staff member's `details` after student activity, querying only the affected students."""
+    """Update `details.progress` after student activity, querying only the affected students."""
     course, user_id = details.row.course, session.person.number
     accommodations = await load_accommodations(session)
-    progress, materials = dict(details.progress), details.materials
+    progress = dict(details.progress)
     for student in progress.keys() & (changes.students or ()):
         own = tuple(entry for entry in accommodations if entry.student == student)
         for row in await session.query(list_course_progress, course, user_id, own, student):
             progress[student] = row
-    if changes.assignments is None and details.row.is_staff:  # Someone read a material.
-        materials = tuple(await session.query(list_materials, course, user_id))
-    return dataclasses.replace(details, progress=progress, materials=materials)
+    return dataclasses.replace(details, progress=progress)
 
 
 def _first_or_raise(rows: list[R], message: str) -> R:
@@ -407,18 +410,13 @@ async def open_assignment(session: Session, *, assignment: int) -> StoredFiles:
     return get_stored_files(session, (await get_assignment(session, assignment)).content)
 
 
-def format_assignment_status(
-    row: AssignmentRow, status: SubmissionStatusRow | None, now: int, zone: str
-) -> str:
+def format_assignment_status(status: SubmissionStatusRow, now: int, zone: str) -> str:
     """Return a short status for an assignment list: "graded", "submitted" or the time remaining.
 
     Args:
-        status: The student's submission status, or None for staff.
         now: Current time in ms UTC.
         zone: IANA time zone name.
     """
-    if status is None:
-        return deadlines.format_relative_due(row.content.due, now, zone)
     if status.needs_resubmission:
         return _("returned")
     if status.released is not None and not status.needs_grading:

@@ -348,7 +348,7 @@ async def _send_draft(
     plan_id = None if isinstance(content, Announcement) else await reserve(session, course, place)
     is_section = isinstance(content, Section) and not content.is_subheading
     command = DraftSave(course, replaces, ciphertext, schedule, files, plan_id, is_section)
-    label = _("Draft of “{title}”").format(title=content.title)
+    label = _("Draft")  # no title: the outbox is not encrypted, and is handed to other machines
     envelope = session.sign(session.keys, command_id, command)
     item = await session.enqueue(envelope, None if files is None else files.manifest, label)
     return WriteResult(await session.wait_for_outcome(item, label), command_id.reference)

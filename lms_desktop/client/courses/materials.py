@@ -1,4 +1,4 @@
-"""Bulk upload of materials, and their arrangement into ordered sections."""
+"""Bulk upload of materials, and the headings of a course plan."""
 
 import asyncio
 from collections.abc import Sequence
@@ -20,18 +20,18 @@ from lms_desktop.client.files.recordings import recording_of
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.courses.materials import Material, MaterialPublish, MaterialRow
-from lms_desktop.school.courses.plan import PlanMove, order_after_move
+from lms_desktop.school.courses.materials import Material, MaterialPublish
+from lms_desktop.school.courses.plan import PlanMove
 from lms_desktop.school.courses.sections import (
     Section,
     SectionEdit,
     SectionRemove,
     SectionRow,
+    list_sections,
 )
+from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.receipts import MAX_FILES
-
-OutlineItem = MaterialRow | SectionRow
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,69 +155,26 @@ async def publish(
     return tuple(command_id.reference for command_id in command_ids), batch
 
 
-# --- sections and their order -------------------------------------------------------------------------------
-
-
-def build_outline(materials: Sequence[MaterialRow], sections: Sequence[SectionRow]) -> list[OutlineItem]:
-    """Merge materials and section headings into display order."""
-    return sorted([*materials, *sections], key=lambda entry: entry.sort_order)
-
-
-def get_item_id(item: OutlineItem) -> int:
-    """Return the id of a material or section."""
-    return item.section if isinstance(item, SectionRow) else item.material
-
-
-def is_nonempty_section(outline: Sequence[OutlineItem], item: OutlineItem) -> bool:
-    """Return whether `item` is a section that contains materials, and so moves as a block."""
-    after = outline[outline.index(item) + 1 :]
-    return isinstance(item, SectionRow) and bool(after) and isinstance(after[0], MaterialRow)
-
-
-def plan_move(
-    outline: Sequence[OutlineItem], item: OutlineItem, direction: int
-) -> tuple[int, int | None] | None:
-    """Work out how to move an item one position up (`direction` -1) or down (1).
-
-    Returns:
-        The `item_id` and `before` arguments for `move`, or None if the item cannot move.
-    """
-    index, is_block = outline.index(item), is_nonempty_section(outline, item)
-    siblings = [entry for entry in outline if isinstance(entry, SectionRow)] if is_block else outline
-    target = siblings.index(item) + direction
-    if target < 0 < index:  # Moving the first heading up pulls in the material above it.
-        return get_item_id(outline[index - 1]), get_item_id(outline[index + 1])
-    if not 0 <= target < len(siblings):
-        return None
-    after = target if direction < 0 else target + 1
-    return get_item_id(item), get_item_id(siblings[after]) if after < len(siblings) else None
-
-
-def preview_move(outline: Sequence[OutlineItem], item_id: int, before: int | None) -> list[OutlineItem]:
-    """Return the outline as it will be after the corresponding `move` commits."""
-    by_id = {get_item_id(entry): entry for entry in outline}
-    order = order_after_move(
-        {entry: isinstance(by_id[entry], SectionRow) for entry in by_id}, [item_id], None, before
-    )
-    return [
-        replace(by_id[entry], sort_order=previous.sort_order)
-        for entry, previous in zip(order, outline, strict=True)
-    ]
-
-
 async def add_section(session: Session, *, course: int, title: str, text: str = "") -> WriteResult:
     """Append a published section to a course. `text` is its summary."""
     return await drafts.publish(session, course=course, content=Section(title, text))
 
 
-async def rename_section(session: Session, *, section: SectionRow, title: str) -> WriteResult:
-    """Rename a section. Raises `EditConflictError` if someone else renamed it first."""
-    edit = partial(SectionEdit, section.section)
+async def get_section(session: Session, *, course: int, section: int) -> SectionRow:
+    """Return a published heading. Raises `InvalidInputError` if it has been removed."""
+    for row in await session.query(list_sections, course):
+        if row.section == section:
+            return row
+    raise InvalidInputError(outcome_message(Outcome.UNKNOWN_SECTION))
+
+
+async def edit_section(session: Session, *, section: SectionRow, content: Section) -> WriteResult:
+    """Change a heading. Raises `EditConflictError` if someone else changed it first."""
     return await send_edit(
-        session, edit, section.section, section.revision, replace(section.content, title=title)
+        session, partial(SectionEdit, section.section), section.section, section.revision, content
     )
 
 
 async def remove_section(session: Session, *, section: int) -> WriteResult:
-    """Remove a section heading. Its materials are kept."""
+    """Remove a section heading. Its items are kept."""
     return await session.send(SectionRemove(section), label=_("Remove section"))

@@ -1,6 +1,6 @@
 """Loads a course's plan with the user's drafts or progress."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -9,9 +9,12 @@ from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.courses.placement import Placement
+from lms_desktop.client.courses.solutions import get_assignment_titles, get_last_deadlines
 from lms_desktop.client.records import LoadedRecord, load_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.courses.plan import NO_SECTION, order_after_move
 from lms_desktop.school.courses.plan_items import (
@@ -145,31 +148,45 @@ class Plan:
                 return steps[index - 1], steps[index + 1]
         return None, None
 
-    def after_move(self, items: Sequence[int], section: int | None, before: int | None) -> "Plan":
+    def after_move(self, items: Sequence[int], place: Placement) -> "Plan":
         """Return the plan as it will be once the corresponding `placement.move` commits."""
         entries = {item.plan_id: item.row.is_section for item in self.items}
         moved, current = [], NO_SECTION
-        for plan_id in order_after_move(entries, [i for i in items if i in entries], section, before):
+        for plan_id in order_after_move(
+            entries, [i for i in items if i in entries], place.section, place.before
+        ):
             current = plan_id if entries[plan_id] else current
             moved.append(self._by_id[plan_id]._replace(section=current))
         return replace(self, items=tuple(moved))
 
-    def step(self, items: Sequence[PlanItem], direction: int) -> tuple[int | None, int | None] | None:
-        """Return the (section, before) that moves items up (-1) or down (1), or None if they cannot move.
+    def filtered(self, matches: Callable[[PlanItem], bool]) -> "Plan":
+        """Return a plan of only the matching items and their sections."""
+        ids = {key for item in filter(matches, self.items) for key in (item.plan_id, item.section)}
+        return replace(self, items=tuple(item for item in self.items if item.plan_id in ids))
+
+    def siblings(self, item: PlanItem) -> list[int]:
+        """Return the plan IDs of all sections if `item` is one, or else of its section's contents."""
+        if item.row.is_section:
+            return list(self.contents)[1:]
+        return [other.plan_id for other in self.contents[item.section]]
+
+    def step(self, items: Sequence[PlanItem], direction: int) -> Placement | None:
+        """Return where items go when they move up (-1) or down (1), or None if they cannot.
 
         Args:
             items: In order, and either all sections or none.
         """
         edge, sections = items[0 if direction < 0 else -1], list(self.contents)
-        section = None if edge.row.is_section else edge.section
-        siblings = sections[1:] if section is None else [item.plan_id for item in self.contents[section]]
+        section, siblings = None if edge.row.is_section else edge.section, self.siblings(edge)
         passed = siblings.index(edge.plan_id) + direction
         if 0 <= passed < len(siblings):
-            return section, [*siblings, None][passed + (direction > 0)]
+            return Placement(section=section, before=[*siblings, None][passed + (direction > 0)])
         if section is None or not 0 <= (index := sections.index(section) + direction) < len(sections):
             return None
         contents = self.contents[sections[index]]
-        return sections[index], contents[0].plan_id if contents and direction > 0 else None
+        return Placement(
+            section=sections[index], before=contents[0].plan_id if contents and direction > 0 else None
+        )
 
 
 def count_progress(items: Iterable[PlanItem]) -> tuple[int, int]:
@@ -237,3 +254,13 @@ async def _load_with_drafts(session: Session, course: CourseRow) -> Plan:
             )
             items.append(PlanItem(row, summary, section, quiz))
     return Plan(course, tuple(items))
+
+
+async def load_solved_assignments(session: Session, plan: Plan) -> dict[int, tuple[str, int | None]]:
+    """Return each assignment's title and last deadline (Unix ms; None if unpublished) by stable ID."""
+    assignments = await session.query(list_assignments, plan.course.course)
+    deadlines = get_last_deadlines(assignments, await load_accommodations(session))
+    titles = get_assignment_titles(
+        assignments, (item.draft for item in plan.items if isinstance(item.draft, Draft))
+    )
+    return {stable_id: (title, deadlines.get(stable_id)) for stable_id, title in titles.items()}

@@ -6,6 +6,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import _, decimal_separator
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, GradingType
+from lms_desktop.school.courses.plan_items import ItemSummary
 
 
 def parse_points(text: str, *, maximum: int) -> int | None:
@@ -77,7 +78,7 @@ def format_grade(points: int | None, grading: GradingType) -> str:
     return format_points(points)
 
 
-def format_grading(content: Assignment) -> str:
+def format_grading(content: Assignment | ItemSummary) -> str:
     """Describe how an assignment is scored, such as "10 points" or "ungraded"."""
     if content.grading is GradingType.UNGRADED:
         return _("ungraded")

@@ -296,5 +296,5 @@ class OrphanTracker:
 
 
 def _without_label(orphan: Orphan) -> Orphan:
-    """Strip the outbox label, which can quote encrypted content such as a draft's title."""
+    """Strip the outbox label, which can quote encrypted content."""
     return orphan if orphan.details is None else replace(orphan, details=replace(orphan.details, label=""))

@@ -136,20 +136,22 @@ def _apply_section_remove(db: Database, command: SectionRemove, ctx: CommandCont
 
 
 class SectionRow(Row):
-    """A published heading."""
+    """A heading that was ``published`` at a Unix time in ms."""
 
     section: int
     revision: int
     content: Section
     sort_order: int
     plan_id: int
+    published: int
 
 
 @query
 def list_sections(db: Database, course: int) -> list[SectionRow]:
     """Return a course's published sections and subheadings in the order of its plan."""
     sql = """
-        SELECT s.*, r.content, p.plan_id, p.sort_order FROM school_sections s
+        SELECT s.*, r.content, p.plan_id, p.sort_order, f.timestamp AS published
+        FROM school_sections s JOIN school_revisions f ON f.revision = s.section
         JOIN school_revisions r ON r.revision = s.revision JOIN school_plan p ON p.record = s.section
         WHERE s.course = ? ORDER BY p.sort_order"""
     return fetch_rows(SectionRow, db.execute(sql, (course,)))

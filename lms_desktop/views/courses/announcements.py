@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any
 
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QTimer, Signal
@@ -12,13 +14,12 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.courses import announcements as api
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts as drafts_api
-from lms_desktop.client.courses.drafts import Draft
+from lms_desktop.client.courses.drafts import Draft, delete_draft, publish, save_draft
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementRow
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.views.courses.base import CourseTab
-from lms_desktop.views.courses.publishing import DraftsCard, PublishDialog
+from lms_desktop.views.courses.publishing import PublishDialog, cancel_schedule, format_schedule
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
@@ -27,8 +28,10 @@ from lms_desktop.views.widgets.common import (
     LayoutItem,
     ScrollPage,
     button,
+    clear_layout,
     hbox,
     label,
+    list_row,
     pill,
     relabel,
     set_visible,
@@ -36,8 +39,10 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm, form_field, line_edit, text_edit
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import ProseLayout
-from lms_desktop.views.widgets.lists import LazyList, more_menu
+from lms_desktop.views.widgets.lists import DividedRows, LazyList, MenuActions, more_menu, with_menu
+from lms_desktop.views.widgets.notifications import ToastAction
 
 SEEN_DELAY_MS = 1_000
 """How long the end of an announcement must be visible before it counts as seen."""
@@ -249,19 +254,79 @@ class AnnouncementList(QWidget):
         )
 
 
-class AnnouncementsTab(CourseTab):
-    """The Announcements tab of a course page."""
+class CourseAnnouncementsPage(Page):
+    """The Announcements tab of a course, with the instructors' drafts first."""
 
-    def __init__(self, page: Page, course: int) -> None:
-        super().__init__(page, course)
-        self._drafts = DraftsCard(self, Announcement, lambda draft: self.list.edit(draft))
-        self.list = AnnouncementList(page, course, self._drafts)
-        self.setLayout(vbox(self.list, None))
+    reload_on = Changes.ANNOUNCEMENTS | Changes.DRAFTS | Changes.COURSES | Changes.PEOPLE
 
-    def show_course(self, details: courses_api.CourseDetails) -> None:
-        super().show_course(details)
-        self._drafts.show_course(details)
-        self.list.show_announcements(details.announcements, can_edit=details.can_edit)
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self._course = self.course_id = route.key
+        self._is_student_view = route.name == "student_view"
+        self._draft_rows = DividedRows()
+        self._drafts = Card(self._draft_rows, padding=6)
+        self.list = AnnouncementList(self, route.key, self._drafts)
+        self.set_content(ScrollPage(self.list, None, padding=0))
+
+    async def load(self) -> None:
+        details = await courses_api.load_course_details(self.session, course=self._course)
+        items, drafts = details.announcements, details.drafts
+        if self._is_student_view:
+            items, drafts = tuple(replace(row, new=False) for row in items if not row.withdrawn), ()
+        clear_layout(self._draft_rows.box)
+        for draft in drafts:
+            if isinstance(draft.content, Announcement):
+                self._draft_rows.box.addWidget(self._build_draft_row(draft))
+        self._drafts.setVisible(self._draft_rows.box.count() > 0)
+        self.list.show_announcements(items, can_edit=details.can_edit and not self._is_student_view)
+
+    def _build_draft_row(self, draft: Draft[Any]) -> QWidget:
+        title, name, scheduled_at = (
+            draft.content.title,
+            f"course.draft.{draft.number}",
+            draft.row.scheduled_at,
+        )
+        summary = [
+            _("Draft") if scheduled_at is None else format_schedule(scheduled_at, self.context.zone),
+            _("by {name}").format(name=draft.row.author_name),
+        ]
+        if draft.row.conflicting:
+            summary.append(_("conflicts with another edit"))
+        actions: MenuActions = {
+            _("&Edit ..."): lambda: self.list.edit(draft),
+            _("&Publish now"): lambda: self.tasks.start(self._publish(draft)),
+        }
+        if scheduled_at is not None:
+            actions[_("Ca&ncel schedule")] = lambda: self.tasks.start(cancel_schedule(self, draft))
+        actions[_("&Delete")] = lambda: self.tasks.start(self._delete(draft))
+        row = list_row(
+            name,
+            title,
+            "  ·  ".join(summary),
+            leading=IconLabel("edit", "muted", 22),
+            on_click=lambda: self.list.edit(draft),
+        )
+        return with_menu(
+            row, more_menu(f"{name}.more", _("More actions for {title}").format(title=title), actions)
+        )
+
+    async def _publish(self, draft: Draft[Announcement]) -> None:
+        await publish(self.session, course=self._course, content=draft.content, draft=draft)
+        self.messages.success(_("“{title}” published").format(title=draft.content.title))
+
+    async def _delete(self, draft: Draft[Announcement]) -> None:
+        await delete_draft(self.session, draft=draft)
+        restore = partial(
+            save_draft,
+            self.session,
+            course=self._course,
+            content=draft.content,
+            publish_at=draft.row.scheduled_at,
+        )
+        self.messages.success(
+            _("Draft deleted"),
+            action=ToastAction(_("&Undo"), lambda: self.context.run_in_background(restore())),
+        )
 
 
 class AnnouncementsPage(Page):

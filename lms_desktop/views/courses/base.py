@@ -1,4 +1,4 @@
-"""Base classes and shared widgets for course tabs, action menus and form dialogs."""
+"""Base classes and shared widgets for the form dialogs of a course."""
 
 from __future__ import annotations
 
@@ -10,9 +10,8 @@ from typing import Any
 
 from PySide6.QtCore import Signal
 from PySide6.QtGui import QDragEnterEvent, QDropEvent
-from PySide6.QtWidgets import QLineEdit, QPushButton, QWidget
+from PySide6.QtWidgets import QLineEdit, QWidget
 
-from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.drafts import validate_files
 from lms_desktop.client.errors import ClientError, InvalidInputError
@@ -20,7 +19,7 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.preflight import SKIPPED_FOLDERS_NOTICE, describe_warnings
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.materials import FileSet
-from lms_desktop.views.screen.page import Page, PageContext
+from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import (
     Banner,
     button,
@@ -35,37 +34,6 @@ from lms_desktop.views.widgets.dialogs import ActionRisk, Dialog, choose_files
 from lms_desktop.views.widgets.fields import dropped_paths
 from lms_desktop.views.widgets.formatting import format_size
 from lms_desktop.views.widgets.notifications import ToastAction
-
-
-class CourseTab(QWidget):
-    """Base class for the tabs of a course page."""
-
-    def __init__(self, page: Page, course: int) -> None:
-        super().__init__()
-        self.page = page
-        self.context = page.context
-        self.session = page.session
-        self.messages = page.messages
-        self.course = course
-        self.details: courses_api.CourseDetails | None = None
-
-    def show_course(self, details: courses_api.CourseDetails) -> None:
-        """Update the tab with newly loaded course details."""
-        self.details = details
-
-    def lay_out(self, content: QWidget, *actions: QPushButton) -> None:
-        """Lay out the tab with a right-aligned row of buttons above `content`."""
-        self.setLayout(vbox(hbox(None, *actions), content, None, gap=10, margins=(0, 12, 0, 0)))
-
-    def run_action(self, action: Coroutine[Any, Any, Any], success_message: str) -> None:
-        """Run `action` in the background, then show a success message and refresh the page."""
-
-        async def run() -> None:
-            await action
-            self.messages.success(success_message)
-            self.page.refresh()
-
-        self.page.tasks.start(run())
 
 
 def format_file_set(files: FileSet) -> str:

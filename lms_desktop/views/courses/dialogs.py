@@ -28,10 +28,12 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox
 from lms_desktop.views.widgets.dialogs import form_field, line_edit, text_edit
-from lms_desktop.views.widgets.fields import RecoveryKeyEdit
+from lms_desktop.views.widgets.fields import DropDown, RecoveryKeyEdit
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.theme import COURSE_COLOURS, course_role
 
 
 class CourseDialog(FormDialog):
@@ -52,9 +54,19 @@ class CourseDialog(FormDialog):
         self.title = line_edit("course_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
         self.code = line_edit("course_dialog.code", _("Code"), initial.code, limits.MAX_COURSE_CODE_LENGTH)
         self.description = text_edit("course_dialog.description", _("Description"), initial.description, 100)
+        self.colour = DropDown("course_dialog.colour", _("Colour"))
+        self.colour.addItem(_("Automatic"))
+        for colour, (name, *_values) in enumerate(COURSE_COLOURS):
+            self.colour.addItem(icon("book", course_role(0, colour)), _(name), colour)
+        self.colour.setCurrentIndex(0 if initial.colour is None else initial.colour + 1)
         self.add(
             form_field(_("&Title"), self.title),
-            form_field(_("C&ode"), self.code, _("A short name for lists and tables, e.g. PHY-10")),
+            hbox(
+                form_field(_("C&ode"), self.code, _("A short name for lists and tables, e.g. PHY-10")),
+                vbox(form_field(_("Colour"), self.colour), None),
+                gap=16,
+                stretch=0,
+            ),
             form_field(_("&Description"), self.description),
         )
         FormAutosave(self, context, str(self.course or "new"))
@@ -62,7 +74,11 @@ class CourseDialog(FormDialog):
     async def submit_form(self) -> None:
         title, code = self.require_text(self.title, _("a title")), self.require_text(self.code, _("a code"))
         content = replace(
-            self._initial, title=title, code=code, description=self.description.toPlainText().strip()
+            self._initial,
+            title=title,
+            code=code,
+            description=self.description.toPlainText().strip(),
+            colour=self.colour.currentData(),
         )
         if self._old is None:
             self.course = (await courses_api.create_course(self.session, content)).record_id

@@ -1,4 +1,4 @@
-"""Dialogs for adding and editing materials (files, links and pages) and sections."""
+"""Dialogs for adding and editing materials (files, links and pages)."""
 
 from __future__ import annotations
 
@@ -31,8 +31,7 @@ from lms_desktop.documents.preview.document import open_file
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.courses.materials import Material, MaterialRow, Solutions
-from lms_desktop.school.courses.sections import SectionRow
-from lms_desktop.views.courses.base import FilesField, FormDialog, format_unpublished_message
+from lms_desktop.views.courses.base import FilesField, format_unpublished_message
 from lms_desktop.views.courses.publishing import PublishDialog, format_release_warning
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
@@ -313,39 +312,6 @@ class LinkDialog(PublishDialog):
             solutions=self.solutions.value,
         )
         await save_material(self, self._old, content)
-
-
-class SectionDialog(FormDialog):
-    """Creates or renames a section."""
-
-    def __init__(
-        self,
-        parent: QWidget,
-        context: PageContext,
-        course: int,
-        old: SectionRow | None,
-        on_done: Callable[[], None],
-    ) -> None:
-        title, submit_text = (
-            (_("Rename section"), _("&Save")) if old else (_("New section"), _("&Add section"))
-        )
-        super().__init__(parent, context, "section_dialog", title, submit_text, on_done)
-        self._course = course
-        self._old = old
-        self.title = line_edit(
-            "section_dialog.title", _("Title"), old.content.title if old else "", limits.MAX_TITLE_LENGTH
-        )
-        self.title.setPlaceholderText(_("Week 1"))
-        hint = "" if old else _("The section is added at the end. You can then drag materials into it.")
-        self.add(form_field(_("&Title"), self.title, hint))
-        FormAutosave(self, context, str(old.section if old else course))
-
-    async def submit_form(self) -> None:
-        title = self.require_text(self.title, _("a title"))
-        if self._old is None:
-            await api.add_section(self.session, course=self._course, title=title)
-        else:
-            await api.rename_section(self.session, section=self._old, title=title)
 
 
 async def save_material(

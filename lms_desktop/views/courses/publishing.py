@@ -1,4 +1,4 @@
-"""Dialogs and lists for publishing, drafting and scheduling course content."""
+"""Dialogs for publishing, drafting and scheduling course content."""
 
 from __future__ import annotations
 
@@ -10,38 +10,30 @@ from typing import Any
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import drafts as api
-from lms_desktop.client.courses import solutions
-from lms_desktop.client.courses.course import CourseDetails, load_course_details
 from lms_desktop.client.courses.placement import Placement
-from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.announcements import AnnouncementRow
-from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
+from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.materials import MaterialRow
+from lms_desktop.school.courses.sections import SectionRow
 from lms_desktop.views.courses.base import (
-    CourseTab,
     FormDialog,
     format_publish_label,
     format_save_label,
     format_unpublished_message,
 )
-from lms_desktop.views.grade_changes.preview import confirm_publication
-from lms_desktop.views.grading.rubric_editor import edit_rubric
-from lms_desktop.views.programming.suite_editor import edit_suite
 from lms_desktop.views.screen.autosave import FormAutosave
-from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, Card, button, clear_layout, hbox, label, list_row, pill
-from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field
+from lms_desktop.views.screen.page import Page, PageContext
+from lms_desktop.views.widgets.common import Banner, button, label
+from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
-from lms_desktop.views.widgets.icons import IconLabel
-from lms_desktop.views.widgets.lists import DividedRows, MenuActions, more_menu, with_menu
 
-PublishedItem = AssignmentRow | MaterialRow | AnnouncementRow
+PublishedItem = AssignmentRow | MaterialRow | AnnouncementRow | SectionRow
 
 
 class PublishDialog(FormDialog):
@@ -98,7 +90,7 @@ class PublishDialog(FormDialog):
         scheduled_at = self.draft.row.scheduled_at if self.draft else None
         save_label = _("&Save as draft") if scheduled_at is None else _("&Save changes")
         if self.draft and scheduled_at is not None:
-            self.add(Banner(_format_schedule(scheduled_at, context.zone)))
+            self.add(Banner(format_schedule(scheduled_at, context.zone)))
         name = self.objectName()
         save = button(save_label, f"{name}.save_draft", on_click=lambda: self._save_draft(scheduled_at))
         schedule_button = button(
@@ -179,6 +171,8 @@ def _get_item_id(item: PublishedItem | api.Draft[Any] | None) -> int:
             return item.assignment
         case MaterialRow():
             return item.material
+        case SectionRow():
+            return item.section
         case AnnouncementRow():
             return item.announcement
     return 0
@@ -215,137 +209,10 @@ class ScheduleDialog(Dialog):
         self.accepted.connect(lambda: self._schedule(publish_at))
 
 
-class DraftsCard(Card):
-    """Lists a course's drafts of one content type. Hidden when there are none."""
-
-    def __init__(
-        self, tab: CourseTab, kind: type[api.Content], on_edit: Callable[[api.Draft[Any]], None]
-    ) -> None:
-        self._rows = DividedRows()
-        note = label(_("Drafts (visible to instructors only)"), "small")
-        super().__init__(hbox(note, margins=(12, 6, 12, 0)), self._rows, gap=0, padding=6)
-        self._tab = tab
-        self._kind = kind
-        self._on_edit = on_edit
-        self.hide()
-
-    def show_course(self, details: CourseDetails) -> None:
-        """Rebuild the list from the course's drafts."""
-        drafts = [draft for draft in details.drafts if isinstance(draft.content, self._kind)]
-        clear_layout(self._rows.box)
-        for draft in drafts:
-            self._rows.box.addWidget(self._build_row(draft, details))
-        self.setVisible(bool(drafts))
-
-    def _build_row(self, draft: api.Draft[Any], details: CourseDetails) -> QWidget:
-        zone, now, scheduled_at = self._tab.context.zone, now_ms(), draft.row.scheduled_at
-        title, name = draft.content.title, f"course.draft.{draft.number}"
-        summary = [
-            _("by {name}").format(name=draft.row.author_name),
-            format_datetime(draft.row.timestamp, zone, now),
-        ]
-        if draft.row.conflicting:
-            summary.append(_("conflicts with another edit"))
-        state = _("Draft") if scheduled_at is None else _format_schedule(scheduled_at, zone)
-        is_ready = False
-        if solved := api.get_solved_assignment(draft.content):
-            deadline = details.last_deadlines.get(solved)
-            is_ready = deadline is not None and deadlines.has_passed(deadline, now)
-            titles = solutions.get_assignment_titles(details.assignments, details.drafts)
-            kind = (
-                _("Solutions for “{title}”").format(title=titles[solved])
-                if solved in titles
-                else _("Solutions")
-            )
-            summary = [kind, _deadline_text(deadline, zone), *summary[2:]]
-        main: QWidget = list_row(
-            name,
-            title,
-            "  ·  ".join(summary),
-            leading=IconLabel("edit", "muted", 22),
-            trailing=(pill(state, "" if scheduled_at is None else "accent"),),
-            accessible_name=f"{title}, {state}, {', '.join(summary)}",
-            on_click=lambda: self._on_edit(draft),
-        )
-        if is_ready:
-            release = button(_("Release solutions"), f"{name}.release", on_click=lambda: self._release(draft))
-            main = with_menu(main, release)
-        menu_name = _("More actions for {title}").format(title=title)
-        return with_menu(main, more_menu(f"{name}.more", menu_name, self._build_actions(draft)))
-
-    def _build_actions(self, draft: api.Draft[Any]) -> MenuActions:
-        tab, title = self._tab, draft.content.title
-        unschedule = partial(
-            api.save_draft, tab.session, course=tab.course, content=draft.content, draft=draft
-        )
-        actions: MenuActions = {_("&Edit ..."): lambda: self._on_edit(draft)}
-        if isinstance(draft.content, Assignment) and draft.content.grading is GradingType.POINTS:
-            actions[_("Ru&bric ...")] = lambda: tab.page.tasks.start(
-                edit_rubric(tab.page, draft), key="rubric"
-            )
-        if isinstance(draft.content, Assignment):
-            actions[_("P&ython tests ...")] = lambda: tab.page.tasks.start(
-                edit_suite(tab.page, draft), key="tests"
-            )
-        if api.get_solved_assignment(draft.content):
-            actions[_("&Release solutions ...")] = lambda: self._release(draft)
-        else:
-            published = _("“{title}” published").format(title=title)
-            actions[_("&Publish now")] = lambda: tab.run_action(self._publish(draft), published)
-        if draft.row.scheduled_at is not None:
-            unscheduled = _("“{title}” is no longer scheduled").format(title=title)
-            actions[_("Ca&ncel schedule")] = lambda: tab.run_action(unschedule(), unscheduled)
-        actions[_("&Delete ...")] = lambda: self._delete(draft)
-        return actions
-
-    async def _publish(self, draft: api.Draft[Any]) -> None:
-        tab = self._tab
-        if isinstance(draft.content, Assignment):
-            rule = (await load_scheme(tab.session, tab.course)).rule_for(draft.row.stable_id)
-            await confirm_publication(tab, tab.context, tab.course, draft.content, rule)
-        await api.publish(tab.session, course=tab.course, content=draft.content, draft=draft)
-
-    def _release(self, draft: api.Draft[Any]) -> None:
-        self._tab.page.tasks.start(self._confirm_release(draft), key="release")
-
-    async def _confirm_release(self, draft: api.Draft[Any]) -> None:
-        tab, title = self._tab, draft.content.title
-        current = await load_course_details(tab.session, course=tab.course)
-        deadline = current.last_deadlines.get(draft.content.solutions.assignment)
-        is_early = deadline is None or not deadlines.has_passed(deadline, now_ms())
-
-        async def release() -> None:
-            await solutions.release(tab.session, draft, to_tutor=not is_early)
-            tab.messages.success(_("“{title}” published").format(title=title))
-            tab.page.refresh()
-
-        question = ConfirmPrompt(
-            _("Release “{title}” to students?").format(title=title),
-            format_release_warning(deadline, tab.context.zone),
-            _("&Release early") if is_early else _("&Release solutions"),
-            danger=is_early,
-        )
-        confirm(tab, "course.release_ask", question, tab.messages, release)
-
-    def _delete(self, draft: api.Draft[Any]) -> None:
-        tab, title = self._tab, draft.content.title
-
-        async def delete() -> None:
-            await api.delete_draft(tab.session, draft=draft)
-            tab.page.refresh()
-
-        confirm(
-            self,
-            "course.draft_ask",
-            ConfirmPrompt(
-                _("Delete the draft “{title}”?").format(title=title),
-                _("The draft will be deleted for all instructors of this course."),
-                _("&Delete"),
-                danger=True,
-            ),
-            tab.messages,
-            delete,
-        )
+async def cancel_schedule(page: Page, draft: api.Draft[Any]) -> None:
+    """Keep a scheduled draft as an ordinary one."""
+    await api.save_draft(page.session, course=draft.row.course, content=draft.content, draft=draft)
+    page.messages.success(_("“{title}” is no longer scheduled").format(title=draft.content.title))
 
 
 def format_release_warning(deadline: int | None, zone: str) -> str:
@@ -354,10 +221,11 @@ def format_release_warning(deadline: int | None, zone: str) -> str:
         "Once released, every student can read the solutions, including those who submit late or get an "
         "extension afterwards."
     )
-    return f"{_deadline_text(deadline, zone)} {consequence}"
+    return f"{format_last_deadline(deadline, zone)} {consequence}"
 
 
-def _deadline_text(deadline: int | None, zone: str) -> str:
+def format_last_deadline(deadline: int | None, zone: str) -> str:
+    """Say until when students can submit. See `format_release_warning`."""
     if deadline is None:
         return _("The assignment is not published.")
     if deadline == deadlines.NO_DUE_DATE:
@@ -369,7 +237,8 @@ def _deadline_text(deadline: int | None, zone: str) -> str:
     )
 
 
-def _format_schedule(publish_at: int, zone: str) -> str:
+def format_schedule(publish_at: int, zone: str) -> str:
+    """Say when a draft will be published (Unix ms)."""
     return _("Scheduled for {time}").format(time=format_datetime(publish_at, zone, now_ms()))
 
 

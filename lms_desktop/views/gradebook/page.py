@@ -48,6 +48,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import choose_folder, choose_save_path
+from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notifications import ToastAction
 from lms_desktop.views.widgets.tables import ROW_HEIGHT
 
@@ -62,10 +63,9 @@ _EXPORTS = {
 
 
 class GradebookPage(Page):
-    """The gradebook of one course."""
+    """The Gradebook tab of a course."""
 
     reload_on = _LINE_AREAS | Changes.ASSIGNMENTS | Changes.PEOPLE | Changes.COURSES
-    needs_full_width = True
     shortcut_help = (
         (N_("Enter"), N_("Grade the selected student. On a total, show its calculation")),
         (N_("F2"), N_("Edit the selected grade")),
@@ -89,7 +89,6 @@ class GradebookPage(Page):
         self.table.rows.cleared.connect(self._on_edit)
         self.table.student_clicked.connect(self._open_student)
         self.table.paste_requested.connect(lambda text: self.tasks.start(self._paste(text), key="action"))
-        self._title = ElidedLabel("", "muted")
         self._status = label("", "small")
         self._drafts = named(
             QCheckBox(_("Include &drafts in totals")), "gradebook.drafts", _("Include drafts in totals")
@@ -103,15 +102,13 @@ class GradebookPage(Page):
             EmptyState("people", _("No students enrolled"), _("Enrol students on the course's People tab."))
         )
         self._create_actions()
-        header = hbox(
-            vbox(label(_("Gradebook"), "title"), self._title, gap=2),
+        header = FlowLayout(
             self._statistics,
             self._columns,
             self._scheme,
             self._reports,
             self._export_menu,
             self._release,
-            stretch=0,
         )
         hint = ElidedLabel(_("Type points or EX (exempt), or paste from a spreadsheet."), "small")
         legend = hbox(
@@ -130,7 +127,7 @@ class GradebookPage(Page):
                     legend,
                     vbox(self.table, self._empty),
                     gap=10,
-                    margins=(24, 20, 24, 20),
+                    margins=(0, 10, 0, 12),
                     stretch=2,
                 )
             )
@@ -198,7 +195,6 @@ class GradebookPage(Page):
         self._loader, self._stale = loader, {line.student for line in book.lines}
         self.table.show_book(book)
         self.table.rows.update_lines(first_screen)
-        self._title.set_full_text(book.title)
         set_visible(self.table, bool(book.lines))
         set_visible(self._empty, not book.lines)
         set_visible(self._reports, course.is_staff)

@@ -560,6 +560,13 @@ class AdministratorDashboard(TeachingDashboard):
                 Route("machines", 0, _("Computers")),
             ),
             (
+                "teach",
+                _("Teach a course"),
+                _("Administrators can create and teach courses too"),
+                "book",
+                Route("courses", 0, _("Courses")),
+            ),
+            (
                 "announce",
                 _("Post an announcement"),
                 _("Shown on everyone's Dashboard"),

@@ -306,11 +306,12 @@ class FormAutosave(QObject):
             relabel(self._cancel, _("Discard") if changes else _("Cancel"))
 
     def _on_cancel(self) -> None:
-        context, name = self._context, self._name
+        context, name, form = self._context, self._name, self._form
 
         def undo() -> None:
             context.session.drafts.undo_discard(name)
-            _announce_saved(context)
+            if not (isinstance(form, Dialog) and form.reopen()):
+                _announce_saved(context)
 
         if self._cancel is not None and self._cancel.text() == _("Discard") and not self._is_unreadable:
             context.session.drafts.discard(name, self._to_draft(self._changes()))

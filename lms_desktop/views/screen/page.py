@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from importlib import import_module
 from typing import Any, ClassVar
 
 from PySide6.QtCore import Qt, QTimer
@@ -47,6 +48,15 @@ class Route:
     item: Any = None
 
 
+@dataclass(slots=True)
+class PlanViewState:
+    """How the user left a course's plan: a `VirtualList.position`, and plan IDs."""
+
+    position: tuple[int, int] | None = None
+    focus: int = 0
+    collapsed: set[int] = field(default_factory=set)
+
+
 @dataclass(frozen=True, slots=True)
 class PageContext:
     """The session and window services that every page receives.
@@ -74,6 +84,7 @@ class PageContext:
     rewrapper: Rewrapper
     intervals: Intervals
     workspaces: WorkspaceManager
+    plan_views: dict[int, PlanViewState] = field(default_factory=dict)
 
     @property
     def zone(self) -> str:
@@ -142,6 +153,11 @@ class Page(QWidget):
     def is_loaded(self) -> bool:
         """Whether `load` has succeeded at least once."""
         return self._loaded
+
+    @property
+    def innermost(self) -> Page:
+        """The page of the current tab if this page's tabs are pages, or else itself."""
+        return self
 
     @property
     def prevents_idle_lock(self) -> bool:
@@ -225,6 +241,14 @@ class Page(QWidget):
         clear_layout(self._placeholder)
         self._placeholder.addWidget(widget)
         QTimer.singleShot(0, self, lambda: restore_focus(self.window()))  # back to "Try again"
+
+
+def import_page(module: str, class_name: str) -> Callable[[PageContext, Route], Page]:
+    """Return a page class from a module of `views`. Importing on first use lets the window open sooner."""
+    page_class: Callable[[PageContext, Route], Page] = getattr(
+        import_module(f"lms_desktop.views.{module}"), class_name
+    )
+    return page_class
 
 
 def _loading_indicator() -> QWidget:

@@ -120,7 +120,7 @@ class OffscreenWindow:
                 for message in window.messages.history:
                     if message.is_persistent:
                         raise ClientError(message.text)
-                busy = any(part.tasks.running for part in (window, shell, shell.page))
+                busy = any(part.tasks.running for part in (window, shell, shell.page, shell.page.innermost))
                 drawn = all(view.is_rendered for view in window.findChildren(PdfCanvas) if view.isVisible())
-                if shell.page.is_loaded and drawn and not busy:
+                if shell.page.innermost.is_loaded and drawn and not busy:
                     return

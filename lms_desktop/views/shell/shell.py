@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
-from importlib import import_module
 
 from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtGui import QAction, QResizeEvent
@@ -28,7 +26,7 @@ from lms_desktop.protocol.local import Changed, ItemChanged, NodeStatus, StatusC
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.screen.intervals import Intervals
-from lms_desktop.views.screen.page import Page, PageContext, Presence, Route
+from lms_desktop.views.screen.page import Page, PageContext, Presence, Route, import_page
 from lms_desktop.views.shell.catch_up import CatchUpCover
 from lms_desktop.views.shell.exam_mode import ExamMode
 from lms_desktop.views.shell.inbox import DesktopNotifier, InboxDialog, route_for_item
@@ -300,10 +298,7 @@ class Shell(QWidget):
         return self.page.findChild(QTabWidget) if self.page is not None else None
 
     def _show_page(self, route: Route) -> None:
-        module, class_name = PAGES[route.name]
-        page_class: Callable[[PageContext, Route], Page] = getattr(
-            import_module(f"lms_desktop.views.{module}"), class_name
-        )
+        page_class = import_page(*PAGES[route.name])
         if self.is_projecting and not getattr(page_class, "can_project", False):
             page_class = ProjectorCover
         old, self.page = self.page, page_class(self.context, route)
@@ -669,7 +664,9 @@ class Shell(QWidget):
 
     def show_shortcuts(self) -> None:
         """Open the list of keyboard shortcuts, including those of the current page."""
-        ShortcutsDialog(self, self.messages, self.page.shortcut_help if self.page is not None else ()).open()
+        ShortcutsDialog(
+            self, self.messages, self.page.innermost.shortcut_help if self.page is not None else ()
+        ).open()
 
     async def suspend(self, timeout_s: float = 2.0) -> None:
         """Close the page, cancel tutor requests and wait for running tasks. Call before wiping the keys."""

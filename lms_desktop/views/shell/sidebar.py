@@ -26,7 +26,8 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.icons import IconLabel, icon
+from lms_desktop.views.widgets.theme import course_role
 
 # Route name -> (module, class). Modules are imported on first use, so that the window opens sooner.
 PAGES = {
@@ -34,16 +35,16 @@ PAGES = {
     "instructor": ("home.dashboard", "InstructorDashboard"),
     "administrator": ("home.dashboard", "AdministratorDashboard"),
     "calendar": ("home.calendar", "CalendarPage"),
-    "courses": ("courses.course", "CoursesPage"),
-    "course": ("courses.course", "CoursePage"),
-    "student_view": ("courses.course", "StudentViewPage"),
+    "courses": ("courses.course_list", "CoursesPage"),
+    "course": ("home.course", "CoursePage"),
+    "student_view": ("home.course", "CoursePage"),
     "assignment_preview": ("submissions.assignment_page", "AssignmentPreviewPage"),
     "roster": ("courses.roster", "RosterPage"),
-    "item_bank": ("quizzes.bank.bank_page", "ItemBankPage"),
+    "item_bank": ("home.course", "CoursePage"),
     "read_status": ("courses.roster", "ReadStatusPage"),
     "announcements": ("courses.announcements", "AnnouncementsPage"),
     "revision": ("courses.versions", "RevisionPage"),
-    "material": ("viewer.file_pages", "MaterialPage"),
+    "material": ("plan.material_page", "MaterialPage"),
     "attachments": ("viewer.file_pages", "AssignmentFilesPage"),
     "version": ("submissions.submission_files", "SubmissionFilesPage"),
     "returned": ("viewer.file_pages", "ReturnedFilesPage"),
@@ -55,7 +56,7 @@ PAGES = {
     "grades": ("submissions.grades", "GradesPage"),
     "my_submissions": ("submissions.history", "SubmissionHistoryPage"),
     "grading": ("grading.grading_page", "GradingPage"),
-    "gradebook": ("gradebook.page", "GradebookPage"),
+    "gradebook": ("home.course", "CoursePage"),
     "course_grades": ("gradebook.course_grades", "CourseGradesPage"),
     "practice": ("quizzes.attempts.practice", "PracticePage"),
     "ask": ("tutor.tutor_chat", "TutorChatPage"),
@@ -179,6 +180,7 @@ class Sidebar(QFrame):
         self._titles.clear()
         for course in sorted((row for row in courses if not row.archived), key=lambda row: not row.teaches):
             item = self._create_item(Route("course", course.course), course.content.title, "book")
+            item.setIcon(icon("book", course_role(course.course, course.content.colour)))
             self._titles[item] = course.content.title
             self._course_box.addWidget(item)
         self.fit_width(self.window().width())

@@ -28,6 +28,7 @@ from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.plan_steps import STEP_SHORTCUTS, PlanSteps
 from lms_desktop.views.submissions.quiz_panel import QuizPanel
 from lms_desktop.views.submissions.rubric_card import load_rubric_cards
 from lms_desktop.views.submissions.submit_panel import SubmitPanel
@@ -71,6 +72,7 @@ class AssignmentPage(Page):
     """Shows one assignment to the signed-in student."""
 
     reload_on = Changes.ASSIGNMENTS | Changes.QUIZZES | Changes.SUBMISSIONS | Changes.GRADES
+    shortcut_help = STEP_SHORTCUTS
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
@@ -144,7 +146,8 @@ class AssignmentPage(Page):
             self._subtitle,
             gap=4,
         )
-        scroll = ScrollPage(header, columns, None, gap=16, width=MAX_PAGE_WIDTH)
+        self._steps = PlanSteps(context)
+        scroll = ScrollPage(header, columns, None, self._steps, gap=16, width=MAX_PAGE_WIDTH)
         self.set_content(wrap_layout(vbox(scroll, self.submit_panel.submit_bar, gap=0, stretch=0)))
 
     async def load(self) -> None:
@@ -166,6 +169,8 @@ class AssignmentPage(Page):
     async def _show(self, details: AssignmentDetails) -> None:
         if details.row.content.files is not None:
             self._text.set_attachments(get_stored_files(self.session, details.row.content))
+        if self._details is None:
+            await self._steps.load(details.row.course, self._assignment)
         cards = await load_rubric_cards(self, details)
         self.show_assignment(details)
         clear_layout(self._rubric.layout())

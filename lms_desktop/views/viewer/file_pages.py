@@ -1,11 +1,13 @@
-"""Screens for viewing materials, assignment attachments, submissions and returned work."""
+"""Screens for viewing assignment attachments, submissions and returned work."""
 
 from __future__ import annotations
 
 import posixpath
 from collections.abc import Callable, Sequence
+from typing import ClassVar
 
-from PySide6.QtCore import QUrl, Signal
+from PySide6.QtCore import Signal
+from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.file_requirements import matches_requirements
@@ -18,11 +20,9 @@ from lms_desktop.formats.subtitles import is_subtitle
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.courses.assignments import RequiredFile
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.viewer.external_links import describe_link, open_in_browser
 from lms_desktop.views.viewer.file_actions import FileActions, show_folder
 from lms_desktop.views.viewer.file_view import FileView
 from lms_desktop.views.widgets.common import (
-    EmptyState,
     button,
     hbox,
     icon_button,
@@ -39,7 +39,7 @@ from lms_desktop.views.widgets.formatting import format_size
 class FilesPage(Page):
     """Base screen for a set of files, with a chooser above the viewer. Subclasses implement `open_files`."""
 
-    shortcut_help = (
+    shortcut_help: ClassVar[tuple[tuple[str, str], ...]] = (
         ("Ctrl+S", N_("Save a copy")),
         ("Ctrl+P", N_("Print")),
         ("Ctrl+O", N_("Open in another program")),
@@ -56,11 +56,7 @@ class FilesPage(Page):
             "open", "reader.outside", _("Open in another program (Ctrl+O)"), self.open_externally
         )
         print_button = icon_button("print", "reader.print", _("Print (Ctrl+P)"), self.print)
-        ask_button = button(_("&Ask about this"), "reader.ask", icon_name="tutor", on_click=self._go_to_tutor)
-        set_visible(
-            ask_button, self.tutor_route() is not None and context.session.person.role == Role.STUDENT
-        )
-        tools = (save_button, external_button, print_button, ask_button)
+        tools = (save_button, external_button, print_button, self.build_ask_button("reader.ask"))
         self.file = FileView("reader", self.tasks, tools=tools, on_open_externally=self.open_externally)
         self.reader = self.file.reader
         shortcut(self, "Ctrl+S", self.save)
@@ -85,6 +81,12 @@ class FilesPage(Page):
     def tutor_route(self) -> Route | None:
         """Return the route for asking the tutor about these files, or None if that does not apply."""
         return None
+
+    def build_ask_button(self, name: str) -> QPushButton:
+        """Return a button that opens the tutor, hidden unless the user can ask about these files."""
+        ask = button(_("&Ask about this"), name, icon_name="tutor", on_click=self._go_to_tutor)
+        set_visible(ask, self.tutor_route() is not None and self.session.person.role == Role.STUDENT)
+        return ask
 
     def _go_to_tutor(self) -> None:
         route = self.tutor_route()
@@ -133,36 +135,6 @@ class FilesPage(Page):
         """Close the screen and release the file's data."""
         super().close_page()
         self.file.close_file()
-
-
-class MaterialPage(FilesPage):
-    """Shows a material and marks it as read. `route.item` is the course ID."""
-
-    can_project = True
-
-    def tutor_route(self) -> Route | None:
-        """Return the route to the course's tutor."""
-        return Route("ask", self.route.item, self.route.title) if self.route.item else None
-
-    async def open_files(self) -> StoredFiles:
-        """Return the material's files. If it is a link, show its destination instead."""
-        link = (await courses_api.get_material(self.session, self.route.key)).content.link
-        if link:
-            self._show_link(QUrl(link))
-        return await courses_api.open_material(self.session, material=self.route.key)
-
-    def _show_link(self, url: QUrl) -> None:
-        """Show the destination with a button, rather than opening it automatically."""
-        open_button = button(
-            _("&Open in browser"),
-            "reader.browser",
-            kind="primary",
-            icon_name="open",
-            on_click=lambda: self.tasks.start(open_in_browser(url)),
-        )
-        self.file.hide()
-        self.body.addWidget(EmptyState("open", describe_link(url), url.toDisplayString(), open_button))
-        open_button.setFocus()
 
 
 class AssignmentFilesPage(FilesPage):

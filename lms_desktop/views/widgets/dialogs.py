@@ -161,6 +161,8 @@ class Dialog(QDialog):
         self.messages = messages
         self.tasks = TaskScope(messages)
         self.on_submit: Callable[[], Awaitable[Any]] | None = None
+        self.reopen: Callable[[], bool] = lambda: False
+        """Opens the same form again to undo a discard, and returns whether it could."""
         self.body = vbox(gap=12)
         inner = HeightForWidthWidget()
         inner.setLayout(self.body)

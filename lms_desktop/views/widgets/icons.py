@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import cache, lru_cache
 
 from PySide6.QtCore import QByteArray, QRect, QRectF, QSize, Qt
-from PySide6.QtGui import QIcon, QIconEngine, QPainter, QPaintEvent, QPixmap
+from PySide6.QtGui import QColor, QIcon, QIconEngine, QPainter, QPaintEvent, QPixmap
 from PySide6.QtSvg import QSvgRenderer
 from PySide6.QtWidgets import QLabel, QWidget
 
@@ -51,8 +51,7 @@ class _TintedIconEngine(QIconEngine):
         role = "muted" if mode == QIcon.Mode.Disabled else self._role
         if state == QIcon.State.On and role in ("text", "muted"):
             role = "accent"
-        colour: str = getattr(theme.palette, role)
-        return colour
+        return theme.colour(role)
 
     def clone(self) -> QIconEngine:
         return _TintedIconEngine(self._name, self._role)
@@ -83,5 +82,20 @@ class IconLabel(QLabel):
 
     def paintEvent(self, event: QPaintEvent) -> None:
         painter = QPainter(self)  # not cached, because the screen's scale factor may change
-        _renderer(self._name, getattr(theme.palette, self._role)).render(painter, QRectF(self.rect()))
+        _renderer(self._name, theme.colour(self._role)).render(painter, QRectF(self.rect()))
         painter.end()
+
+
+class IconTile(IconLabel):
+    """A decorative icon on a rounded square of its colour."""
+
+    def paintEvent(self, event: QPaintEvent) -> None:
+        inset = self.width() / 5
+        with QPainter(self) as painter:
+            painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+            painter.setPen(Qt.PenStyle.NoPen)
+            painter.setBrush(QColor(theme.colour(self._role)))
+            painter.drawRoundedRect(self.rect(), inset, inset)
+            _renderer(self._name, theme.palette.surface).render(
+                painter, QRectF(self.rect()).adjusted(inset, inset, -inset, -inset)
+            )

@@ -151,12 +151,33 @@ def more_menu(object_name: str, accessible_name: str, *groups: MenuActions) -> Q
     """Return a "more" button whose menu lists the action groups, with separators between them."""
     more_button = icon_button("more", object_name, accessible_name)
     menu = named(QMenu(more_button), f"{object_name}.menu", accessible_name)
+    add_menu_actions(menu, *groups)
+    more_button.setMenu(menu)
+    return more_button
+
+
+def add_menu_actions(menu: QMenu, *groups: MenuActions) -> None:
+    """Append action groups to a menu, each after a separator."""
     for group in filter(None, groups):
         menu.addSeparator()  # Qt hides a leading separator.
         for text, action in group.items():
             menu.addAction(text).triggered.connect(lambda _checked=False, action=action: action())
-    more_button.setMenu(menu)
-    return more_button
+
+
+def attach_lazy_menu(target: QPushButton, fill: Callable[[QMenu], None]) -> QPushButton:
+    """Give a button a menu that `fill` rebuilds each time it opens, and return the button."""
+    menu = named(QMenu(target), f"{target.objectName()}.menu", target.accessibleName())
+
+    def rebuild() -> None:
+        for submenu in menu.findChildren(QMenu):
+            submenu.deleteLater()
+        menu.clear()
+        menu.setAccessibleName(target.accessibleName())
+        fill(menu)
+
+    menu.aboutToShow.connect(rebuild)
+    target.setMenu(menu)
+    return target
 
 
 def with_menu(main: QWidget, menu: QPushButton) -> QWidget:

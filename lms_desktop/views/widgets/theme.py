@@ -130,6 +130,13 @@ class Theme(QObject):
                 self.apply_to(window)
         self.changed.emit()
 
+    def colour(self, role: str) -> str:
+        """Return a field of the palette, or a `course_role`, as "#rrggbb"."""
+        if not role.startswith("course"):
+            return str(getattr(self.palette, role))
+        _name, light, dark = COURSE_COLOURS[int(role.removeprefix("course"))]
+        return dark if self.palette.name == DARK.name else light
+
     def apply_to(self, window: QWidget) -> None:
         """Style a top-level window, including its children and dialogs, with this and all later schemes."""
         window.setStyleSheet(style_sheet(self.palette))
@@ -162,10 +169,14 @@ COURSE_COLOURS = (
 """The name of each `Course.colour`, and its value in the light and the dark theme."""
 
 
+def course_role(course: int, colour: int | None) -> str:
+    """Return the role of a course's colour, for icons and `Theme.colour`."""
+    return f"course{course % len(COURSE_COLOURS) if colour is None else colour}"
+
+
 def course_colour(course: int, colour: int | None) -> str:
     """Return a course's colour in the current theme as "#rrggbb". It is readable as text."""
-    _name, light, dark = COURSE_COLOURS[course % len(COURSE_COLOURS) if colour is None else colour]
-    return dark if theme.palette.name == DARK.name else light
+    return theme.colour(course_role(course, colour))
 
 
 def make_application() -> QApplication:

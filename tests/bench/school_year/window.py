@@ -15,7 +15,7 @@ from PySide6.QtWidgets import QTableView
 from lms_desktop.client import signin
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.timeouts import UNATTENDED
-from lms_desktop.views.screen.page import Route
+from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.shell import Shell
 from lms_desktop.views.shell.window import AppWindow
@@ -69,6 +69,11 @@ class _GuestWindow:
         assert self.window.shell is not None
         return self.window.shell
 
+    @property
+    def _page(self) -> Page:
+        assert self._shell.page is not None
+        return getattr(self._shell.page, "innermost", self._shell.page)  # older builds have one page
+
     def _cpu_ms(self) -> float:
         return 1000 * time.process_time() + cpu_ms(self._guest_pid)
 
@@ -90,8 +95,7 @@ class _GuestWindow:
 
     async def _settle(self) -> None:
         """Wait until the window is idle. The UI tests' barrier would cost more CPU time than an update."""
-        shell, page = self._shell, self._shell.page
-        assert page is not None
+        shell, page = self._shell, self._page
         timers = shell._refresh_debouncer, page._reload_timer
         await _until(
             lambda: (
@@ -115,8 +119,7 @@ class _GuestWindow:
             commands.append(sign_submission(student, course, staff, machine))
             student.sign_out()
         await self._settle()
-        page = self._shell.page
-        assert page is not None
+        page = self._page
         with (
             patch.object(session.link, "query", wraps=session.link.query) as query,
             patch.object(page, "load", wraps=page.load) as load,

@@ -1,0 +1,1 @@
+"""The course plan, and the page on which its materials are read."""

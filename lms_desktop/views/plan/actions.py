@@ -1,0 +1,323 @@
+"""What instructors do to the items of a plan: add, edit, publish, unpublish, archive and delete."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from PySide6.QtWidgets import QProgressBar
+from shiboken6 import isValid
+
+from lms_desktop.client import bulk_publishing as bulk
+from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.courses import drafts, solutions
+from lms_desktop.client.courses.drafts import Draft
+from lms_desktop.client.courses.materials import get_section, remove_section
+from lms_desktop.client.courses.placement import Placement
+from lms_desktop.client.courses.plan import Plan, PlanItem, load_plan, load_solved_assignments
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.gradebook.changes import set_archived
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.courses.plan_items import ItemKind
+from lms_desktop.school.courses.sections import Section
+from lms_desktop.school.deadlines import has_passed
+from lms_desktop.views.courses.base import format_unpublished_message
+from lms_desktop.views.courses.material_dialogs import (
+    EditFilesDialog,
+    LinkDialog,
+    MaterialFilesDialog,
+    PageDialog,
+)
+from lms_desktop.views.courses.publishing import PublishDialog, cancel_schedule, format_release_warning
+from lms_desktop.views.courses.versions import VersionHistoryDialog
+from lms_desktop.views.grade_changes.preview import confirm_edits
+from lms_desktop.views.plan.section_dialog import SectionDialog
+from lms_desktop.views.screen.item_routes import item_route
+from lms_desktop.views.screen.page import Page, Route
+from lms_desktop.views.widgets.common import label, named, relabel
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
+from lms_desktop.views.widgets.formatting import now_ms
+from lms_desktop.views.widgets.lists import MenuActions
+from lms_desktop.views.widgets.notifications import ToastAction
+
+_DIALOGS: dict[ItemKind, Callable[..., PublishDialog]] = {
+    ItemKind.SECTION: SectionDialog,
+    ItemKind.SUBHEADING: partial(SectionDialog, is_subheading=True),
+    ItemKind.PAGE: PageDialog,
+    ItemKind.FILE: EditFilesDialog,
+    ItemKind.LINK: LinkDialog,
+}
+BulkAction = Callable[[Callable[[int, int], None]], Awaitable[bulk.BulkResult]]
+
+
+class BulkDialog(Dialog):
+    """Confirms an action on several items, shows its progress and lists the items for which it failed."""
+
+    def __init__(self, page: Page, prompt: ConfirmPrompt, action: BulkAction) -> None:
+        super().__init__(
+            page,
+            "bulk_dialog",
+            prompt.title,
+            prompt.confirm_text,
+            page.messages,
+            risk="danger" if prompt.danger else "visible",
+        )
+        self._action = action
+        self._message = label(prompt.message, wrap=True, selectable=True)
+        self._progress = named(QProgressBar(textVisible=False), "bulk_dialog.progress", prompt.title)
+        self._progress.hide()
+        self.setAccessibleDescription(prompt.message)
+        self.add(self._message)
+        self.add_status(self._progress)
+
+    def submit(self) -> None:
+        self.tasks.start(self._apply(), busy=self.submit_button, on_error=self.show_error)
+
+    def _show_progress(self, done: int, total: int) -> None:
+        self._progress.setRange(0, total)
+        self._progress.setValue(done)
+        self._progress.show()
+
+    async def _apply(self) -> None:
+        result = await self._action(self._show_progress)
+        summary = _("{done} of {total} done").format(
+            done=len(result.done), total=len(result.done) + len(result.failed)
+        )
+        if not result.failed:
+            self.messages.success(summary)
+            self.accept()
+            return
+        report = "\n\n".join((summary, *(f"{title}\n{reason}" for title, reason in result.failed)))
+        self._message.setText(report)
+        self._progress.hide()
+        self.submit_button.hide()
+        relabel(self.cancel_button, _("Close"))
+        self.cancel_button.setAccessibleDescription(report)
+        self.cancel_button.setFocus()
+
+
+class PlanActions:
+    """Commands on one loaded plan. `on_bulk_done` is called when one has succeeded for several items."""
+
+    def __init__(self, page: Page, plan: Plan, on_bulk_done: Callable[[], None] = lambda: None) -> None:
+        self._page, self._plan, self._on_bulk_done = page, plan, on_bulk_done
+        self._context, self._session, self._course = page.context, page.session, plan.course.course
+
+    def _start(self, action: Callable[..., Coroutine[Any, Any, None]], *args: object) -> Callable[[], object]:
+        return lambda: self._page.tasks.start(action(*args))
+
+    # Forms
+
+    def add(self, kind: ItemKind, place: Placement) -> None:
+        """Open the form for a new item."""
+        if kind is ItemKind.FILE:
+            self.add_files((), place)
+        elif kind in _DIALOGS:
+            self._open_dialog(_DIALOGS[kind], place, None)
+        else:
+            name = "new_quiz" if kind is ItemKind.QUIZ else "new_assignment"
+            self._context.navigate(Route(name, self._course, self._plan.course.content.title, place))
+
+    def add_files(self, paths: Sequence[Path], place: Placement) -> None:
+        """Open the upload form with these files and folders."""
+        dialog = self._open_dialog(MaterialFilesDialog, place)
+        if paths:
+            dialog.add_paths(paths)
+
+    def _open_dialog(self, create: Callable[..., PublishDialog], place: Placement, *old: object) -> Any:
+        page = self._page
+        dialog = create(page, self._context, self._course, *old, page.refresh)
+        dialog.place = place
+        dialog.reopen = lambda: isValid(page) and bool(self._open_dialog(create, place, *old))
+        dialog.open()
+        return dialog
+
+    async def edit(self, item: PlanItem) -> None:
+        """Open an item's form."""
+        old: object = item.draft
+        if item.is_coursework:
+            self._context.navigate(item_route(self._plan, item))
+            return
+        if item.record and item.is_heading:
+            old = await get_section(self._session, course=self._course, section=item.record)
+        elif item.record:
+            old = await courses_api.get_material(self._session, item.record)
+        if old is not None:
+            self._open_dialog(_DIALOGS[item.kind], Placement(), old)
+
+    # Menus
+
+    def for_item(self, item: PlanItem) -> MenuActions:
+        """Return the commands that need a single item."""
+        page, context, actions = self._page, self._context, MenuActions()
+        if self._plan.can_edit and (item.record or item.draft):
+            actions[_("&Edit ...")] = self._start(self.edit, item)
+        if item.record and item.is_coursework:
+            actions[_("V&iew as student")] = lambda: context.navigate(
+                Route("assignment_preview", item.record, item.title)
+            )
+        elif item.record and not item.is_heading:
+            actions[_("Vie&w read status")] = lambda: context.navigate(
+                Route("read_status", item.record, item.title)
+            )
+            actions[_("&Version history ...")] = lambda: VersionHistoryDialog(
+                page, context, Material, item.record
+            ).open()
+        if self._plan.can_edit and isinstance(item.draft, Draft):
+            if item.solves:
+                actions[_("&Release solutions ...")] = self._start(self._release, item.draft)
+            if item.draft.row.scheduled_at is not None:
+                actions[_("Ca&ncel schedule")] = self._start(cancel_schedule, page, item.draft)
+        return actions
+
+    def for_items(self, items: Sequence[PlanItem]) -> MenuActions:
+        """Return the commands that apply to at least one of `items`."""
+        published = [item for item in items if item.record and not item.archived]
+        commands = (
+            (_("&Publish now"), self.publish, [item for item in items if item.draft and not item.solves]),
+            (
+                _("&Unpublish"),
+                self._unpublish,
+                published if len(items) > 1 or items[0].kind is not ItemKind.QUIZ else [],
+            ),
+            (_("&Archive"), self._archive, [item for item in published if not item.is_heading]),
+            (_("Un&archive"), self._archive, [item for item in items if item.archived]),
+            (
+                _("&Delete ...") if len(items) == 1 else _("&Delete drafts ..."),
+                self._delete,
+                [item for item in items if item.draft],
+            ),
+        )
+        return {text: self._start(action, targets) for text, action, targets in commands if targets}
+
+    # Publishing
+
+    async def publish(self, items: Sequence[PlanItem]) -> None:
+        """Publish the drafts among `items`, after previewing the effect of overdue work on grades."""
+        session, todo = self._session, [item for item in items if not item.record]
+        if len(todo) == 1 and todo[0].solves and isinstance(todo[0].draft, Draft):
+            await self._release(todo[0].draft)
+            return
+        edits = await bulk.overdue_edits(session, self._plan, todo)
+        await confirm_edits(
+            self._page, self._context, self._course, *edits, note=_("This due date is in the past.")
+        )
+        action = partial(bulk.publish_items, session, self._plan, todo)
+        has_quiz = any(item.kind is ItemKind.QUIZ for item in todo)
+        if len(todo) > 1 or has_quiz:
+            note = (
+                _("Students will see them at once. Quizzes cannot be unpublished.")
+                if has_quiz
+                else _("Students will see them at once.")
+            )
+            self._confirm(
+                todo,
+                ngettext("Publish {n} item?", "Publish {n} items?", len(todo)),
+                note,
+                _("&Publish"),
+                action,
+            )
+            return
+        result = await action()
+
+        async def undo() -> None:
+            plan = await load_plan(session, self._course)
+            for item in reversed(result.done):
+                await bulk.unpublish_item(session, plan, plan.find(item.plan_id) or item)
+
+        if result.failed:
+            self._page.messages.warning(
+                _("“{title}” could not be published.").format(title=result.failed[0][0]),
+                hint=result.failed[0][1],
+            )
+        elif todo:
+            self._notify(_("“{title}” published").format(title=todo[0].title), undo)
+
+    async def _release(self, draft: Draft[Material]) -> None:
+        title = draft.content.title
+        current = await load_solved_assignments(self._session, self._plan)
+        _title, deadline = current.get(drafts.get_solved_assignment(draft.content) or 0, ("", None))
+        is_early = deadline is None or not has_passed(deadline, now_ms())
+
+        async def release() -> None:
+            await solutions.release(self._session, draft, to_tutor=not is_early)
+            self._notify(_("“{title}” published").format(title=title))
+
+        question = ConfirmPrompt(
+            _("Release “{title}” to students?").format(title=title),
+            format_release_warning(deadline, self._context.zone),
+            _("&Release early") if is_early else _("&Release solutions"),
+            danger=is_early,
+        )
+        confirm(self._page, "course.release_ask", question, self._page.messages, release)
+
+    async def _unpublish(self, items: Sequence[PlanItem]) -> None:
+        unpublish = partial(bulk.unpublish_item, self._session, self._plan)
+        if len(items) == 1:
+            await unpublish(items[0])
+            self._notify(format_unpublished_message(items[0].title))
+            return
+        title = ngettext("Unpublish {n} item?", "Unpublish {n} items?", len(items))
+        note = _("They become drafts. Quizzes, and items that students have already used, stay published.")
+        self._confirm(
+            items, title, note, _("&Unpublish"), partial(bulk.apply_to_each, items[::-1], unpublish)
+        )
+
+    async def _archive(self, items: Sequence[PlanItem]) -> None:
+        """Archive items, or restore them if they are all archived."""
+        archived, note = not items[0].archived, _("Archived assignments do not count towards totals.")
+        edits = [set_archived(item.record, archived) for item in items if item.is_coursework]
+        await confirm_edits(self._page, self._context, self._course, *edits, note=note)
+        await bulk.archive_items(self._session, items, archived=archived)
+        text = _("“{title}” archived") if archived else _("“{title}” unarchived")
+        self._notify(
+            text.format(title=summarize_names([item.title for item in items])),
+            partial(bulk.archive_items, self._session, items, archived=not archived),
+        )
+
+    async def _delete(self, items: Sequence[PlanItem]) -> None:
+        title = ngettext("Delete {n} draft?", "Delete {n} drafts?", len(items))
+        action = partial(bulk.apply_to_each, items, partial(bulk.delete_draft, self._session))
+        self._confirm(
+            items,
+            title,
+            _("This cannot be undone. Questions stay in the bank."),
+            _("&Delete"),
+            action,
+            danger=True,
+        )
+
+    async def remove_heading(self, item: PlanItem) -> None:
+        """Remove a published heading, but not the items below it."""
+        await remove_section(self._session, section=item.record)
+        content = Section(item.title, item.summary.text, item.kind is ItemKind.SUBHEADING)
+        undo = partial(
+            drafts.publish, self._session, course=self._course, content=content, place=Placement(item.plan_id)
+        )
+        self._notify(_("Heading “{title}” removed. Its items were kept.").format(title=item.title), undo)
+
+    def _confirm(
+        self,
+        items: Sequence[PlanItem],
+        title: str,
+        note: str,
+        verb: str,
+        action: BulkAction,
+        *,
+        danger: bool = False,
+    ) -> None:
+        message = f"{summarize_names([item.title for item in items])}\n\n{note}"
+        dialog = BulkDialog(
+            self._page, ConfirmPrompt(title.format(n=len(items)), message, verb, danger), action
+        )
+        dialog.accepted.connect(self._on_bulk_done)
+        dialog.open()
+
+    def _notify(self, text: str, undo: Callable[[], Coroutine[Any, Any, object]] | None = None) -> None:
+        action = (
+            None if undo is None else ToastAction(_("&Undo"), lambda: self._context.run_in_background(undo()))
+        )
+        self._context.messages.success(text, action=action)
