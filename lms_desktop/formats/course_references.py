@@ -43,7 +43,7 @@ _FILLER: Final = re.compile(
 )
 _NUMBER: Final = r"\d{1,4}(?:\.\d{1,3})*"
 _TOKEN: Final = re.compile(
-    rf"(?P<numbers>{_NUMBER}(?:\s*(?:[-–,&]|to|and|et|a|und|bis|y)\s*{_NUMBER})*)|[^\W\d_]+"
+    rf"(?P<numbers>{_NUMBER}(?:(?:[-–]|\s*(?:[,&]|to|and|et|a|und|bis|y)\s*){_NUMBER})*)|[^\W\d_]+"
 )
 _RANGE: Final = re.compile(rf"({_NUMBER})(?:\s*(?:[-–]|to|a|bis)\s*({_NUMBER}))?")
 
@@ -63,6 +63,11 @@ class Reference:
     pages: frozenset[int]
     labels: frozenset[str]
     words: frozenset[str]
+
+    @property
+    def is_numbered(self) -> bool:
+        """Whether a number identifies it, as in "week 2" but not in "World War 2"."""
+        return any(label or not self.words for label, _ in self.numbers)
 
     def has_numbers_of(self, wanted: "Reference", *, any_label: bool = False) -> bool:
         """Return whether this name has one of the wanted numbers for each label. 3.2 is part of 3."""

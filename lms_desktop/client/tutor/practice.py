@@ -77,6 +77,7 @@ class PracticeRound:
         self.problems: list[str] = []
         self._session, self._course = session, course
         self._has_quizzes = False
+        self._previous: PracticeQuestion | None = None
         self._review_offset: int | None = 0
 
     @property
@@ -97,11 +98,13 @@ class PracticeRound:
             self._has_quizzes = True
         is_running_out = len(self.queue) <= RETRY_GAP and self.missed.issuperset(self.queue)
         if is_running_out and self.response is None and not self.is_checked:
-            self.queue.extendleft(reversed(await self._load_review_questions()))
+            self.queue += await self._load_review_questions()
+            if self.queue and self.queue[0] is self._previous:
+                self.queue.insert(RETRY_GAP, self.queue.popleft())
 
     def advance(self, *, is_correct: bool | None) -> None:
         """Record the current question's result, or None to skip it. Call `load` afterwards."""
-        question = self.queue.popleft()
+        question = self._previous = self.queue.popleft()
         self.response, self.is_checked = None, False
         if is_correct is None:
             self.skipped += 1
@@ -168,7 +171,7 @@ class PracticeRound:
 
 def _is_about(wanted: Reference, question: QuizQuestion, section: str) -> bool:
     name = parse_reference(f"{section} / {question.quiz.title} / {question.item.category}")
-    if wanted.numbers:
+    if wanted.is_numbered:
         return name.has_numbers_of(wanted)
     return 2 * len(wanted.words & (name.words | parse_reference(question.item.text).words)) >= len(
         wanted.words

@@ -132,7 +132,7 @@ class StudyHelp:
         wanted = parse_reference(target)
         if matches := self._match(wanted):
             return self._offer(wanted, matches)
-        if any(label for label, _ in wanted.numbers) or not wanted.words:
+        if wanted.is_numbered or not wanted.words:
             return StudyAnswer(RelevanceReason.NO_DOCUMENT)
         if not self.search(target):
             return StudyAnswer(RelevanceReason.NO_DOCUMENT) if wanted.labels else None

@@ -59,7 +59,7 @@ def match_parts(wanted: Reference, parts: Sequence[Part], passages: Sequence[Pas
     """Return the parts that best fit a name. `wanted.pages` is not applied."""
     matches = _match_numbers(wanted, parts, passages)
     named = [part for part in matches if wanted.words <= part.name.words]
-    matches = named or (matches if wanted.numbers else [])
+    matches = named or (matches if wanted.is_numbered else [])
     for label in sorted(wanted.labels - {"document", "course", "page"}):
         matches = [part for part in matches if label in part.name.labels] or matches
     exact = [

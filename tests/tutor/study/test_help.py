@@ -129,6 +129,7 @@ def test_unknown_name_is_not_replaced_by_another(course: Course, text: str) -> N
         "when is the practice quiz",
         "explain the practice of crop rotation",
         "summarise the football match",
+        "summarise world war 2",
     ],
 )
 def test_other_questions_are_left_alone(course: Course, text: str) -> None:
