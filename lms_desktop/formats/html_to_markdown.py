@@ -8,6 +8,7 @@ import base64
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from html import escape, unescape
 from itertools import groupby
 from typing import Final, NamedTuple
@@ -23,17 +24,17 @@ from lms_desktop.formats.markdown import (
 )
 from lms_desktop.i18n import _, current_language
 
-_IN_TEX: Final = r"(?:(?!</?(?:t[dhr]|li|h\d|img|code|pre)[ >]).){1,4000}?"
+_IN_TEX: Final = r"(?:(?!</?(?:t[dhr]|li|h\d|img|code|pre)[ >]|(?<!\\)\\[(\[]).){1,4000}?"
 _TEX_OR_MARKUP: Final = re.compile(
     r'<(pre|code|math|style|script)\b.*?(?:</\1>|\Z)|<span class="math"[^<>]*>\$[^<]*|<[a-zA-Z][^<>]*>'
     r"|<!--.*?(?:-->|\Z)"
     rf"|\\\((?P<inline>{_IN_TEX})\\\)|\\\[(?P<brackets>{_IN_TEX})\\\]|\$\$(?!\$)(?P<dollars>{_IN_TEX})\$\$"
     rf"|\[(?:la)?tex\](?P<inline_tag>{_IN_TEX})\[/(?:la)?tex\]"
     rf"|(?P<environment>\\begin\{{(?P<name>(?:equation|align|gather)\*?)\}}{_IN_TEX}\\end\{{(?P=name)\}})"
-    # Single dollar signs are money or code, unless there is unmistakable TeX between them.
-    r"|\$(?=[^$<>]{0,300}(?:\\[a-zA-Z]{2}|\^|_\{))(?P<inline_dollar>(?!\s)[^$<>]{1,1000})(?<!\s)\$(?!\w)",
+    r"|(?<![0-9])\$(?P<inline_dollar>(?![\s,.)])(?:(?!\\\()[^$<>]){1,1000})(?<!\s)\$(?!\w)",
     re.DOTALL,
 )
+_HAS_MATHS: Final = re.compile(r"<math\b|\\\(|\$(?=[^$<>]{1,300}\$)[^$<>]*(?:\\[a-zA-Z]{2}|\^|_\{)")
 _TRANSLATION: Final = re.compile(
     r"\{mlang\s+(?P<codes>[\w, -]{1,50})\}(?P<text>(?:(?!\{mlang).)*+)\{mlang\s*\}"
     r"""|<span(?=[^<>]*\bmultilang\b)[^<>]*\slang=["']?(?P<code>[\w-]+)[^<>]*>"""
@@ -79,7 +80,7 @@ def html_to_markdown(
     html = _keep_one_language(html, language or current_language(), reader.notes)
     parts: list[str] = []
     previous = Block("")
-    for block in reader.read(_TEX_OR_MARKUP.sub(_mark_formula, html)):
+    for block in reader.read(_mark_formulas(html)):
         would_merge = block.tag == previous.tag == "ol"
         parts.append(_html(block) if would_merge else _write(block))
         previous = block
@@ -122,9 +123,15 @@ def _keep_one_language(html: str, language: str, notes: list[str]) -> str:
     return output + html[position:]
 
 
-def _mark_formula(match: re.Match[str]) -> str:
+def _mark_formulas(html: str) -> str:
     """Escape TeX before the HTML is parsed, because `a<b` would open a tag."""
-    if match.lastgroup is None:
+    html = re.sub(r"(?i)&#(x24|36|x5c|92|x5e|94);", lambda entity: unescape(entity[0]), html)
+    return _TEX_OR_MARKUP.sub(partial(_mark_formula, bool(_HAS_MATHS.search(html))), html)
+
+
+def _mark_formula(has_maths: bool, match: re.Match[str]) -> str:
+    """Single dollar signs are money or code, unless the document clearly has formulas."""
+    if match.lastgroup is None or (match.lastgroup == "inline_dollar" and not has_maths):
         return match[0]
     tags = re.compile(r"</?(?:br|span|p|div|font|strong|em)(?:\s[^<>]*=[^<>]*| ?/?)>")
     source = match[match.lastgroup]
@@ -215,6 +222,8 @@ class _Notation:
             return image_markdown(span.src, span.text, span.width)
         if span.kind == "text" and self.escapes:
             return escape_markdown(span.text)
+        if span.kind == "tex" and self.tags and not span.text.startswith("$$"):  # as before a digit
+            return formula_markdown(rf"\({span.text[1:-1]}\)", span.spoken)
         return "\n" if span.kind == "break" else formula_markdown(span.text, span.spoken)
 
 

@@ -44,6 +44,7 @@ def test_a_long_blank_with_a_picture_is_not_shown_as_source() -> None:
         (moodle("cloze", "{1:SA:=a} { 1:<b>SA</b>:=b}"), "skipped"),
         (moodle("description", "<code>{:NUMERICAL:=4}</code>"), "skipped"),
         (moodle("essay", "&lt;p&gt;Why?&lt;/p&gt;"), "changed"),
+        (moodle("essay", "Why $R/2$?"), "changed"),
         (moodle("essay", r"Why \(x?"), "changed"),
         (moodle("essay", r"Why \(x^\)?"), "changed"),
         (moodle("cloze", r"\(\sqrt{ {1:NM:=4} }\)"), "changed"),
@@ -51,7 +52,7 @@ def test_a_long_blank_with_a_picture_is_not_shown_as_source() -> None:
         (moodle("multichoice", "Which?", '<span class="big">A</span>', "A"), "changed"),
         (moodle("essay", r"Explain <code>&lt;/p&gt;</code>, \(\frac{a}{b}\) and {1, 2}."), "ready"),
     ],
-    ids=range(10),
+    ids=range(11),
 )
 def test_a_ready_question_shows_neither_markup_nor_its_key(source: str, status: str) -> None:
     assert [result.status for result in read(source)] == [status]

@@ -22,6 +22,8 @@ def word_item(level: int, marker: str, text: str) -> str:
     ("html", "markdown"),
     [
         ("", ""),
+        (r"&#x24;R/2&#x24; at $3^\circ$", r"$R/2$ at $3^\circ$"),
+        (r"\(x\)2", r"\(x\)2"),
         (
             "<h2>A</h2><div><p>b <strong>c </strong><em>d</em><br>e</p><p>&nbsp;</p></div>",
             "## A\n\nb **c** *d*\ne",

@@ -21,10 +21,11 @@ _KEY: Final = re.compile(
     re.IGNORECASE,
 )
 _MARKUP: Final = re.compile(
-    r"</[a-zA-Z][\w:]*>|<(?:br|hr|p) ?/?>|<\w+ [\w:-]+=[\"']|\b(?:style|src|class)=\"|<!\[CDATA\[|<!--"
+    r"</[a-zA-Z][\w:]*>|<(?:br|hr|p|div|span|img) ?/?>|<\w+ [\w:-]+=[\"'“”]"
+    r"|\b(?:style|src|class)=\"|<!\[CDATA\[|<!--"
     r"|&(?:[a-zA-Z]{2,8}|#\d+|#x[0-9a-fA-F]+);|;base64,|\bmso-[a-z]+"
     r"|\\[()\[\]]|\$\$|\\[a-zA-Z]+\{|(?<![\w:\\])\\(?:times|cdot|pi|alpha|theta|mu|Delta|circ|[lg]eq?)\b"
-    r"|\$[a-zA-Z](?:_\w)?\$|\*\*[^\W\d][^*]{2,80}\w\*\*|```|!\[[^\[\]]*\]\("
+    r"|(?<![\w$])\$[\w(-][^$]{0,60}(?<!\s)\$(?!\w)|\*\*[^\W\d][^*]{2,80}\w\*\*|```|!\[[^\[\]]*\]\("
     r"|@@\w+@@|\$@\w+|\$IMS.CC|##ANSWER|\{#\d+\}|\{mlang|\[\[(?:input|validation):|\[(?:html|markdown)\]"
     r"|\{\s*[=~][^{}]+\}|~(?:=|%-?[\d.]+%)[^{}]*\}|\bANSWER: *[A-Z]\b"
 )
@@ -77,7 +78,7 @@ def _is_drawable(tex: str) -> bool:
         convert(tex)
     except Exception:  # the library's errors have no base class
         return False
-    return not BLANK_MARKER.search(tex)
+    return not (BLANK_MARKER.search(tex) or re.search(r"</\w+>", tex))
 
 
 def letter_options(item: QuizItem, notes: list[str]) -> QuizItem:

@@ -2,6 +2,7 @@
 
 from msgspec.structs import replace
 
+from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.assessment.types.categorisation import Categorisation, Category
 from lms_desktop.assessment.types.matching import MatchingPair
 from lms_desktop.i18n import _
@@ -27,8 +28,17 @@ class CategorisationEditor(BodyEditor):
         self.layout().addWidget(self._rows)
         hint = _("Leave the category empty for an item that belongs in none.")
         self.layout().addWidget(label(hint, "small", wrap=True))
+        self._sizes = label("", "small", wrap=True)
+        self.layout().addWidget(self._sizes)
         self.bind_flag("by_category", _("Give credit per complete category instead of per item"))
         self.bind_flag("all_or_nothing", _("No partial credit"))
+        self.on_edit()
+
+    def on_edit(self, *_args: object) -> None:
+        """List the categories, so that a misspelt one is noticed."""
+        sizes = (f"{item_plain_text(group.name)} ({len(group.items)})" for group in self.value().categories)
+        self._sizes.setText("  ·  ".join(sizes))
+        super().on_edit()
 
     def value(self) -> Categorisation:
         items: dict[str, tuple[str, ...]] = {}
