@@ -15,6 +15,7 @@ nav:
   - Home: index.md
   - Guides:
       - guides/student.md
+      - guides/accessibility.md
       - guides/instructor.md
       - guides/gradebook.md
       - guides/autograding.md

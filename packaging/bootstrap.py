@@ -51,6 +51,10 @@ FULL_TIER_PACKAGES = {
     # Real windows on a virtual display
     "xvfb": "/usr/bin/Xvfb",
     "xdotool": "/usr/bin/xdotool",
+    # A screen reader
+    "orca": "/usr/bin/orca",
+    "at-spi2-core": "/usr/libexec/at-spi-bus-launcher",
+    "dbus": "/usr/bin/dbus-run-session",
     # Students' editors
     "thonny": "/usr/bin/thonny",
     "libreoffice-writer": "/usr/bin/lowriter",

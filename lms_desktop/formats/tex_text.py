@@ -8,6 +8,7 @@ from xml.etree.ElementTree import Element
 
 from lms_desktop.formats.markdown import TEX, read_tex
 
+MAX_DEPTH: Final = 60
 _SCRIPTS: Final = {
     "^": dict(zip("0123456789+-−=()nix∘′", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻⁼⁽⁾ⁿⁱˣ°′", strict=True)),
     "_": dict(zip("0123456789+-−=()nix", "₀₁₂₃₄₅₆₇₈₉₊₋₋₌₍₎ₙᵢₓ", strict=True)),
@@ -28,15 +29,25 @@ def format_script(mark: str, text: str) -> str:
     return "".join(letters[letter] for letter in text) if set(text) <= set(letters) else mark + _group(text)
 
 
-@lru_cache(maxsize=1024)
-def _convert(tex: str) -> str:
+def parse_tex(tex: str) -> Element | None:
+    """Return TeX without delimiters as MathML, or None if it is invalid or defines macros."""
     from latex2mathml.converter import convert_to_element  # reads its symbol table on import
 
+    if re.search(r"\\(def|(re)?new)", tex):  # macros can grow exponentially
+        return None
     try:
-        # Macros are not expanded, because they can grow exponentially.
-        text = tex if re.search(r"\\(def|(re)?new)", tex) else _linearise(convert_to_element(tex))
+        root = convert_to_element(tex)
     except Exception:  # latex2mathml has no common base class for its errors
-        text = tex
+        return None
+    level = [root]
+    for _depth in range(MAX_DEPTH):
+        level = [child for element in level for child in element]
+    return None if level else root
+
+
+@lru_cache(maxsize=1024)
+def _convert(tex: str) -> str:
+    text = tex if (root := parse_tex(tex)) is None else _linearise(root)
     return " ".join(_SPACED.sub(r" \g<0> ", text.replace("\\", " ")).split())
 
 

@@ -1,6 +1,7 @@
 """Run the keyboard-only GUI scenario on a private X server."""
 
 import re
+import shutil
 from pathlib import Path
 
 import pytest
@@ -18,3 +19,12 @@ def test_first_week_tasks_work_by_keyboard_only(tmp_path: Path) -> None:
     output = run_gui_scenario("tests.e2e.gui.keyboard_tasks", tmp_path, timeout_s=TIMEOUT_S)
     rows = re.findall(r"^\| (.+?) \| \d+ \| \d+ \|$", output, re.MULTILINE)
     assert rows == [title for title, _ in TASKS]
+
+
+@pytest.mark.skipif(bool(missing_tools()) or not shutil.which("orca"), reason="needs Xvfb, xdotool and Orca")
+def test_blind_student_signs_in_reads_a_week_and_takes_a_quiz(tmp_path: Path) -> None:
+    # A private bus and settings keep Orca away from the developer's desktop.
+    wrapper = ("env", f"XDG_RUNTIME_DIR={tmp_path}", "GSETTINGS_BACKEND=memory", "dbus-run-session")
+    speech = run_gui_scenario("tests.e2e.gui.screen_reader", tmp_path, timeout_s=TIMEOUT_S, wrapper=wrapper)
+    assert "You scored 3 of 3" in speech
+    assert not re.search(r"[$\\]", speech)

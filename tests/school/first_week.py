@@ -13,6 +13,7 @@ from lms_desktop.school.grading.grades import GradeFile
 from lms_desktop.school.grading.rewrap import ItemWrappedKey, StudentRewrap
 from lms_desktop.school.machines.lifecycle import SchoolEdit
 from lms_desktop.school.machines.machines import GuestTokenAdd
+from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.people.people import PersonInvite, PersonRename, PersonSetRole, Role
 from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.school.submissions.submissions import SubmissionWithdraw
@@ -79,6 +80,7 @@ class FirstWeek(PopulatedSchool):
             instructor,
             AnnouncementEdit(self.announcement, self.announcement, Announcement("No class", "On Thursday.")),
         )
+        world.accept(self.ann, AppearanceSet("dark", 150))
         world.accept(self.ann, AnnouncementSeen(self.announcement))
         self.group = world.add_group(instructor, self.course, [self.other_instructor], self.ann)
         reset_person_keys(world, self.bo, "bo again")

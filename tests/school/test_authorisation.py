@@ -82,6 +82,7 @@ from lms_desktop.school.machines.machines import (
     TokenRevoke,
 )
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.people.people import (
     InvitationAccept,
     PersonAdd,
@@ -165,6 +166,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     MaterialEdit: STAFF,
     MaterialArchive: STAFF,
     MaterialRead: STUDENT,
+    AppearanceSet: PEOPLE,
     AssignmentSeen: STUDENT,
     SectionPublish: STAFF,
     SectionEdit: STAFF,
@@ -336,6 +338,7 @@ def _build_scenario() -> Scenario:
         MaterialArchive(material, True),
         MaterialRead(material, material),
         AssignmentSeen(assignment),
+        AppearanceSet("dark", 150),
         SectionPublish(course, Section("Week 2")),
         SectionEdit(section, section, Section("Week 1 and 2")),
         SectionRemove(section),

@@ -9,14 +9,17 @@ from PySide6.QtWidgets import QCheckBox, QLabel, QLineEdit, QWidget
 
 from lms_desktop import __version__
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.people.appearance import save_appearance
 from lms_desktop.client.people.people import edit_school
 from lms_desktop.client.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _, available_languages
 from lms_desktop.school import limits
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
+from lms_desktop.school.people.appearance import AppearanceRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.shell.appearance import apply_appearance
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.signin.signin import secret_field
@@ -37,13 +40,12 @@ from lms_desktop.views.widgets.fields import DropDown, time_zone_combo
 from lms_desktop.views.widgets.layouts import MasonryLayout
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.preferences import IDLE_MINUTES, SCALE_PERCENTAGES, SCHEMES
-from lms_desktop.views.widgets.theme import theme
 
 MIN_CARD_WIDTH = 440  # pixels, when cards are side by side
 
 
 class SettingsPage(Page):
-    """User preferences. Changes apply immediately, except for display size and language."""
+    """User preferences. Changes apply immediately, except for the language."""
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
@@ -52,7 +54,7 @@ class SettingsPage(Page):
         for scheme, text in zip(SCHEMES, (_("System default"), _("Light"), _("Dark")), strict=True):
             self.scheme.addItem(text, scheme)
         self.scheme.setCurrentIndex(SCHEMES.index(preferences.scheme))
-        self.scheme.currentIndexChanged.connect(self._on_scheme)
+        self.scheme.currentIndexChanged.connect(self._on_appearance)
         self.idle = DropDown("settings.idle", _("Lock when idle"))
         for minutes in IDLE_MINUTES:
             self.idle.addItem(_("After {minutes} minutes").format(minutes=minutes), minutes)
@@ -62,7 +64,7 @@ class SettingsPage(Page):
         for size in SCALE_PERCENTAGES:
             self.scale.addItem(f"{size} %", size)
         self.scale.setCurrentIndex(SCALE_PERCENTAGES.index(preferences.scale_percent))
-        self.scale.currentIndexChanged.connect(self._on_size)
+        self.scale.currentIndexChanged.connect(self._on_appearance)
         self.language = DropDown("settings.language", _("Language"))
         self.language.addItem(_("System default"), "")
         for tag, native_name in available_languages().items():
@@ -120,7 +122,7 @@ class SettingsPage(Page):
                         form_field(
                             _("Display &size"),
                             self.scale,
-                            _("Takes effect after you restart LMS Desktop."),
+                            _("Your theme and display size follow you to every computer."),
                         ),
                         form_field(
                             _("Lan&guage"),
@@ -168,12 +170,10 @@ class SettingsPage(Page):
             )
         )
 
-    def _on_scheme(self, index: int) -> None:
-        self.context.preferences.scheme = SCHEMES[index]
-        theme.apply(SCHEMES[index])
-
-    def _on_size(self, index: int) -> None:
-        self.context.preferences.scale_percent = SCALE_PERCENTAGES[index]
+    def _on_appearance(self) -> None:
+        appearance = AppearanceRow(self.scheme.currentData(), self.scale.currentData())
+        apply_appearance(self.window(), self.context, appearance)
+        self.context.run_in_background(save_appearance(self.session, appearance))
 
     def _on_language(self) -> None:
         self.context.preferences.language = self.language.currentData()

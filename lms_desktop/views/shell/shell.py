@@ -16,6 +16,7 @@ from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home import inbox as inbox_api
 from lms_desktop.client.home.change_filter import ChangeFilter
 from lms_desktop.client.node_client import ConnectionChanged, Event
+from lms_desktop.client.people.appearance import load_appearance
 from lms_desktop.client.recovery import changes as lost_changes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import submit, unsubmitted, working_copies
@@ -27,6 +28,7 @@ from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Page, PageContext, Presence, Route, import_page
+from lms_desktop.views.shell.appearance import apply_appearance
 from lms_desktop.views.shell.catch_up import CatchUpCover
 from lms_desktop.views.shell.exam_mode import ExamMode
 from lms_desktop.views.shell.inbox import DesktopNotifier, InboxDialog, route_for_item
@@ -128,7 +130,7 @@ class Shell(QWidget):
         self._history: list[tuple[Route, int]] = []  # each page with its selected tab
         self._unsubmitted: dict[int, str] = {}
         self._edited_count = 0  # files whose changes exist only on this computer
-        self._connected = True
+        self._connected, self._has_appearance = True, False
         self._status_is_edited = False
         self._replica_count = 0
         self._has_quorum, self._is_removed, self._has_lost_entries = True, False, False
@@ -449,6 +451,9 @@ class Shell(QWidget):
         if not self._cover.isHidden():
             await self._load_status()
             return  # the inbox and badges would be outdated
+        if not self._has_appearance:
+            apply_appearance(self.window(), self.context, await load_appearance(self.session))
+            self._has_appearance = True
         await self._load_inbox()
         if self.session.person.role == Role.STUDENT:
             grades = sum(item.kind == inbox_api.InboxKind.FEEDBACK for item in self.inbox)

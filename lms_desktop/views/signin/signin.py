@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from PySide6.QtCore import Qt, Signal
-from PySide6.QtGui import QGuiApplication
+from PySide6.QtGui import QGuiApplication, QShowEvent
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QStackedWidget, QWidget
 
 from lms_desktop.i18n import _
@@ -245,9 +245,8 @@ class PassphraseView(QWidget):
         super().__init__()
         self._passphrase_label = label(passphrase, "secret", wrap=True, selectable=True)
         self._passphrase_label.setAlignment(Qt.AlignmentFlag.AlignCenter)
-        self._passphrase_label.setAccessibleName(
-            _("Your passphrase: {passphrase}").format(passphrase=passphrase)
-        )
+        self._passphrase_label.setObjectName("passphrase.words")
+        self._passphrase_label.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
         self._passphrase = passphrase
         self.copy = button(_("&Copy"), "passphrase.copy", icon_name="copy", on_click=self._copy)
         self.written_down = named(
@@ -266,13 +265,18 @@ class PassphraseView(QWidget):
             "and keep it safe: you need it to sign in on any school computer. You only have to type the "
             "first four letters of each word."
         )
+        account = _("Your username: {username}").format(username=username)
+        spelling = ". ".join(f"{word}: {', '.join(word.upper())}" for word in passphrase.split())
+        words = _("Your passphrase: {passphrase}").format(passphrase=passphrase)
+        # Orca does not speak a label's description.
+        self._passphrase_label.setAccessibleName(f"{words}. {spelling}. {account}. {text}")
         card = Card(
             label(_("Welcome, {name}").format(name=name), "title", wrap=True),
             label(text, "muted", wrap=True),
             4,
             self._passphrase_label,
             hbox(
-                label(_("Your username: {username}").format(username=username), "strong", selectable=True),
+                label(account, "strong", selectable=True),
                 None,
                 self.copy,
             ),
@@ -286,6 +290,10 @@ class PassphraseView(QWidget):
         if note:
             card.body.insertWidget(2, label(note, "muted", wrap=True))
         self.setLayout(vbox(centred_page(card, width=520)))
+
+    def showEvent(self, event: QShowEvent) -> None:
+        if not event.spontaneous():
+            self._passphrase_label.setFocus()
 
     @classmethod
     def from_first_sign_in(cls, first: FirstSignIn) -> PassphraseView:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.discussions import discussions as api
@@ -13,6 +12,7 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, text_edit
+from lms_desktop.views.widgets.screen_reader import announce
 
 
 class SafetyCard(Card):
@@ -39,7 +39,7 @@ class SafetyCard(Card):
         self._text.setText(text)
         self.setVisible(bool(text))
         if appears and self.isVisible():
-            QAccessible.updateAccessibility(QAccessibleAnnouncementEvent(self, text))
+            announce(self, text)
 
 
 class TellInstructorDialog(Dialog):

@@ -6,7 +6,6 @@ from collections.abc import Callable
 from pathlib import Path
 
 from PySide6.QtCore import Qt, QTimer
-from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent
 from PySide6.QtWidgets import QMenu, QWidget
 
 from lms_desktop.client.courses import course as courses_api
@@ -63,6 +62,7 @@ from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path
 from lms_desktop.views.widgets.fields import Composer
 from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
 from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.tasks import ReloadTimer
 
@@ -399,7 +399,7 @@ class TutorChatPage(Page):
                 current.reason if declined else _("The answer is complete")
             )
         if announcement:
-            QAccessible.updateAccessibility(QAccessibleAnnouncementEvent(self, announcement))
+            announce(self, announcement)
 
     def _on_finished(self, state: ExchangeState) -> None:
         self._update_controls()

@@ -6,7 +6,7 @@ import asyncio
 from typing import cast
 
 from PySide6.QtCore import QEvent, Qt, Signal
-from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent, QKeyEvent, QTextCursor, QTextDocument
+from PySide6.QtGui import QKeyEvent, QTextCursor, QTextDocument
 from PySide6.QtWidgets import QFrame, QLineEdit, QPlainTextEdit, QTextEdit
 
 from lms_desktop.documents.preview.document import PreviewDocument
@@ -14,6 +14,7 @@ from lms_desktop.documents.preview.messages import FindRequest, TextSpan
 from lms_desktop.i18n import _
 from lms_desktop.system.limited_process import ResourceLimitError
 from lms_desktop.views.widgets.common import hbox, icon_button, label, named, shortcut
+from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import LatestTask
 
 
@@ -85,7 +86,7 @@ class _FindBar(QFrame):
         """Show the search status, with an optional screen reader announcement."""
         self.count.setText(text)
         if announcement:
-            QAccessible.updateAccessibility(QAccessibleAnnouncementEvent(self.count, announcement))
+            announce(self.count, announcement)
 
 
 class TextFindBar(_FindBar):

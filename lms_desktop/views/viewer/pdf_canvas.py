@@ -9,8 +9,6 @@ from contextlib import suppress
 
 from PySide6.QtCore import QPoint, QPointF, QRect, QRectF, QSize, QSizeF, Qt, Signal
 from PySide6.QtGui import (
-    QAccessible,
-    QAccessibleAnnouncementEvent,
     QColor,
     QGuiApplication,
     QImage,
@@ -37,6 +35,7 @@ from lms_desktop.i18n import _
 from lms_desktop.system.limited_process import ResourceLimitError
 from lms_desktop.views.widgets.common import ElidedLabel, button, hbox, icon_button, shortcut
 from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import LatestTask
 
 PAGE_GAP_PX = 12  # between and around pages
@@ -423,4 +422,4 @@ class CitationBar(QFrame):
         self._label.set_full_text(text)
         self._label.setAccessibleName(text)
         self.show()
-        QAccessible.updateAccessibility(QAccessibleAnnouncementEvent(self._label, text))
+        announce(self._label, text)

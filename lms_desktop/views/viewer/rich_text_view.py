@@ -13,6 +13,7 @@ from typing import Any
 
 from PySide6.QtCore import QEvent, QMimeData, Qt, QUrl, Signal
 from PySide6.QtGui import (
+    QAccessible,
     QColor,
     QImage,
     QPainter,
@@ -39,11 +40,13 @@ from lms_desktop.documents.preview.content import (
     TextOutput,
 )
 from lms_desktop.documents.preview.embeds import render_embed, render_image_file
+from lms_desktop.documents.preview.speech import speak_embed, spoken_text
 from lms_desktop.errors import UserFacingError
 from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.i18n import N_, _
 from lms_desktop.system.limited_process import ResourceLimitError
 from lms_desktop.views.viewer.external_links import confirm_open_link
+from lms_desktop.views.viewer.spoken_words import insert_spoken_words, spoken_positions
 from lms_desktop.views.viewer.text_view import TOKEN_ROLES, apply_highlights
 from lms_desktop.views.widgets.common import named, plain_tooltip
 from lms_desktop.views.widgets.tasks import LatestTask
@@ -54,6 +57,7 @@ MAX_EMBED_PIXELS = 40_000_000  # per view; later formulas stay as source text
 REDRAW_INTERVAL_S = 1.0  # while formulas are being typeset
 FORMULA_SCALE = 1.15  # STIX has a smaller x-height than the text font
 MAX_FORMULA_ZOOM = 2.0
+MAX_SPOKEN_CHARS = 5_000  # the rest is read line by line
 OMISSION_LABELS = {
     "image": N_("Image not shown"),
     "interactive": N_("Interactive content not shown"),
@@ -77,11 +81,16 @@ class RichTextView(QTextBrowser):
         self._content = RichText(())
         self._results: dict[Embed, FormulaImage | ImageOutput | Markup | None] = {}
         self._image_texts: dict[str, str] = {}  # resource name -> text alternative
+        self._image_sources: dict[str, Embed] = {}
         self._attachments: StoredFiles | None = None
         self._folder = ""
         self._loading = LatestTask(self)
         named(self, f"{area}.rich", _("File contents"))
         self.setOpenLinks(False)
+        if QAccessible.isActive():  # screen readers follow the caret
+            self.setTextInteractionFlags(
+                self.textInteractionFlags() | Qt.TextInteractionFlag.TextSelectableByKeyboard
+            )
         self.anchorClicked.connect(self._on_link_clicked)
         self.highlighted.connect(lambda url: self.setToolTip(plain_tooltip(url.toDisplayString())))
         theme.changed.connect(self._render)
@@ -93,6 +102,16 @@ class RichTextView(QTextBrowser):
         self._results = {embed: self._results[embed] for embed in self._embeds() if embed in self._results}
         self._render()
         self._start_loading()
+        self.setAccessibleName(self._title)
+
+    def setAccessibleName(self, title: str) -> None:
+        """Append the text while a screen reader is running. Orca speaks only the name of a text browser."""
+        self._title = title
+        text = self._spoken_text() if QAccessible.isActive() else ""
+        super().setAccessibleName(title if text in ("", title) else f"{title}: {text[:MAX_SPOKEN_CHARS]}")
+
+    def _spoken_text(self) -> str:
+        return spoken_text(self._content)
 
     def set_attachments(self, files: StoredFiles, document_name: str = "") -> None:
         """Look up images among `files`, relative to the one named `document_name`."""
@@ -144,12 +163,13 @@ class RichTextView(QTextBrowser):
     def _characters(self) -> Iterator[tuple[int, str]]:
         """Yield each character of `plain_text` with its cursor position."""
         cursor, position = QTextCursor(self.document()), 0
+        unseen = spoken_positions(self.document())
         for char in self.toPlainText():
             if char == "\N{OBJECT REPLACEMENT CHARACTER}":
                 cursor.setPosition(position + 1)
                 name = cursor.charFormat().toImageFormat().name()
                 yield from ((position, part) for part in self._image_texts.get(name, ""))
-            else:
+            elif position not in unseen:
                 yield position, char
             position += 1 + (char > "\uffff")
 
@@ -205,6 +225,7 @@ class RichTextView(QTextBrowser):
         anchor, position, selected = selection.anchor(), selection.position(), selection.selectedText()
         document.clear()
         self._image_texts.clear()
+        self._image_sources.clear()
         document.setDocumentMargin(self.MARGIN)
         document.setIndentWidth(2 * self.fontInfo().pixelSize())
         _apply_style_sheet(document)
@@ -225,6 +246,10 @@ class RichTextView(QTextBrowser):
                     cursor.insertText(part.text, _code_format("danger" if part.is_error else "text"))
                 case _:
                     cursor.insertHtml(self._embed_html(part))
+        if QAccessible.isActive():
+            insert_spoken_words(
+                document, {name: speak_embed(embed) for name, embed in self._image_sources.items()}
+            )
         cursor.endEditBlock()
         if self._content.is_truncated:
             self.append(_("Only part of this file is shown."))
@@ -239,9 +264,14 @@ class RichTextView(QTextBrowser):
         self.rendered.emit()
 
     def _expand(self, markup: Markup) -> str:
-        return re.sub(
-            r"<embed\s(\d+)>", lambda tag: self._embed_html(markup.embeds[int(tag[1])]), markup.html
-        )
+        def expand(tag: re.Match[str]) -> str:
+            embed, count = markup.embeds[int(tag[1])], len(self._image_texts)
+            html = self._embed_html(embed)
+            if len(self._image_texts) > count:
+                self._image_sources[next(reversed(self._image_texts))] = embed
+            return html
+
+        return re.sub(r"<embed\s(\d+)>", expand, markup.html)
 
     def _embed_html(self, embed: Embed) -> str:
         match self._results.get(embed) or embed:

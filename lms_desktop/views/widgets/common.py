@@ -31,6 +31,7 @@ from shiboken6 import isValid
 
 from lms_desktop.views.widgets.focus import release_focus
 from lms_desktop.views.widgets.icons import IconLabel, icon
+from lms_desktop.views.widgets.screen_reader import announce, make_reachable
 
 ANCHOR_MARGIN = 8  # pixels above an anchored widget
 TONE_ICONS = {"success": "check-circle", "warning": "alert", "danger": "error"}
@@ -74,6 +75,8 @@ def label(
         widget.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Minimum)
     if selectable:
         widget.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
+    if selectable or tone == "danger":
+        make_reachable(widget)
     return widget
 
 
@@ -369,7 +372,8 @@ class Banner(QFrame):
         super().__init__()
         self.setProperty("role", "banner")
         self._icon = IconLabel("info", "accent", 18)
-        self._text = label(text, wrap=True)
+        self._text = label("", wrap=True)
+        make_reachable(self._text)
         # Use the height for the actual width. The size hint assumes a narrow label.
         self._text.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Preferred)
         self.setLayout(
@@ -383,6 +387,8 @@ class Banner(QFrame):
 
     def set_message(self, text: str, tone: str = "accent") -> None:
         """Show a message in a tone (accent, success, warning or danger). Empty text hides the banner."""
+        if tone in ("danger", "warning") and text != self.text():
+            announce(self, text)
         self._text.setText(text)
         self._icon.set_icon(TONE_ICONS.get(tone, "info"), tone)
         restyle(self, tone=tone)
@@ -401,6 +407,9 @@ class EmptyState(QWidget):
         self.message = label(message, "muted", wrap=True)
         for text in (self.title, self.message):
             text.setAlignment(Qt.AlignmentFlag.AlignCenter)
+            make_reachable(text)
+        if icon_name == "alert":
+            announce(self, f"{title} {message}")
         self.message.setMaximumWidth(440)
         self.message.setMinimumWidth(320)
         set_visible(self.message, bool(message))

@@ -359,6 +359,7 @@ class _Confirmation(Dialog):
             parent, object_name, prompt.title, prompt.confirm_text, messages, risk=risk, width=440
         )
         self.add(label(prompt.message, wrap=True))
+        self.setAccessibleDescription(prompt.message)
         self.on_submit = action
 
 

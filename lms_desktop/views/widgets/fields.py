@@ -14,6 +14,7 @@ from lms_desktop.school import deadlines
 from lms_desktop.views.widgets.common import button, hbox, label, named, restyle, vbox
 from lms_desktop.views.widgets.dialogs import choose_file, choose_files
 from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.theme import theme
 
 COMPOSER_LINE_RANGE = (2, 7)  # minimum and maximum height
@@ -149,6 +150,7 @@ def passphrase_typo_label(edit: QLineEdit) -> QLabel:
         error = describe_typo(text, hidden=edit.echoMode() != QLineEdit.EchoMode.Normal)
         if bool(error) != bool(note.text()):
             restyle(edit, invalid=bool(error))
+            announce(note, error)
         note.setText(error)
         note.setVisible(bool(error))
 

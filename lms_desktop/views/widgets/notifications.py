@@ -16,7 +16,7 @@ from datetime import datetime
 from typing import Any
 
 from PySide6.QtCore import QEvent, QObject, Qt, QTimer, Signal
-from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent, QGuiApplication, QKeyEvent
+from PySide6.QtGui import QGuiApplication, QKeyEvent
 from PySide6.QtWidgets import QFrame, QPlainTextEdit, QWidget
 
 from lms_desktop.client.errors import NodeUnreachableError
@@ -24,6 +24,7 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import TONE_ICONS, button, hbox, icon_button, label, named, vbox
 from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.screen_reader import announce, make_reachable
 
 TOAST_DURATION_S = 5
 ACTION_TOAST_DURATION_S = 15  # time to read it and reach the button
@@ -126,6 +127,8 @@ class Toast(QFrame):
         self.setProperty("role", "toast")
         self._close = on_close
         text = label(message.text, "strong" if message.hint else "", wrap=True)
+        text.setAccessibleName(f"{message.text} {message.hint}")
+        make_reachable(text)
         lines: list[Any] = [text]
         if message.hint:
             lines.append(label(message.hint, "muted", wrap=True))
@@ -200,10 +203,7 @@ class ToastArea(QWidget):
         self._toasts.append(toast)
         self._box.addWidget(toast)
         self.show()
-        urgency = QAccessible.AnnouncementPoliteness
-        event = QAccessibleAnnouncementEvent(self, f"{message.text} {message.hint}")
-        event.setPoliteness(urgency.Assertive if message.is_persistent else urgency.Polite)
-        QAccessible.updateAccessibility(event)
+        announce(toast, f"{message.text} {message.hint}")
 
     def _close(self, toast: Toast) -> None:
         if toast in self._toasts:

@@ -191,6 +191,7 @@ def make_application() -> QApplication:
     font = QFont()
     font.setFamilies(FONTS)
     font.setPointSizeF(POINT_SIZE)
+    font.setFeature(QFont.Tag("calt"), 0)  # Inter would draw 0x10 as 0×10, and -> as an arrow
     app.setFont(font)
     return app
 

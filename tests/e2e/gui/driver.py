@@ -64,12 +64,12 @@ def x_server() -> Iterator[str]:
         server.wait()
 
 
-def run_gui_scenario(module: str, folder: Path, *, timeout_s: float) -> str:
+def run_gui_scenario(module: str, folder: Path, *, timeout_s: float, wrapper: tuple[str, ...] = ()) -> str:
     """Run a scenario module on a private X server, assert that it succeeds, and return its output."""
     with x_server() as display:
         environment = {**os.environ, "DISPLAY": display, "QT_QPA_PLATFORM": "xcb", "LC_ALL": "C.UTF-8"}
         result = subprocess.run(
-            [sys.executable, "-m", module, str(folder)],
+            [*wrapper, sys.executable, "-m", module, str(folder)],
             env=environment,
             capture_output=True,
             text=True,

@@ -66,7 +66,7 @@ def test_answering_by_keyboard_until_read_only(qtbot, kind: str, keys: str, valu
     view = show(qtbot, kind)
     for read_only, expected in ((False, values), (True, ("",) * len(values))):
         view.set_response(Response(0))
-        next(tab_order(view, None)).setFocus()
+        list(tab_order(view, None))[1].setFocus()
         view.set_read_only(read_only)
         for key in keys.split():
             QTest.keyClick(view.focusWidget() or view, Qt.Key[f"Key_{key}"])

@@ -7,7 +7,7 @@ from functools import partial
 from pathlib import Path
 
 from PySide6.QtCore import QTimer
-from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent, QResizeEvent, QShowEvent
+from PySide6.QtGui import QAccessible, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QApplication, QStackedWidget
 
 from lms_desktop.assessment.prompts import ItemPrompt, Response, ResponseFile
@@ -47,6 +47,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
 from lms_desktop.views.widgets.focus import tab_order
+from lms_desktop.views.widgets.screen_reader import announce, make_reachable
 from lms_desktop.views.widgets.tasks import TaskScope
 
 DISPLAY_INTERVAL_MS = 250
@@ -139,6 +140,8 @@ class AttemptView(QStackedWidget):
         self._save_status, self._countdown = pill(), label("", "title")
         self._save_status.setObjectName("attempt.saved")
         self._countdown.setObjectName("attempt.timer")
+        if attempt.remaining_ms is not None:
+            make_reachable(self._countdown)
         self._take_back = button(
             _("Continue &here"),
             "attempt.take_back",
@@ -228,9 +231,16 @@ class AttemptView(QStackedWidget):
 
     def _focus_question(self) -> None:
         if self._scroll.isVisible():
-            next(iter(tab_order(self._items[self.attempt.page], None)), self._flag).setFocus()
+            answer = self._items[self.attempt.page].answer
+            inputs = (stop for stop in tab_order(answer, None) if stop is not answer.question)
+            if (
+                QAccessible.isActive()
+            ):  # Orca can miss the focus moving to a text widget that was just created
+                self._heading.setAccessibleName(f"{self._heading.text()}. {answer.question.accessibleName()}")
+                self._heading.setFocus()
+            else:
+                next(inputs, answer.question).setFocus()
             self._scroll.verticalScrollBar().setValue(0)
-            self._announce(self._heading.text())
 
     def update_status(self) -> None:
         """Redraw whatever has changed: the timer, the save indicator, notices and the overview."""
@@ -240,7 +250,7 @@ class AttemptView(QStackedWidget):
         tone = "danger" if remaining is not None and remaining <= LOW_TIME_MS else ""
         if tone != self._countdown.property("tone"):
             restyle(self._countdown, tone=tone)
-            self._announce(self._countdown.text())
+            announce(self, self._countdown.text())
         text, tone = save_status(attempt)
         if text != self._save_status.text():
             self._save_status.setText(text)
@@ -253,7 +263,7 @@ class AttemptView(QStackedWidget):
         self._shown = shown
         if notice[0] != self._notice.text():
             self._notice.set_message(*notice)
-            self._announce(notice[0])
+            announce(self, notice[0] if notice[1] == "accent" else "")  # a banner announces warnings itself
         self._take_back.setVisible(state is AttemptState.TAKEN_OVER)
         self._submit.setEnabled(state in (AttemptState.ACTIVE, AttemptState.EXPIRED))
         relabel(self._flag, _("Remove &flag") if item in attempt.flagged else _("&Flag question"))
@@ -290,7 +300,7 @@ class AttemptView(QStackedWidget):
         self._timer.stop()
         self._done.message.setText(message)
         self.setCurrentWidget(self._done)
-        self._announce(f"{self._done.title.text()}. {message}")
+        announce(self, f"{self._done.title.text()}. {message}")
 
     @property
     def _can_review(self) -> bool:
@@ -301,10 +311,6 @@ class AttemptView(QStackedWidget):
         self._context.navigate(
             Route("quiz_review" if self._can_review else "assignment", quiz.assignment, quiz.title)
         )
-
-    def _announce(self, text: str) -> None:
-        if text and self.isVisible():
-            QAccessible.updateAccessibility(QAccessibleAnnouncementEvent(self, text))
 
     def _on_timer(self) -> None:
         window, active = self.window(), QApplication.activeWindow()

@@ -13,7 +13,7 @@ from lms_desktop.assessment.text import item_plain_text, literal_text, needs_ric
 from lms_desktop.assessment.types.categorisation import NO_CATEGORY, Categorisation
 from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.i18n import _, decimal_separator
-from lms_desktop.views.quizzes.items.item_text import ItemText
+from lms_desktop.views.quizzes.items.item_text import ItemText, spoken_item_text
 from lms_desktop.views.widgets.common import named, vbox
 from lms_desktop.views.widgets.fields import DropDown
 
@@ -66,11 +66,16 @@ class OptionInput(ClosedWheelDropDown):
             text = option_text(field, option)
             title = _("Option {number}").format(number=number)
             self.addItem(title if numbered else item_plain_text(text), str(option))
-            self.setItemData(number, item_plain_text(text) or title, Qt.ItemDataRole.AccessibleTextRole)
+            self.setItemData(number, spoken_item_text(text) or title, Qt.ItemDataRole.AccessibleTextRole)
             if numbered:
                 self.legend += captioned(title, text)
         self.setMinimumWidth(120)
         self.changed = self.currentIndexChanged
+        if numbered:
+            self.changed.connect(self._describe_choice)
+
+    def _describe_choice(self) -> None:
+        self.setAccessibleDescription(self.currentData(Qt.ItemDataRole.AccessibleTextRole) or "")
 
     def value(self) -> str:
         return self.currentData()
@@ -96,6 +101,8 @@ class AnswerWidget(QWidget):
         self.body = vbox(gap=10)
         self.setLayout(self.body)
         self.build()
+        self.question: ItemText = self.findChild(ItemText, f"{self.prefix}.text")
+        self.question.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
 
     def build(self) -> None:
         self.body.addWidget(self.rich_text("text", self.prompt.text))
@@ -107,7 +114,6 @@ class AnswerWidget(QWidget):
         """Add an input with the methods of `TextInput`, and return it."""
         self.inputs.append(field)
         field.changed.connect(self._on_input)
-        field.setAccessibleDescription(item_plain_text(self.prompt.text))
         return field
 
     def _on_input(self, *_args: object) -> None:

@@ -18,6 +18,7 @@ from lms_desktop.views.quizzes.items.answer_widget import FileHandlers, captione
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
 from lms_desktop.views.widgets.common import Banner, button, clear_layout, hbox, vbox
+from lms_desktop.views.widgets.screen_reader import announce
 
 
 class ItemView(QWidget):
@@ -61,7 +62,10 @@ class ItemView(QWidget):
         if review is None:
             return
         if self.prompt.fields and not is_self_marked:
-            self._review.addWidget(Banner(*self._result(review)))
+            result, tone = self._result(review)
+            self._review.addWidget(banner := Banner(result, tone))
+            if tone in ("success", "accent"):  # a banner announces the other tones itself
+                announce(banner, result)
         if text := self._solution(review) + review.feedback:
             feedback = ItemText(f"{self.answer.prefix}.feedback", text, self.prompt.images + review.images)
             feedback.setFocusPolicy(Qt.FocusPolicy.StrongFocus)

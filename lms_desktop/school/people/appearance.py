@@ -1,0 +1,65 @@
+"""Each person's theme and display size. They are not encrypted, so that they survive a key reset."""
+
+from collections.abc import Sequence
+from typing import Annotated, Literal
+
+from msgspec import Meta
+
+from lms_desktop.i18n import N_
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.rules import CommandContext, RuleResult, execute_for_entries, register_tables, rule
+from lms_desktop.school.schema import Command, Database, Erasable, Trait
+
+Scheme = Literal["system", "light", "dark"]
+
+
+class AppearanceRow(Row):
+    """A colour scheme, and a display size as a percentage of the system's."""
+
+    scheme: Scheme = "system"
+    scale_percent: int = 100
+
+
+class AppearanceSet(Command):
+    """Set the author's own theme and display size (anyone)."""
+
+    TRAITS = Trait.RESENT | Trait.BOOKKEEPING
+
+    scheme: Annotated[Scheme, Erasable("system")]
+    scale_percent: Annotated[int, Meta(ge=100, le=200, multiple_of=25), Erasable(100)]
+
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_appearances (
+    person INTEGER PRIMARY KEY,
+    scheme TEXT NOT NULL,
+    scale_percent INTEGER NOT NULL,
+    position INTEGER NOT NULL
+);
+""")
+
+
+def _erase_appearances(db: Database, positions: Sequence[int]) -> None:
+    sql = "UPDATE school_appearances SET scheme = 'system', scale_percent = 100 WHERE position"
+    execute_for_entries(db, sql, positions)
+
+
+@rule(
+    AppearanceSet,
+    470,
+    N_("{who} tried to change their display settings."),
+    N_("{who} changed their display settings."),
+    erase=_erase_appearances,
+)
+def _apply_appearance_set(db: Database, command: AppearanceSet, ctx: CommandContext) -> RuleResult:
+    values = (ctx.author, command.scheme, command.scale_percent, ctx.index)
+    db.execute("INSERT OR REPLACE INTO school_appearances VALUES (?, ?, ?, ?)", values)
+    return RuleResult((), Changes.PEOPLE, student=ctx.author)
+
+
+@query
+def get_appearance(db: Database, person: int) -> list[AppearanceRow]:
+    """Return one row, which has the defaults if the person has chosen nothing."""
+    sql = "SELECT scheme, scale_percent FROM school_appearances WHERE person = ?"
+    return fetch_rows(AppearanceRow, db.execute(sql, (person,))) or [AppearanceRow()]

@@ -1,0 +1,59 @@
+"""Speaks messages, and makes static text reachable by keyboard, while a screen reader is running."""
+
+import sys
+
+from PySide6.QtCore import QEvent, QObject, Qt, QTimer
+from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent
+from PySide6.QtWidgets import QApplication, QWidget
+
+ANNOUNCEMENT_DELAY_MS = 300
+"""A change of focus, which often accompanies a message, would interrupt it."""
+
+
+def make_reachable(widget: QWidget) -> None:
+    """Add static text to the tab order if a screen reader is running."""
+    if QAccessible.isActive():
+        widget.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
+
+
+def announce(source: QWidget, text: str) -> None:
+    """Have a screen reader speak a message without moving the focus, unless `source` is hidden."""
+    if text and QAccessible.isActive():
+        QTimer.singleShot(ANNOUNCEMENT_DELAY_MS, source, lambda: _speak(source, text))
+
+
+def _speak(source: QWidget, text: str) -> None:
+    if not source.isVisible():
+        return
+    focused = QApplication.focusWidget()
+    if sys.platform == "linux" and focused is not None:
+        (
+            focused.findChild(_SpokenDescription, options=Qt.FindChildOption.FindDirectChildrenOnly)
+            or _SpokenDescription(focused)
+        ).say(text)
+    else:
+        QAccessible.updateAccessibility(QAccessibleAnnouncementEvent(source, text))
+
+
+class _SpokenDescription(QObject):
+    """Replaces a widget's description until it next receives the focus.
+
+    Orca 43, in Debian 12, ignores announcement events, but speaks the focused widget's new description.
+    """
+
+    def __init__(self, widget: QWidget) -> None:
+        super().__init__(widget)
+        self._original = self._message = ""
+        widget.installEventFilter(self)
+
+    def say(self, text: str) -> None:
+        widget = self.parent()
+        if widget.accessibleDescription() != self._message:
+            self._original = widget.accessibleDescription()
+        self._message = f"{text} " if text == self._message else text  # an unchanged one is not spoken
+        widget.setAccessibleDescription(self._message)
+
+    def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        if event.type() == QEvent.Type.FocusIn and watched.accessibleDescription() == self._message:
+            watched.setAccessibleDescription(self._original)
+        return False
