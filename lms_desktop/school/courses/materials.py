@@ -29,9 +29,9 @@ from lms_desktop.school.schema import (
     Database,
     Erasable,
     Number,
-    Text,
     Title,
     Trait,
+    multiline,
 )
 from lms_desktop.trust.receipts import MAX_FILES, FileEntries, FileEntry
 from lms_desktop.wire import Count, Hash, Record, decode
@@ -88,6 +88,7 @@ Link = Annotated[
     Erasable(""),
 ]
 """An HTTP or HTTPS URL, or ""."""
+PageText = Annotated[str, multiline(limits.MAX_PAGE_LENGTH), Erasable("")]
 Files = Annotated[FileSet, Erasable(None)] | None
 """Optional attachments. A purge replaces them with None."""
 
@@ -108,7 +109,7 @@ class Material(Record):
 
     title: Title
     files: Files = None
-    text: Text = ""
+    text: PageText = ""
     link: Link = ""
     solutions: Solutions | None = None
 

@@ -1,0 +1,1 @@
+"""Reads and writes whole courses: Moodle backups, Canvas exports, Common Cartridges and folders."""

@@ -1,0 +1,96 @@
+"""Recognises an export by its content and reads it. This is the `readcourse` subprocess."""
+
+from pathlib import Path
+
+from msgspec import json
+from msgspec.structs import replace
+
+from lms_desktop.course_formats.builder import build_model
+from lms_desktop.course_formats.cartridge import is_cartridge, read_cartridge
+from lms_desktop.course_formats.entries import reporting_errors
+from lms_desktop.course_formats.folder import read_folder
+from lms_desktop.course_formats.model import MODEL_FILE, CourseFileError, CourseItem, CourseModel, Kind, about
+from lms_desktop.course_formats.moodle import is_moodle, read_moodle
+from lms_desktop.course_formats.package import Package
+from lms_desktop.formats.markdown import IMAGE_URL
+from lms_desktop.i18n import _, set_language
+from lms_desktop.school.limits import MAX_DRAFTS
+from lms_desktop.system.pipe_server import serve_requests
+from lms_desktop.wire import encode
+
+_MAX_REJECTED_LISTED = 10
+
+
+def read_course(package: Package) -> CourseModel:
+    """Read any kind of export. Raises `CourseFileError` if it has nothing to import or to report."""
+    notes, model = [], None
+    if package.is_truncated:
+        notes.append(
+            _("The archive is incomplete, so some content is missing. Download it again if you can.")
+        )
+    if MODEL_FILE in package:
+        with reporting_errors(lambda problem: notes.append(about(MODEL_FILE, problem))):
+            model = _read_own_export(package)
+    if model is None and (is_moodle(package) or is_cartridge(package)):
+        model = build_model(package, (read_moodle if is_moodle(package) else read_cartridge)(package))
+        notes += [about(*rejected) for rejected in package.rejected.items()][:_MAX_REJECTED_LISTED]
+    elif model is None:
+        if "moodle.xml" in package and b"<MOODLE_BACKUP" in package.read("moodle.xml", 200):
+            raise CourseFileError(
+                _("This backup is from Moodle 1."),
+                hint=_("Restore it in a newer Moodle, and back it up there."),
+            )
+        model = replace(build_model(package, read_folder(package)), is_folder=True)
+    notes += model.notes
+    if not (model.items or model.questions):
+        raise CourseFileError(
+            " ".join([_("There is nothing to import."), *notes]), hint=_("Export it again.")
+        )
+    excess = {
+        item.plan_id
+        for item in [item for item in model.items if item.draft_reason and not item.is_skipped][MAX_DRAFTS:]
+    }
+    reason = _("A course can have at most {count} drafts and scheduled items.").format(count=MAX_DRAFTS)
+    items = tuple(item.skipped(reason) if item.plan_id in excess else item for item in model.items)
+    return replace(model, items=items, notes=tuple(notes))
+
+
+def _read_own_export(package: Package) -> CourseModel:
+    model = json.decode(package.read(MODEL_FILE), type=CourseModel)
+    images = {url: str(package.paths[name]) for url, name in model.images.items() if name in package}
+    for question in model.questions:
+        if question.item:
+            question.item.validate()
+
+    def locate(item: CourseItem) -> CourseItem:
+        problems = [about(file.name, why) for file in item.files if (why := package.problem(file.path))]
+        if set(IMAGE_URL.findall(item.text)) - images.keys():
+            problems.append(about(_("Image"), _("It is missing from the export.")))
+        files = tuple(
+            replace(file, path=str(package.paths[file.path])) for file in item.files if file.path in package
+        )
+        if item.kind is Kind.FILE and not files:
+            return item.skipped(*problems)
+        return replace(item, files=files).with_notes(*problems)
+
+    return replace(model, items=tuple(map(locate, model.items)), images=images)
+
+
+def main(source: str, scratch: str) -> int:
+    """Answer a request, which is the user's language, with a `CourseModel` or an error message."""
+
+    def respond(language: bytes) -> bytes:
+        set_language(language.decode())
+        try:
+            model = read_course(Package(Path(source), Path(scratch)))
+            for path in set(Path(scratch).iterdir()) - set(map(Path, model.paths)):
+                path.unlink()  # including students' work
+        except CourseFileError as error:
+            return encode(str(error))
+        except OSError as error:
+            message = _("Cannot use {path}: {reason}. Check the path and try again.")
+            return encode(message.format(path=error.filename or source, reason=error.strerror or error))
+        return encode(model)
+
+    serve_requests(respond)
+    return 0

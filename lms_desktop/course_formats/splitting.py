@@ -1,0 +1,58 @@
+"""Divides texts and lists of files that are too large for one command."""
+
+import re
+from collections.abc import Callable, Iterable, Iterator
+from typing import TypeVar
+
+from markdown_it import MarkdownIt
+
+T = TypeVar("T")
+
+
+def batched(values: Iterable[T], size: Callable[[T], int], max_size: int, max_count: int) -> list[list[T]]:
+    """Group consecutive values greedily. There is always at least one group."""
+    groups: list[list[T]] = [[]]
+    total = 0
+    for value in values:
+        if groups[-1] and (total + size(value) > max_size or len(groups[-1]) == max_count):
+            groups.append([])
+            total = 0
+        groups[-1].append(value)
+        total += size(value)
+    return groups
+
+
+def split_markdown(text: str, max_bytes: int) -> list[str]:
+    """Split between blocks where possible. A long table repeats its header, and code its fence."""
+    if _size(text) <= max_bytes:
+        return [text]
+    lines = text.split("\n")
+    tokens = MarkdownIt().enable("table").parse(text)
+    starts = sorted({0, *(token.map[0] for token in tokens if token.level == 0 and token.map)})
+    blocks = (
+        "\n".join(lines[start:end]) + "\n" for start, end in zip(starts, [*starts[1:], None], strict=True)
+    )
+    pieces = (piece for block in blocks for piece in _split_block(block, max_bytes))
+    return ["".join(part).strip("\n") for part in batched(pieces, _size, max_bytes, max_bytes)]
+
+
+def _size(text: str) -> int:
+    return len(text.encode())
+
+
+def _split_block(block: str, max_bytes: int) -> Iterator[str]:
+    if _size(block) <= max_bytes:
+        yield block
+        return
+    head = tail = ""
+    if match := re.match(r"(`{3,20}).{0,50}\n|\|.{0,500}\n[-|: ]{3,500}\n|(<table>)", block):
+        head, tail = match[0], match[1] or ("</table>" if match[2] else "")
+    body = block.removeprefix(head).rstrip("\n").removesuffix(tail)
+    room = max_bytes - _size(head + tail) - 2
+    pieces = (
+        piece
+        for row in re.split(r"(?<=\n)|(?<=</tr>)", body)
+        for piece in ([row] if _size(row) <= room else re.findall(r"(?s).{1,1000}(?:\. |\Z)|.{1,1000}", row))
+    )
+    for part in batched(pieces, _size, room, room):
+        yield f"{head}{''.join(part)}{tail}\n\n"
