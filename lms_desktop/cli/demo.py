@@ -16,8 +16,15 @@ import platformdirs
 
 from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.config import APP_NAME
+from lms_desktop.course_formats.package import is_export
 from lms_desktop.demo.console import report
-from lms_desktop.demo.course import DemoCourse, SingleCourseSchool, folder_course, sample_course
+from lms_desktop.demo.course import (
+    DemoCourse,
+    SingleCourseSchool,
+    exported_course,
+    folder_course,
+    sample_course,
+)
 from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.school import NODE_NAMES, DemoSchool
 from lms_desktop.demo.tutoring import encoder_advice, has_encoder
@@ -51,7 +58,10 @@ def main(arguments: Sequence[str], run_gui: GuiRunner = _run_gui) -> int:
         with _data_folder(options.keep) as folder, contextlib.ExitStack() as stack:
             headless = _is_headless(options)
             content = None
-            if options.materials is not None:
+            if options.materials is not None and is_export(options.materials):
+                scratch = stack.enter_context(tempfile.TemporaryDirectory(prefix="lms-course-"))
+                content = exported_course(options.materials, options.question, Path(scratch))
+            elif options.materials is not None:
                 content = folder_course(options.materials, options.question, exclude=options.output)
             elif headless or options.question:
                 content = sample_course(options.question)
@@ -216,7 +226,10 @@ def _build_parser() -> argparse.ArgumentParser:
     mode.add_argument("--headless", action="store_true", help=_("run the scenario even with a display"))
     mode.add_argument("--windowed", action="store_true", help=_("open the app; never run the scenario"))
     parser.add_argument(
-        "--materials", type=Path, metavar="FOLDER", help=_("build the course from your own files")
+        "--materials",
+        type=Path,
+        metavar="PATH",
+        help=_("build the course from a folder, a .mbz or an .imscc file"),
     )
     parser.add_argument(
         "--model",

@@ -21,6 +21,7 @@ SUBCOMMANDS = {
     "admin": N_("back up, restore or recover the school"),
     "doctor": N_("diagnose problems with this computer or the network"),
     "autograde": N_("test folders of Python submissions, without a school"),
+    "course": N_("check a course export, without a school"),
     "verify": N_("verify a receipt or grade report offline"),
 }
 """The public subcommands and their summaries. Each is a module in this package with its own parser."""
@@ -89,6 +90,11 @@ def _dispatch(arguments: list[str]) -> int:
             from lms_desktop.cli import autograde
 
             return autograde.main(rest)
+        case ["course", *rest]:
+            set_language_from_environment()
+            from lms_desktop.cli import course
+
+            return course.main(rest)
         case ["verify", *rest]:
             set_language_from_environment()
             from lms_desktop.cli import verify
@@ -119,6 +125,10 @@ def _dispatch_internal(arguments: list[str]) -> int | None:
             from lms_desktop.tutor.llm import model_setup
 
             return model_setup.run_job(folder, action, source)
+        case ["readcourse", source, scratch]:
+            from lms_desktop.course_formats import reader
+
+            return reader.main(source, scratch)
         case ["pdfcheck"]:
             from lms_desktop.documents import pdf_check
 

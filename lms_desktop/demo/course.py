@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from os.path import realpath
 from pathlib import Path
 
@@ -13,6 +13,9 @@ from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import INTERACTIVE
+from lms_desktop.client.transfer.importer import CourseImport, ImportOptions, TransferReport
+from lms_desktop.client.transfer.reading import CheckedCourse, read_course
+from lms_desktop.course_formats.model import Kind, about
 from lms_desktop.demo.console import report
 from lms_desktop.demo.materials import derive_question, folder_title, scan_folder
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError
@@ -34,6 +37,7 @@ class DemoCourse:
     Attributes:
         sections: Materials by section title; those under "" come before the first section.
         submission: The name and content of the student's file.
+        export: A course from another system, which is imported first.
     """
 
     title: str
@@ -43,6 +47,7 @@ class DemoCourse:
     attachments: Sequence[Path]
     submission: tuple[str, bytes]
     question: str
+    export: CheckedCourse | None = None
 
 
 def sample_course(question: str | None) -> DemoCourse:
@@ -81,14 +86,47 @@ def folder_course(folder: Path, question: str | None, *, exclude: Path) -> DemoC
             location=str(folder),
             hint=_("Give --materials a folder that contains your course files."),
         )
-    question = question or derive_question(scan.materials)
+    title = folder_title(scan.folder.name) or _("Course")
+    return replace(_own_course(title, question or derive_question(scan.materials)), sections=scan.sections)
+
+
+def exported_course(source: Path, question: str | None, scratch: Path) -> DemoCourse:
+    """Like `folder_course`, for a course export. It is unpacked into the empty folder `scratch`.
+
+    Raises:
+        InvalidFileError: The export cannot be read.
+    """
+    report(_("Reading {name} ...").format(name=source))
+    export = asyncio.run(read_course(source, scratch))
+    model = export.model
+    _report_skipped(
+        TransferReport(tuple(item.report_row for item in model.items if item.is_skipped), model.notes)
+    )
+    visible = [item for item in model.items if not (item.draft_reason or item.is_skipped)]
+    pages = sorted((item.text for item in visible if item.kind is Kind.PAGE), key=len, reverse=True)
+    files = tuple(file for item in visible if item.kind is Kind.FILE for file in export.files[item.plan_id])
+    question = question or derive_question([NewMaterial(model.title, files)], pages)
+    return replace(_own_course(model.title, question), export=export)
+
+
+def _report_skipped(problems: TransferReport) -> None:
+    for line in (*problems.notes, *(about(row.cells[0], " ".join(row.notes)) for row in problems.rows)):
+        report(line, indent=1)
+
+
+def _report_progress(done: int, total: int) -> None:
+    if done % 25 == 0:
+        report(_("Importing item {number} of {total}").format(number=done + 1, total=total), indent=1)
+
+
+def _own_course(title: str, question: str) -> DemoCourse:
     return DemoCourse(
-        title=folder_title(scan.folder.name) or _("Course"),
-        sections=scan.sections,
+        title=title,
+        sections={},
         assignment=_("Reading notes"),
         instructions=_("Submit your notes on this week's reading."),
         attachments=[],
-        submission=("notes.txt", f"{scan.materials[0].title}\n\n{question}\n".encode()),
+        submission=("notes.txt", f"{title}\n\n{question}\n".encode()),
         question=question,
     )
 
@@ -112,6 +150,9 @@ async def publish(instructor: Session, students: Sequence[Session], content: Dem
         instructor, course=course, students=tuple(student.person.number for student in students)
     )
     report(_("Course: {title}").format(title=content.title), indent=1)
+    if content.export is not None:
+        job = CourseImport(instructor, course, content.export)
+        _report_skipped(await job.run(ImportOptions(), _report_progress))
     for title, section in sorted(content.sections.items()):
         if title:
             await committed(await materials.add_section(instructor, course=course, title=title))

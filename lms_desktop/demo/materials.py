@@ -5,7 +5,7 @@ import tempfile
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import chain, islice
 from pathlib import Path
 
 from lms_desktop.client.courses.materials import NewMaterial, title_from_file_name
@@ -133,17 +133,20 @@ def _walk(scan: FolderScan, exclude: Path | None) -> Iterator[Path]:
         yield from (path for path in paths if accept(path, is_folder=False))
 
 
-def derive_question(materials: Sequence[NewMaterial]) -> str:
-    """Make up a question about a sentence from the middle of a document, or else about the first title.
+def derive_question(materials: Sequence[NewMaterial], pages: Sequence[str] = ()) -> str:
+    """Make up a question about a sentence from the middle of a page or file, or else about a title.
 
     Blocks while subprocesses extract the text of up to `QUESTION_SOURCES` files, PDFs first.
     """
     files = [file for material in materials for file in material.files if is_indexable(file.file.name)]
     topic = materials[0].title
     with tempfile.TemporaryDirectory() as cache:
-        for file in sorted(files, key=lambda file: not file.pages)[:QUESTION_SOURCES]:
-            pages = extract_text(file.path, file.file.sha256, TextCache(Path(cache))).pages
-            if sentences := [sentence for page in pages.values() for sentence in _prose(page)]:
+        extracted = (
+            extract_text(file.path, file.file.sha256, TextCache(Path(cache))).pages.values()
+            for file in sorted(files, key=lambda file: not file.pages)[:QUESTION_SOURCES]
+        )
+        for document in chain((page.splitlines() for page in pages), extracted):
+            if sentences := [sentence for page in document for sentence in _prose(page)]:
                 topic = sentences[len(sentences) // 2]
                 break
     return _("What does this mean: “{topic}”?").format(topic=topic)

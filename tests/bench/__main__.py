@@ -28,6 +28,7 @@ NAMES = (
     "cluster",
     "coldstart",
     "course_plan",
+    "course_import",
     "demo",
     "encoder",
     "exam",

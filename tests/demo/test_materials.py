@@ -8,12 +8,13 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.demo.console import report
-from lms_desktop.demo.course import folder_course
+from lms_desktop.demo.course import exported_course, folder_course
 from lms_desktop.demo.materials import FolderScan, derive_question, scan_folder
 from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.tutoring import has_encoder
 from lms_desktop.resources import resource
 from lms_desktop.school import limits
+from tests.support.course_exports import moodle_course, pack
 
 
 def write(folder: Path, *names: str) -> None:
@@ -101,6 +102,17 @@ def test_the_question_is_about_a_sentence_or_else_a_title(tmp_path: Path) -> Non
     sentence = "Chloroplasts convert sunlight into chemical energy for the plant"
     (tmp_path / "plants.txt").write_text(f"{sentence}.\n\n6 CO2 + 6 H2O = C6H12O6 + 6 O2\n")
     assert f"“{sentence}”" in derive_question(asyncio.run(scan_folder(tmp_path)).materials)
+
+
+def test_the_question_about_an_export_comes_from_a_visible_page(tmp_path: Path) -> None:
+    backup, sentence = moodle_course(), "Chloroplasts convert sunlight into chemical energy for the plant"
+    backup.add("page", "Hidden", content=f"{sentence} and its neighbours.")
+    backup.section("Plants")
+    backup.add("page", "Leaves", content=f"{sentence}.")
+    (scratch := tmp_path / "scratch").mkdir()
+    course = exported_course(pack(tmp_path / "a.mbz", backup.finish()), None, scratch)
+    assert course.title == "Biology"
+    assert f"“{sentence}”" in course.question
 
 
 def test_unprintable_file_names_do_not_reach_the_terminal(capsys: pytest.CaptureFixture[str]) -> None:

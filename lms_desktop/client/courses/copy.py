@@ -171,7 +171,7 @@ async def preview_copy(
     sections = await session.query(list_sections, course)
     published = _publication_times(entries, sections, materials, assignments)
     plan_ids = {entry.record: entry.plan_id for entry in entries}
-    records = await _load_course_records(session, course, assignments)
+    records = await load_course_records(session, course, assignments)
     now = await session.now_ms()
     start = min([now, *(row.published for row in materials), *(row.published for row in assignments)])
 
@@ -258,7 +258,7 @@ def _publication_times(
     return times
 
 
-async def _load_course_records(
+async def load_course_records(
     session: Session, course: int, assignments: Sequence[AssignmentRow]
 ) -> list[LoadedRecord[RecordContent]]:
     """Return the records to copy. A quiz is copied as its draft, which takes over its category and edits."""

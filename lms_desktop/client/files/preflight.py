@@ -176,11 +176,11 @@ async def inspect_all(paths: Sequence[Path]) -> list[CheckedFile | InvalidFileEr
     """
     results = await asyncio.to_thread(_inspect_all, paths)
     return [
-        await _with_document_warning(entry) if isinstance(entry, CheckedFile) else entry for entry in results
+        await with_document_warning(entry) if isinstance(entry, CheckedFile) else entry for entry in results
     ]
 
 
-async def _with_document_warning(entry: CheckedFile) -> CheckedFile:
+async def with_document_warning(entry: CheckedFile) -> CheckedFile:
     """Warn staff if a document has hidden content or cannot be opened."""
     name = entry.file.name
     if (
@@ -215,7 +215,7 @@ async def recheck(entries: Sequence[CheckedFile]) -> tuple[CheckedFile, ...]:
     """Refresh a result of `inspect_all`. Raises InvalidFileError if a file is no longer usable."""
     files = [entry for entry in entries if not entry.is_folder]
     results = await asyncio.to_thread(inspect_candidates, (), existing=files)
-    current = [await _with_document_warning(raise_if_invalid(entry)) for entry in results]
+    current = [await with_document_warning(raise_if_invalid(entry)) for entry in results]
     return (
         *(
             replace(new, file=replace(new.file, executable=old.file.executable))
@@ -300,6 +300,7 @@ def inspect_candidates(
     existing: Sequence[CheckedFile] = (),
     limit: int = limits.MAX_UPLOAD_BYTES,
     resource_limits: ResourceLimits = PDF_CHECK_LIMITS,
+    max_buffered: int = limits.MAX_UPLOAD_BYTES,
 ) -> list[CheckedFile | InvalidFileError]:
     """Check files; an unusable one is represented by its error. Blocking.
 
@@ -310,6 +311,7 @@ def inspect_candidates(
         existing: Files checked earlier. Those that no candidate replaces are checked again and come first.
         limit: The maximum size of one file, in bytes.
         resource_limits: For the subprocess that opens PDFs.
+        max_buffered: Larger files are never held in memory, so only PDFs among them are checked for damage.
     """
     taken = {fold_name(name) for entry in candidates for name in (entry.name, entry.replaces)}
     earlier = [entry for entry in existing if fold_name(entry.file.name) not in taken]
@@ -317,7 +319,7 @@ def inspect_candidates(
         *(CandidateFile(old.file.name, old.path, old.replaces, old.is_carried_over) for old in earlier),
         *candidates,
     ]
-    results = [_hash_and_check(candidate, limit) for candidate in candidates]
+    results = [_hash_and_check(candidate, limit, max_buffered) for candidate in candidates]
     if not any(isinstance(entry, InvalidFileError) or entry.file.size for entry in results):
         return [file_problem_error("empty", entry.name) for entry in candidates]
     pdf_results: dict[CheckedFile, CheckedFile | InvalidFileError] = {
@@ -332,7 +334,9 @@ def inspect_candidates(
     return [pdf_results.get(entry, entry) if isinstance(entry, CheckedFile) else entry for entry in results]
 
 
-def _hash_and_check(candidate: CandidateFile, limit: int) -> CheckedFile | InvalidFileError:
+def _hash_and_check(
+    candidate: CandidateFile, limit: int, max_buffered: int
+) -> CheckedFile | InvalidFileError:
     name, path, replaces, is_carried_over = candidate
     try:
         size = path.stat().st_size
@@ -347,14 +351,16 @@ def _hash_and_check(candidate: CandidateFile, limit: int) -> CheckedFile | Inval
                 hint=_("Reduce its size, for example by lowering the image resolution."),
             )
         with path.open("rb") as file:
-            data = file.read(size + 1)
+            data = file.read(size + 1) if size <= max_buffered else None
+            digest = hashlib.file_digest(file, "sha256") if data is None else hashlib.sha256(data)
+            length = file.tell()
     except OSError:
         return file_problem_error("missing", name)
-    if len(data) != size:
+    if length != size:
         return file_problem_error("changed", name)
-    damage = content_problem(name, data)
+    damage = "" if data is None else content_problem(name, data)
     warning = name_problem(name) or damage
-    metadata = FileEntry(name, size, hashlib.sha256(data).digest(), damaged=bool(damage))
+    metadata = FileEntry(name, size, digest.digest(), damaged=bool(damage))
     return CheckedFile(
         os.fsencode(path.absolute()), metadata, 0, warning and _(warning), is_carried_over, replaces
     )
