@@ -19,6 +19,7 @@ nav:
       - guides/instructor.md
       - guides/gradebook.md
       - guides/autograding.md
+      - guides/moving-courses.md
       - guides/writing-quizzes.md
       - guides/running-quizzes.md
       - guides/administrator.md

@@ -20,9 +20,11 @@ from lms_desktop.views.courses.material_dialogs import (
     MaterialFilesDialog,
     PageDialog,
 )
+from lms_desktop.views.courses.transfer import CourseImportDialog
 from lms_desktop.views.plan.section_dialog import SectionDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
+from tests.support.course_exports import canvas_course, pack
 from tests.views.camera import Camera
 from tests.views.school import open_window, sign_in
 
@@ -66,6 +68,9 @@ async def material_screens(camera: Camera, school: DemoSchool, window: AppWindow
         }
         for name, dialog in dialogs.items():
             await camera.capture_dialog(f"materials-{name}-dialog", window, dialog)
+        importing = CourseImportDialog(window, context, course)
+        importing.read(pack(Path(folder) / "history.imscc", canvas_course()))
+        await camera.capture_dialog("course-import", window, importing)
     await _capture_student_view(camera, school, course, rows)
 
 

@@ -78,6 +78,8 @@ class CoursePage(Page):
             {
                 _("&Edit course ..."): lambda: CourseDialog(self, context, self._row, self.refresh).open(),
                 _("&Copy to a new term ..."): self._copy_course,
+                _("&Import course ..."): self._import_course,
+                _("E&xport course ..."): self._export_course,
                 _("&Archive or unarchive ..."): self._archive_course,
             },
         )
@@ -191,6 +193,16 @@ class CoursePage(Page):
             self._course,
             lambda course_id: self.context.navigate(Route("course", course_id)),
         ).open()
+
+    def _import_course(self) -> None:
+        from lms_desktop.views.courses.transfer import CourseImportDialog  # students never need it
+
+        CourseImportDialog(self, self.context, self._course).open()
+
+    def _export_course(self) -> None:
+        from lms_desktop.views.courses.transfer import choose_export_path
+
+        choose_export_path(self, self.context, self._row)
 
     def _archive_course(self) -> None:
         course = self._row

@@ -56,6 +56,7 @@ class SetupCard(Card):
 
     def __init__(self, steps: Mapping[str, Callable[[], None]]) -> None:
         titles = {
+            "import": _("Import course"),
             "material": _("Add material"),
             "assignment": _("Create an assignment"),
             "enrol": _("Enrol students"),
@@ -71,7 +72,7 @@ class SetupCard(Card):
 
     def show_plan(self, plan: Plan) -> None:
         kinds = {item.is_coursework for item in plan.items if not item.is_heading}
-        done = (False in kinds, True in kinds, plan.course.students > 0)
+        done = (bool(kinds), False in kinds, True in kinds, plan.course.students > 0)
         for step, is_done in zip(self._buttons, done, strict=True):
             if is_done and self.window().focusWidget() is step:
                 release_focus(step)

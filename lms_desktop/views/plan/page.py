@@ -99,6 +99,7 @@ class PlanPage(Page):
             self._state.focus, self._state.position = route.item.plan_id, (route.item.plan_id, 0)
         self._moves: list[_Move] = []  # shown, but perhaps not committed yet
         steps: dict[str, Callable[[], None]] = {
+            "import": self._import_course,
             "material": lambda: self._actions.add(ItemKind.FILE, Placement()),
             "assignment": lambda: self._actions.add(ItemKind.ASSIGNMENT, Placement()),
             "enrol": lambda: EnrolDialog(self, context, self._course, self.refresh).open(),
@@ -306,6 +307,11 @@ class PlanPage(Page):
             self._state.position = self.list.view.position
 
     # Commands
+
+    def _import_course(self) -> None:
+        from lms_desktop.views.courses.transfer import CourseImportDialog  # students never need it
+
+        CourseImportDialog(self, self.context, self._course).open()
 
     def _continue(self) -> None:
         if self._labels.next_item is not None:

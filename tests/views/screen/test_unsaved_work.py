@@ -40,6 +40,7 @@ WITHOUT_AUTOSAVE = {
     **dict.fromkeys(("CommentBankDialog", "DiagnosticsDialog", "PaletteDialog"), "a search box"),
     "_CohortListDialog": "a search box",
     "DraftQuestionsDialog": "chooses a material; the question editor autosaves",
+    "CourseImportDialog": "a resumed import takes its options from the course",
     "CrashDialog": "read-only",
     "LostChangesDialog": "read-only",
     "PlacementDialog": "a question about the files just dropped",

@@ -1,0 +1,45 @@
+"""Importing and exporting a course from its page."""
+
+import zipfile
+from pathlib import Path
+
+from lms_desktop.client.courses.course import create_course
+from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.views.screen.page import Route
+from tests.support.course_exports import DUE_S, moodle_course, pack
+from tests.views.accessibility import find_label_problems
+from tests.views.course_page import trigger_menu_item
+
+
+def test_a_backup_is_previewed_imported_and_exported(open_app, tmp_path: Path) -> None:
+    omar = open_app("A").sign_in("omar")
+    session = omar.window.session
+    course = omar.run(create_course(session, Course("Biology", "BIO", ""))).record_id
+    omar.window.shell.navigate(Route("course", course))
+    omar.settle()
+    omar.press("course.setup.import")
+    dialog = omar.dialog("course_import")
+    (tmp_path / "wrong.mbz").write_text("Please sign in")
+    omar.press("course_import.file.choose")
+    omar.choose_file(tmp_path / "wrong.mbz")
+    omar.wait_until(lambda: "not a course export" in dialog.error_banner.text())
+    omar.press("course_import.file.choose")
+    omar.choose_file(pack(tmp_path / "biology.mbz", moodle_course().finish()))
+    omar.wait_for_text("Items for students: 8. Drafts, which only instructors see: 4.")
+    assert find_label_problems(dialog) == []
+    assert not omar.run(load_plan(session, course)).items
+
+    due = omar.find("course_import.due")
+    due.setDate(due.date().addDays(7))
+    omar.press("course_import.ok", settle=False)
+    omar.wait_until_closed("course_import")
+    items = {item.title: item for item in omar.run(load_plan(session, course)).items}
+    assert items["Lab report"].due == (DUE_S + 7 * 86_400) * 1000
+    omar.wait_until(lambda: not any(session.private_dir.iterdir()))
+
+    trigger_menu_item(omar, "course.more", "Export")
+    omar.choose_file(tmp_path / "out.imscc")
+    omar.wait_for_text("Exported to out.imscc")
+    omar.press("course_export.ok")
+    assert zipfile.Path(tmp_path / "out.imscc", "imsmanifest.xml").exists()
