@@ -1,7 +1,5 @@
 """Recovers superscripts, code indentation and tables from the positions of a PDF page's characters."""
 
-import ctypes
-import math
 import re
 from dataclasses import dataclass, field
 from itertools import groupby
@@ -10,6 +8,7 @@ from typing import Any, Final
 from pypdfium2 import raw
 
 from lms_desktop.documents.text.layout import MONOSPACE_FONT, Line, join_lines, script, table_row
+from lms_desktop.documents.text.reading_order import Glyph, font_name, read_glyphs
 
 _MAX_ANALYSED_CHARS: Final = 20_000  # per page
 _MIN_TABLE_ROWS: Final = 3
@@ -25,12 +24,10 @@ _MAX_SCRIPT_SHIFT: Final = 0.7
 
 @dataclass(slots=True)
 class _TextLine:
-    """A line, split into cells at wide gaps. `first` and `last` are PDFium's character indices."""
+    """A line, split into cells at wide gaps."""
 
-    first: int
-    last: int
-    left: float
-    size: float
+    first: Glyph
+    last: Glyph
     cells: list[str] = field(default_factory=lambda: [""])
 
 
@@ -41,29 +38,26 @@ def read_page_text(text_page: Any) -> str:
     if count <= _MAX_ANALYSED_CHARS:
         if len(text) != count:  # offsets into the text are not character indices
             text = "".join(chr(raw.FPDFText_GetUnicode(handle, index)) for index in range(count))
-        text = _format_lines(handle, _split_lines(handle, text.replace("\x02", "\ufffe")))
+        text = _format_lines(handle, _split_lines(read_glyphs(text_page, text.replace("\x02", "\ufffe"))))
         text = text.encode("utf-16", "surrogatepass").decode("utf-16", "ignore")
     return text.replace("\ufffe", "-\n")  # PDFium's marker for an end-of-line hyphen
 
 
-def _split_lines(handle: Any, text: str) -> list[_TextLine]:
+def _split_lines(glyphs: list[Glyph]) -> list[_TextLine]:
     lines: list[_TextLine] = []
-    x, y = ctypes.c_double(), ctypes.c_double()
-    space = shifted = ""  # pending whitespace, and a pending superscript or subscript
+    shifted = ""  # a pending superscript or subscript
     baseline = previous_x = size = 0.0
     previous_level = 0
-    for index, char in enumerate(text):
-        if char.isspace():
-            space += char
-            continue
-        raw.FPDFText_GetCharOrigin(handle, index, x, y)
-        advance, shift = x.value - previous_x, y.value - baseline
+    for glyph in glyphs:
+        char, space = glyph.char, glyph.space
+        advance, shift = glyph.left - previous_x, glyph.baseline - baseline
         level = 0  # 1 is raised, -1 lowered
         if (
             _MIN_SCRIPT_SHIFT * size < abs(shift) < _MAX_SCRIPT_SHIFT * size
             and abs(advance) < _COLUMN_GAP * size
-            and _SCRIPT_BASE.match(text[lines[-1].last])
-            and _font_size(handle, index) < _MAX_SCRIPT_SIZE * _font_size(handle, lines[-1].last)
+            and not glyph.is_fraction
+            and _SCRIPT_BASE.match(lines[-1].last.char)
+            and glyph.size < _MAX_SCRIPT_SIZE * lines[-1].last.size
         ):
             level = 1 if shift > 0 else -1
         if shifted and level != previous_level:
@@ -75,15 +69,15 @@ def _split_lines(handle: Any, text: str) -> list[_TextLine]:
             shifted += " " * bool(shifted and space) + char
         else:
             if not lines or "\n" in space:
-                size = _font_size(handle, index)
-                lines.append(_TextLine(index, index, x.value, size))
+                size = glyph.size
+                lines.append(_TextLine(glyph, glyph))
             elif space and advance > _COLUMN_GAP * size:
                 lines[-1].cells.append("")
             else:
                 lines[-1].cells[-1] += space
             lines[-1].cells[-1] += char
-            lines[-1].last, baseline = index, y.value
-        space, previous_x, previous_level = "", x.value, level
+            lines[-1].last, baseline = glyph, glyph.baseline
+        previous_x, previous_level = glyph.left, level
     if shifted:
         lines[-1].cells[-1] += _format_script(shifted, previous_level)
     return lines
@@ -101,25 +95,15 @@ def _format_lines(handle: Any, lines: list[_TextLine]) -> str:
         is_list = all(len(row.cells[0]) < 4 and not row.cells[0][-1].isalnum() for row in rows)
         is_table = columns > 1 and len(rows) >= _MIN_TABLE_ROWS and not is_list
         for row in rows:
-            is_monospace = _is_monospace(handle, row.first) and _is_monospace(handle, row.last)
-            width = _CHAR_WIDTH * row.size
+            is_monospace = all(
+                MONOSPACE_FONT.search(font_name(handle, end.index)) for end in (row.first, row.last)
+            )
+            width = _CHAR_WIDTH * row.first.size
             if is_monospace != was_monospace:  # align the character grid with the block's first line
-                origin, was_monospace = row.left % width, is_monospace
+                origin, was_monospace = row.first.left % width, is_monospace
             if is_table and not is_monospace:
                 formatted.append(Line(table_row(row.cells)))
             else:
-                indent = min(round((row.left - origin) / width), 200)
+                indent = min(round((row.first.left - origin) / width), 200)
                 formatted.append(Line(" " * indent + " ".join(row.cells), is_monospace))
     return join_lines(formatted)
-
-
-def _font_size(handle: Any, index: int) -> float:
-    matrix = raw.FS_MATRIX()
-    raw.FPDFText_GetMatrix(handle, index, matrix)
-    return abs(float(raw.FPDFText_GetFontSize(handle, index))) * math.hypot(matrix.c, matrix.d) or 1.0
-
-
-def _is_monospace(handle: Any, index: int) -> bool:
-    name = ctypes.create_string_buffer(128)
-    raw.FPDFText_GetFontInfo(handle, index, name, len(name), None)
-    return bool(MONOSPACE_FONT.search(name.value.decode("latin-1")))
