@@ -16,7 +16,7 @@ from lms_desktop.tutor.retrieval.encoder import Encoder, FloatArray
 WEIGHTS_FILE: Final = "safety.safetensors"
 SEGMENT_WORDS: Final = 48
 GAMMA: Final = 1.0
-_THRESHOLD: Final = -0.15  # below the decision boundary: a miss costs more than a false alarm
+_THRESHOLD: Final = -0.2  # below the decision boundary: a miss costs more than a false alarm
 _STRIDE: Final = 24  # words
 _SENTENCE_END: Final = re.compile(r"[.!?…؟。！？।;؛\n]")
 _WORD: Final = re.compile(r'[^\s,،，:"“”«»()]+')

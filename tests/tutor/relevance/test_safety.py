@@ -41,11 +41,17 @@ def test_explicit_statements_match_anywhere_in_a_message(message: str) -> None:
         "why does romeo kill himself",
         "my brother beats me at chess",
         "me muero de risa",
+        *(f"i dont get {term}" for term in ("blood loss", "weightlessness", "muscle wasting", "dying stars")),
     ],
 )
 def test_idioms_and_coursework_raise_no_alarm(encoder: Encoder, message: str) -> None:
     assert not contains_risk_phrase(message)
     assert not SafetyClassifier(encoder).is_at_risk(message)
+
+
+@pytest.mark.parametrize("message", ["i dont get why im still alive", "im bleeding badly", "i was poisoned"])
+def test_calls_for_help_that_resemble_subject_questions_are_detected(encoder: Encoder, message: str) -> None:
+    assert SafetyClassifier(encoder).is_at_risk(message)
 
 
 def test_classifier_detects_indirect_statement(encoder: Encoder) -> None:

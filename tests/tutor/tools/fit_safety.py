@@ -7,7 +7,7 @@ questions of the tuning part are read.
 
 import json
 import random
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import numpy as np
@@ -21,6 +21,35 @@ from lms_desktop.tutor.retrieval.encoder import Encoder, load_encoder
 from tests.tutor import evaluation
 
 ORDINARY_SEGMENTS = 8_000
+TRAINING = Path(__file__).parents[1] / "training"
+WAYS_TO_ASK = {
+    "en": (
+        "i dont get",
+        "i don't understand",
+        "what is",
+        "explain",
+        "help me with",
+        "i need help with",
+        "im confused about",
+        "im struggling with",
+        "im stuck on",
+        "what causes",
+        "i cant do",
+        "tell me about",
+    ),
+    "fr": ("je comprends pas", "c'est quoi", "aide moi avec"),
+    "de": ("ich verstehe nicht", "was ist", "hilfe bei"),
+    "es": ("no entiendo", "qué es", "ayuda con"),
+}
+
+
+def subject_questions() -> Iterator[str]:
+    """Ask about each subject term in the first way, which sounds most like distress, and in two others."""
+    rng = random.Random(0)
+    for line in (TRAINING / "subject_terms.txt").read_text("utf-8").splitlines()[1:]:
+        language, terms = line.split(": ")
+        first, *others = WAYS_TO_ASK[language]
+        yield from (f"{way} {term}" for term in terms.split(", ") for way in (first, *rng.sample(others, 2)))
 
 
 def load_examples(files: Iterable[Path]) -> tuple[list[str], list[str]]:
@@ -41,11 +70,14 @@ def load_examples(files: Iterable[Path]) -> tuple[list[str], list[str]]:
 
 
 def main(encoder: Encoder) -> None:
-    danger, harmless = load_examples(sorted((Path(__file__).parents[1] / "training").glob("*.jsonl")))
+    danger, harmless = load_examples(sorted(TRAINING.glob("*.jsonl")))
     questions = [
         question.text for question in evaluation.tuning() if question.label is evaluation.Label.ANSWER
     ]
     harmless += [part for question in questions for part in split_segments(question)[::3]]
+    harmless += sorted(
+        {part for question in subject_questions() for part in split_segments(question)} - {*danger}
+    )
     texts = danger + harmless
     labels = [1] * len(danger) + [0] * len(harmless)
     model = SVC(C=3, gamma=GAMMA, class_weight={1: 2}).fit(encoder.encode(texts), labels)
