@@ -20,6 +20,7 @@ import zmq
 from tests.bench.against import PAIRS, PAIRS_QUICK, MeasurementError, compare, format_metric
 
 NAMES = (
+    "answers",
     "app",
     "autograde",
     "backup",
@@ -76,6 +77,7 @@ def main() -> int:
     parser.add_argument(
         "--program", metavar="COMMAND", help="also measure this lms-desktop executable (machines)"
     )
+    parser.add_argument("--folder", type=Path, help="a course and its questions (answers)")
     parser.add_argument("--against", metavar="COMMIT", help="compare with this commit in alternating runs")
     parser.add_argument(
         "--pairs",
@@ -89,6 +91,7 @@ def main() -> int:
     document = {"bench": arguments.name, "machine": describe_machine(), "quick": arguments.quick}
     if arguments.against is not None:
         options = [f"--{name}" for name in ("quick", "long") if getattr(arguments, name)]
+        options += [f"--folder={arguments.folder.resolve()}"] if arguments.folder else []
         pairs = arguments.pairs or (PAIRS_QUICK if arguments.quick else PAIRS)
         try:
             comparison = compare(arguments.name, arguments.against, *options, pairs=pairs)
@@ -101,7 +104,7 @@ def main() -> int:
         return 0
     bench_options = {
         name: value
-        for name in ("seconds", "installed", "program")
+        for name in ("seconds", "installed", "program", "folder")
         if (value := getattr(arguments, name)) is not None
     }
     metrics: Mapping[str, float] = (
