@@ -19,7 +19,7 @@ from pathlib import Path
 import contents
 from packaging.utils import canonicalize_name
 
-from lms_desktop.tutor.model_catalog import MINILM
+from lms_desktop.tutor.model_catalog import SEARCH_MODELS, PinnedModel
 
 FOLDER = "licences"
 LIST = "THIRD-PARTY.txt"
@@ -59,7 +59,14 @@ _SANDBOX_PACKAGES = ("pytest",)
 def gather(bundle: Path, work: Path) -> None:
     """Add licence information to a bundle. `work` is PyInstaller's work folder."""
     installed = map(importlib.metadata.distribution, sorted(contents.requirements(None, _SANDBOX_PACKAGES)))
-    components = [_python(), _encoder(), _TESSERACT, _SANDBOX, *map(distribution, installed), *_system(work)]
+    components = [
+        _python(),
+        *map(_model, SEARCH_MODELS),
+        _TESSERACT,
+        _SANDBOX,
+        *map(distribution, installed),
+        *_system(work),
+    ]
     write(bundle, components)
 
 
@@ -87,9 +94,9 @@ def _python() -> Component:
     return Component("python", platform.python_version(), "PSF-2.0", (text,) if text.exists() else ())
 
 
-def _encoder() -> Component:
-    name = MINILM.repository.rpartition("/")[2].lower()
-    return Component(name, MINILM.revision[:12], "Apache-2.0", (contents.ROOT / "LICENSE",))
+def _model(model: PinnedModel) -> Component:
+    name = model.repository.rpartition("/")[2].lower()
+    return Component(name, model.revision[:12], "Apache-2.0", (contents.ROOT / "LICENSE",))
 
 
 def distribution(installed: importlib.metadata.Distribution) -> Component:
@@ -104,6 +111,8 @@ def distribution(installed: importlib.metadata.Distribution) -> Component:
     licence = short if 0 < len(short) < 80 and "\n" not in short else ", ".join(classified)
     named = [file for file in installed.files or () if _TEXT.search(str(file)) and file.suffix in _TEXT_KINDS]
     texts = [Path(str(file.locate())) for file in named]
+    if "Apache" in licence and not texts:  # the wheel of tokenizers omits it
+        texts.append(contents.ROOT / "LICENSE")
     if "LGPL" in licence:
         texts += [Path("/usr/share/common-licenses", kind) for kind in ("LGPL-3", "GPL-3")]
     name = canonicalize_name(installed.name)

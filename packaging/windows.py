@@ -28,7 +28,7 @@ from wine import Wine, windows_path
 
 from lms_desktop import __version__
 from lms_desktop.sandbox.image import image_path
-from lms_desktop.tutor.model_catalog import MINILM_FOLDER
+from lms_desktop.tutor.model_catalog import SEARCH_MODELS_FOLDER
 
 HOME = ROOT / "build" / "windows"
 PYTHON = HOME / "python"
@@ -169,7 +169,7 @@ def prepare(python_dir: Path | None) -> Path:
     version = f"3.{library.stem.removeprefix('python3')}"
     checked = ("--require-hashes", "-r", str(WHEELS))
     pip("install", *platform_options(version), "--no-compile", "--target", str(PACKAGES), *checked)
-    shutil.copytree(MINILM_FOLDER, PYTHON / MINILM_FOLDER.relative_to(sys.prefix))
+    shutil.copytree(SEARCH_MODELS_FOLDER, PYTHON / SEARCH_MODELS_FOLDER.relative_to(sys.prefix))
     # Windows compiles the same snapshot as Linux, so that both agree on string hashes and the order of sets.
     run(sys.executable, "-m", "lms_desktop", "autograde", "--prepare")
     shutil.copytree(

@@ -36,7 +36,7 @@ ONLY_IMPORTED_BY = {
     "torch": MODELS,
     "transformers": MODELS,
     "sentence_transformers": MODELS,
-    "onnxruntime": {"tutor/retrieval/encoder.py"},  # turns its telemetry off first
+    "onnxruntime": {"tutor/retrieval/bert.py"},  # turns its telemetry off first
     "babel": {"i18n.py"},
     "nacl": {"trust/primitives.py"},
     "tzdata": {"school/deadlines.py"},

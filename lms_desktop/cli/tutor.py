@@ -26,8 +26,10 @@ from lms_desktop.tutor.llm import download, model_setup, model_store
 from lms_desktop.tutor.llm.loader import missing_requirement
 from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo
 from lms_desktop.tutor.llm.remote import activate_endpoint, probe_endpoint, read_endpoint_config
-from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, MINILM, MINILM_FOLDER, PinnedModel
-from lms_desktop.tutor.retrieval.encoder import EncoderError, install_encoder, is_encoder_installed
+from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, MINILM, PinnedModel
+from lms_desktop.tutor.retrieval.bert import Checkpoint
+from lms_desktop.tutor.retrieval.encoder import ENCODER, EncoderError
+from lms_desktop.tutor.retrieval.reranker import RERANKER
 from lms_desktop.tutor.standalone import Trial, TrialError, TrialResult, load_trial_course
 
 EXTRACTIVE: Final = "extractive"
@@ -99,24 +101,39 @@ def _run_subcommand(options: argparse.Namespace, tutor_dir: Path) -> None:
             model_store.remove_model(tutor_dir, options.name)
             print(_("Removed {name} from this computer.").format(name=options.name))
         case "get" if options.name == MINILM.name:
-            if not is_encoder_installed(MINILM_FOLDER):
-                _get_encoder(options.mirror)
-            print(_("The sentence encoder is installed in {folder}.").format(folder=MINILM_FOLDER))
+            _get_search_models(options.mirror)
+            print(
+                _("The encoder and the reranker are installed in {folder}.").format(
+                    folder=ENCODER.folder.parent
+                )
+            )
         case "get":
             _print_added(get_model(options.name, tutor_dir, options.mirror))
         case "try":
             _run_trial(options, tutor_dir)
 
 
-def _get_encoder(mirror: str) -> None:
-    progress = _announce_download(MINILM, mirror)
-    staging_dir = MINILM_FOLDER.with_name(f"{MINILM.name}.part")
+def _get_search_models(mirror: str) -> None:
+    """Install the reranker first, because a waiting worker starts as soon as it finds the encoder."""
+    try:
+        _get_checkpoint(RERANKER, mirror)
+    except ModelError:
+        _get_checkpoint(ENCODER, mirror)  # the tutor works without the reranker
+        raise
+    _get_checkpoint(ENCODER, mirror)
+
+
+def _get_checkpoint(checkpoint: Checkpoint, mirror: str) -> None:
+    if checkpoint.is_installed():
+        return
+    progress = _announce_download(checkpoint.published, mirror)
+    staging_dir = checkpoint.folder.with_suffix(".part")
     staging_dir.parent.mkdir(parents=True, exist_ok=True)
-    with FileLock(MINILM_FOLDER.with_name(f"{MINILM.name}-lock")):  # a running demo may be downloading it
-        if not is_encoder_installed(MINILM_FOLDER):
-            download.download_files(MINILM, staging_dir, mirror=mirror, progress=progress)
+    with FileLock(f"{staging_dir.parent}-lock"):  # a running demo may be downloading it
+        if not checkpoint.is_installed():
+            download.download_files(checkpoint.published, staging_dir, mirror=mirror, progress=progress)
             progress.finish()
-            install_encoder(staging_dir, MINILM_FOLDER)
+            checkpoint.install(staging_dir)
             filesystem.remove_folder(staging_dir)
 
 
@@ -205,8 +222,13 @@ def _print_results(outcomes: Sequence[TrialResult]) -> None:
     margin = " " * 9
     for outcome in outcomes:
         quotes = (
-            _("{document}, page {page}: “{quote}”").format(
-                document=quote.document, page=quote.page, quote=message_to_plain_text(quote.quote)
+            (
+                _("{document}, {time}: “{quote}”") if quote.time else _("{document}, page {page}: “{quote}”")
+            ).format(
+                document=quote.document,
+                page=quote.page,
+                time=quote.time,
+                quote=message_to_plain_text(quote.quote),
             )
             for quote in outcome.quotes
         )
@@ -357,7 +379,9 @@ def _build_parser(data: Path) -> argparse.ArgumentParser:
     use.add_argument("--api-key-file", type=Path, metavar="FILE", help=_("a file with the server's API key"))
     remove = add_subcommand("remove", _("delete an installed model"))
     remove.add_argument("name", metavar="NAME")
-    fetch = add_subcommand("get", _("download and verify a language model or the sentence encoder"))
+    fetch = add_subcommand(
+        "get", _("download and verify a language model, or the encoder and reranker (minilm)")
+    )
     fetch.add_argument(
         "name",
         metavar="NAME",

@@ -18,7 +18,7 @@ from lms_desktop.i18n import _
 from lms_desktop.node.tutoring.supervisor import RESTARTING_MESSAGE
 from lms_desktop.system.subprocesses import subprocess_command
 from lms_desktop.trust.tutor_messages import AnswerStatus
-from lms_desktop.tutor.model_catalog import MINILM, MINILM_FOLDER
+from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER
 
 INDEX_TIMEOUT_S = 600.0
 PROGRESS_S = 10.0
@@ -28,7 +28,7 @@ LINE_WIDTH = 88
 
 def has_encoder() -> bool:
     """Return whether the encoder is installed. An unfinished download is kept in another folder."""
-    return all((MINILM_FOLDER / file.name).is_file() for file in MINILM.files)
+    return all((SEARCH_MODELS_FOLDER / MINILM.name / file.name).is_file() for file in MINILM.files)
 
 
 def encoder_advice() -> str:

@@ -127,12 +127,16 @@ class AnswerStatus(IntEnum):
     DECLINED = 3
 
 
+MediaOffset = Annotated[int, Meta(ge=0, le=999_999_999)]
+
+
 class QuotedPassage(Record):
     """A verbatim passage cited in an answer.
 
     Attributes:
         document: ID of the material or assignment.
         page: One-based page in the attachment with index `file`, or 0 for the document's own text.
+        start_ms: For subtitles, the offset in the recording at which the quote starts.
     """
 
     document: Number
@@ -140,6 +144,7 @@ class QuotedPassage(Record):
     quote: Annotated[str, Meta(max_length=800)]
     score: SimilarityScore
     file: FileIndex = 0
+    start_ms: MediaOffset | None = None
 
 
 class TutorAnswer(SignedRecord):

@@ -112,6 +112,26 @@ MINILM: Final = PinnedModel(
     ),
 )
 """The tutor's encoder, 118 million parameters (Reimers and Gurevych 2020; Apache 2 licence)."""
+MS_MARCO: Final = PinnedModel(
+    "reranker",
+    "cross-encoder/ms-marco-MiniLM-L6-v2",
+    "233902d25c440f23af6f7d6e94d2946bac0bee0a",
+    (
+        PinnedFile("config.json", 794, "380e02c93f431831be65d99a4e7e5f67c133985bf2e77d9d4eba46847190bacc"),
+        PinnedFile(
+            "tokenizer.json", 711_396, "d241a60d5e8f04cc1b2b3e9ef7a4921b27bf526d9f6050ab90f9267a1f9e5c66"
+        ),
+        PinnedFile(
+            "tokenizer_config.json", 1_330, "a5c2e5a7b1a29a0702cd28c08a399b5ecc110c263009d17f7e3b415f25905fd8"
+        ),
+        PinnedFile(
+            "model.safetensors",
+            90_870_598,
+            "821d1aa69520101d6e0737f78a042ae25b19e5cb9160701909d10434f4aeb0ae",
+        ),
+    ),
+)
+"""The tutor's reranker, a MiniLM with 23 million parameters (Apache 2 licence). English only."""
 SMOLLM2: Final = PinnedModel(
     "smollm2",
     "HuggingFaceTB/SmolLM2-1.7B-Instruct",
@@ -207,5 +227,6 @@ _LANGUAGE_MODELS: Final[tuple[PinnedModel | GgufRelease, ...]] = (
     GPT2,
 )
 LANGUAGE_MODELS: Final = {model.name: model for model in _LANGUAGE_MODELS}
-MINILM_FOLDER: Final = Path(sys.prefix, "share", "lms-desktop", MINILM.name)
-"""The encoder's directory, shared by all users of this installation. Frozen builds bundle it there."""
+SEARCH_MODELS: Final = (MINILM, MS_MARCO)
+SEARCH_MODELS_FOLDER: Final = Path(sys.prefix, "share", "lms-desktop", "models")
+"""Holds the `SEARCH_MODELS` by name, for all users of this installation. Frozen builds bundle them there."""

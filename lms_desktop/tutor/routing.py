@@ -10,14 +10,24 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from lms_desktop.formats.tracebacks import Traceback, find_traceback
-from lms_desktop.protocol.tutor import AuthorisedQuestion, RelevanceReason
+from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, AuthorisedQuestion, RelevanceReason
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.ingest.assignment_tasks import Task
 from lms_desktop.tutor.relevance.classifier import Classification, RelevanceClassifier, classify_questions
+from lms_desktop.tutor.relevance.coverage import check_coverage, is_answered_by_materials
+from lms_desktop.tutor.retrieval.evidence import Evidence, find_evidence
 from lms_desktop.tutor.retrieval.index import CourseIndex
+from lms_desktop.tutor.retrieval.reranker import Reranker
+from lms_desktop.tutor.retrieval.search import follow_up_prior
 from lms_desktop.tutor.task_hints import TOPICALITY_REASONS, apply_assignment_context, identify_task
 
 TASK_REASONS: Final = (RelevanceReason.TASK, RelevanceReason.HINT)
+_NEEDS_EVIDENCE: Final = (
+    RelevanceReason.ON_TOPIC,
+    RelevanceReason.WEAK_MATCH,
+    RelevanceReason.UNSURE,
+    RelevanceReason.FOLLOW_UP,
+)
 _NEEDS_HISTORY: Final = (RelevanceReason.HINT, RelevanceReason.REPHRASE, RelevanceReason.FOLLOW_UP)
 
 
@@ -28,12 +38,14 @@ class RoutedQuestion(NamedTuple):
         task: The task that the conversation was last about, if any.
         hinted_tasks: The task number of each hint so far, including this turn's; 0 if there was no task.
         asks_for_solution: Whether this turn does, even if it is answered as a traceback.
+        evidence: The passages that answer it, if the decision depended on them.
     """
 
     classification: Classification
     task: Task | None = None
     hinted_tasks: tuple[int, ...] = ()
     asks_for_solution: bool = False
+    evidence: Evidence | None = None
 
     @property
     def hints_given(self) -> int:
@@ -48,6 +60,7 @@ class QuestionRouter:
     index: CourseIndex
     classifier: RelevanceClassifier
     tasks: Mapping[int, Sequence[Task]]
+    reranker: Reranker | None = None
 
     def route(self, request: AuthorisedQuestion, classification: Classification) -> RoutedQuestion:
         """Put the result of `classify_questions` into context. This may embed the earlier questions."""
@@ -60,7 +73,38 @@ class QuestionRouter:
             results = classify_questions([(self.classifier, turn) for turn in turns])
             for turn, result in zip(turns, results, strict=True):
                 previous = self._route_turn(turn, result, previous)
-        return self._route_turn(request, classification, previous)
+        return self._weigh_evidence(request, self._route_turn(request, classification, previous))
+
+    def search(self, request: AuthorisedQuestion, result: Classification) -> Evidence:
+        """Find the answer in the materials that the student may read. Assignments contain no answers."""
+        prior = (
+            follow_up_prior(self.index, request.history[-1][1], result.follow_up_prob)
+            if request.history
+            else 0.0
+        )
+        excluded = {*request.closed, *request.solutions, *self.tasks}
+        return find_evidence(self.index, self.reranker, result.query, result.vector, excluded, prior)
+
+    def _weigh_evidence(self, request: AuthorisedQuestion, routed: RoutedQuestion) -> RoutedQuestion:
+        """Revise the decision according to whether the materials really answer the question."""
+        result, decision = routed.classification, routed.classification.decision
+        is_lookup = decision.reason in RECORD_LOOKUP_REASONS
+        if request.attached_text or not (is_lookup or decision.reason in _NEEDS_EVIDENCE):
+            return routed
+        evidence = self.search(request, result)
+        if is_lookup:
+            names_assignment = decision.nearest is None or decision.nearest.document in self.tasks
+            if is_answered_by_materials(request, decision, evidence, names_assignment=names_assignment):
+                decision = replace(decision, reason=RelevanceReason.ON_TOPIC)
+        elif self.reranker is not None:
+            decision = check_coverage(request.text, decision, evidence, self.index, self.reranker.vocabulary)
+            if (
+                request.confirmed
+                and decision.verdict is not AnswerStatus.ANSWERED
+                and decision.reason != result.decision.reason
+            ):
+                decision = replace(decision, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.CONFIRMED)
+        return routed._replace(classification=result._replace(decision=decision), evidence=evidence)
 
     def _route_turn(
         self, request: AuthorisedQuestion, result: Classification, previous: RoutedQuestion | None

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from lms_desktop.formats.file_types import is_indexable
+from lms_desktop.formats.subtitles import format_offset
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.protocol.question_lists import VERDICT_LABELS, TrialQuestion
 from lms_desktop.protocol.tutor import (
@@ -34,6 +35,7 @@ from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, AnswerStatus, Qu
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import load_encoder
 from lms_desktop.tutor.retrieval.index import UNSUPPORTED_NOTE
+from lms_desktop.tutor.retrieval.reranker import load_optional_reranker
 from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
 
 MAX_FILES: Final = 1_000
@@ -50,11 +52,15 @@ class TrialError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Quote:
-    """A verbatim quote. `document` is a relative path; `page` is 1-based, or 0 for the file name."""
+    """A verbatim quote. `document` is a relative path; `page` is 1-based, or 0 for the file name.
+
+    For subtitles, `time` is the position in the recording, such as "12:34".
+    """
 
     document: str
     page: int
     quote: str
+    time: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -179,9 +185,10 @@ class Trial:
         self._course = course
         self._reports: queue.SimpleQueue[WorkerReport] = queue.SimpleQueue()
         encoder = load_encoder(prefer_addon=True)
+        reranker, warning = load_optional_reranker(prefer_addon=True)
         self._safety = SafetyClassifier(encoder)
         self._generation = generation = None if model is None else GenerationThread(model, self._reports.put)
-        self._indexer = IndexerThread(scratch, encoder, self._reports.put)
+        self._indexer = IndexerThread(scratch, encoder, self._reports.put, reranker=reranker)
         self._retrieval = RetrievalThread(self._indexer, generation, self._reports.put)
         self._threads = [
             thread for thread in (self._indexer, self._retrieval, generation) if thread is not None
@@ -191,6 +198,7 @@ class Trial:
         """The name of the loaded language model, if any."""
         self.problems = tuple(f"{name}: {UNSUPPORTED_NOTE}" for name in course.skipped)
         """Warnings about unreadable files or an unusable model."""
+        self.problems += (str(warning),) if warning else ()
 
     def build_index(self, progress: Callable[[int, int], None]) -> None:
         """Index the documents and wait for the model to load.
@@ -268,7 +276,12 @@ class Trial:
             score=decision.score,
             threshold=decision.threshold,
             quotes=tuple(
-                Quote(self._relative_path(source.document, source.file), source.page, source.quote)
+                Quote(
+                    self._relative_path(source.document, source.file),
+                    source.page,
+                    source.quote,
+                    "" if source.start_ms is None else format_offset(source.start_ms),
+                )
                 for source in sources
             ),
             answer=end.text if isinstance(end, AnswerFinished) and end.engine == "generative" else "",

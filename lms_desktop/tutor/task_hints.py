@@ -156,9 +156,7 @@ class TaskHelp:
         passages = select_quotes(self._hits, 1)
         if level > 1 and passages:
             return RelevanceReason.BIGGER_HINT, passages
-        page_references = (
-            QuotedPassage(source.document, source.page, "", source.score, source.file) for source in passages
-        )
+        page_references = (replace(source, quote="") for source in passages)
         return RelevanceReason.HINT, (*self._starting_point(), *page_references)
 
     def _starting_point(self) -> tuple[QuotedPassage, ...]:
@@ -197,7 +195,5 @@ def _quote_from(hit: Hit, start: int) -> QuotedPassage:
     """Quote as many whole sentences as fit, starting at offset `start`."""
     passage = hit.passage
     ends = [end for _, end in passage.sentences if start < end <= start + MAX_QUOTE_CHARS]
-    quote = passage.markdown(
-        start, start + len(truncate_quote(passage.text[start : max(ends, default=None)]))
-    )
-    return QuotedPassage(passage.document, passage.page, quote, round(hit.score * 1000), passage.file)
+    end = start + len(truncate_quote(passage.text[start : max(ends, default=None)]))
+    return passage.quote(start, end, round(hit.score * 1000))

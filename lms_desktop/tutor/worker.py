@@ -29,7 +29,7 @@ import psutil
 import zmq
 from msgspec.structs import replace
 
-from lms_desktop.errors import Text, as_text, translatable
+from lms_desktop.errors import Text, as_text, join_texts, translatable
 from lms_desktop.protocol.tutor import (
     FAULT_PREFIX,
     MAX_FRAME_BYTES,
@@ -75,6 +75,7 @@ from lms_desktop.tutor.relevance.classifier import (
 )
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import Encoder, EncoderError, load_encoder
+from lms_desktop.tutor.retrieval.evidence import RETRIEVAL_DEPTH
 from lms_desktop.tutor.retrieval.index import (
     BuildProgress,
     CourseIndex,
@@ -82,10 +83,10 @@ from lms_desktop.tutor.retrieval.index import (
     IndexStore,
     IndexUnavailableError,
 )
+from lms_desktop.tutor.retrieval.reranker import Reranker, load_optional_reranker
 from lms_desktop.tutor.retrieval.search import (
     MAX_QUOTES,
     extractive_answer,
-    follow_up_prior,
     retrieve,
     select_quotes,
     source_sentence_vectors,
@@ -120,14 +121,17 @@ class Worker:
         self._process = psutil.Process()
         model = None if config.light else active_model_path(folder)
         encoder = load_encoder(prefer_addon=not config.light)
-        self._generation = GenerationThread(model, report) if model is not None else None
-        self._indexer = IndexerThread(folder, encoder, report, lambda: self._retrieval.on_snapshot())
+        reranker, notes = load_optional_reranker(prefer_addon=not config.light)
+        self._generation = GenerationThread(model, report, notes) if model is not None else None
+        self._indexer = IndexerThread(
+            folder, encoder, report, lambda: self._retrieval.on_snapshot(), reranker
+        )
         self._retrieval = RetrievalThread(self._indexer, self._generation, report)
         self._safety = SafetyThread(SafetyClassifier(encoder), report)
         if model is None:
-            report(Ready("extractive", "", ""))
+            report(Ready("extractive", "", notes))
         else:
-            report(Ready("loading", model.name, ""))
+            report(Ready("loading", model.name, notes))
 
     def run(self) -> None:
         """Start the threads and serve the node until the process exits."""
@@ -235,6 +239,7 @@ class IndexedCourse:
         is_complete: Every document was available and has been indexed in full.
         tasks: The tasks of each assignment, by document ID.
         outline: The materials that a student can name.
+        reranker: None if it is not installed.
     """
 
     index: CourseIndex
@@ -243,10 +248,15 @@ class IndexedCourse:
     is_complete: bool
     tasks: Mapping[int, tuple[Task, ...]]
     outline: tuple[Part, ...] = ()
+    reranker: Reranker | None = None
+
+    @property
+    def router(self) -> QuestionRouter:
+        return QuestionRouter(self.index, self.classifier, self.tasks, self.reranker)
 
     def route(self, request: AuthorisedQuestion, classification: Classification) -> RoutedQuestion:
         """Put a classified question into the context of its conversation and assignment."""
-        return QuestionRouter(self.index, self.classifier, self.tasks).route(request, classification)
+        return self.router.route(request, classification)
 
     @property
     def nbytes(self) -> int:
@@ -270,12 +280,14 @@ class IndexerThread(threading.Thread):
         encoder: Encoder,
         report: Callable[[WorkerReport], None],
         on_snapshot: Callable[[], None] = lambda: None,
+        reranker: Reranker | None = None,
     ) -> None:
         """Create the thread. `on_snapshot` is called on it whenever a snapshot is published."""
         super().__init__(name="indexer", daemon=True)
         self._folder = folder
         self.encoder: Final = encoder
         self._report = report
+        self._reranker = reranker
         self._on_snapshot = on_snapshot
         self._inbox: queue.SimpleQueue[IndexCourse | int | None] = queue.SimpleQueue()
         self._partial_contents: dict[int, IndexCourse] = {}  # document lists with parts still to come
@@ -436,6 +448,7 @@ class IndexerThread(threading.Thread):
             is_complete,
             tasks,
             outline=build_outline(documents, course_index.passages),
+            reranker=self._reranker,
         )
         size = sum(snapshot.nbytes for snapshot in self._snapshots.values())
         for number in sorted(self._snapshots, key=lambda key: self._last_used.get(key, 0.0)):
@@ -452,7 +465,6 @@ def _lower_thread_priority() -> None:
 
 # --- retrieval ---
 
-RETRIEVAL_DEPTH = 8
 PASTED_TASK_THRESHOLD = 0.85
 """The cosine at which a sentence of a question counts as a copy of a sentence of an assignment."""
 INDEX_WAIT_S = 30.0
@@ -472,8 +484,9 @@ class _PendingQuestion:
 
 
 class RetrievalThread(threading.Thread):
-    """Classifies questions in batches, in arrival order, and retrieves their sources.
+    """Classifies questions in arrival order and retrieves their sources.
 
+    Reranking can take a second, so cancellations and deadlines are checked between questions.
     A question waits up to `INDEX_WAIT_S` for its course to be indexed. The public methods are thread-safe.
     """
 
@@ -491,14 +504,13 @@ class RetrievalThread(threading.Thread):
         self._report = report
         self._inbox: queue.SimpleQueue[_PendingQuestion | bytes | None] = queue.SimpleQueue()
         self._pending: list[_PendingQuestion] = []
-        self._batch_size = 0
         self.step_started_at: float | None = None
-        """The monotonic time at which the current batch started, or None when idle."""
+        """The monotonic time at which the current question started, or None when idle."""
 
     @property
     def load(self) -> tuple[int, int]:
         """The numbers of queued and running relevance checks."""
-        return self._inbox.qsize() + len(self._pending), self._batch_size
+        return self._inbox.qsize() + len(self._pending), int(self.step_started_at is not None)
 
     def submit(self, request: AuthorisedQuestion) -> None:
         """Queue a question. Its updates are delivered through `report`."""
@@ -514,22 +526,23 @@ class RetrievalThread(threading.Thread):
         self._inbox.put(None)
 
     def run(self) -> None:
+        ready: list[tuple[_PendingQuestion, IndexedCourse]] = []
         while True:
-            self._drain_inbox()
+            self._drain_inbox(wait=not ready)
             ready = [
                 (pending, course)
                 for pending in tuple(self._pending)
                 if (course := self._ready_snapshot(pending))
             ]
             if ready:
-                self.step_started_at, self._batch_size = time.monotonic(), len(ready)
-                self._process_batch(ready)
-                self.step_started_at, self._batch_size = None, 0
+                self.step_started_at = time.monotonic()
+                self._process(*ready[0])
+                self.step_started_at = None
 
-    def _drain_inbox(self) -> None:
-        """Wait for input, with a timeout if questions are pending, and then process all of it."""
+    def _drain_inbox(self, *, wait: bool) -> None:
+        """Process all input. Waiting for it times out if questions are pending."""
         try:
-            item = self._inbox.get(timeout=self._poll_interval_s if self._pending else None)
+            item = self._inbox.get(wait, self._poll_interval_s if self._pending else None)
             while True:
                 if isinstance(item, _PendingQuestion):
                     self._pending.append(item)
@@ -562,24 +575,16 @@ class RetrievalThread(threading.Thread):
             self._indexer.prioritize(pending.request.course)
         return None
 
-    def _process_batch(self, ready: Sequence[tuple[_PendingQuestion, IndexedCourse]]) -> None:
-        for pending, _ in ready:
-            if pending.tried_snapshot is None:
-                self._report(QuestionUpdate(pending.request.id, QuestionQueued(0, 0)))
+    def _process(self, pending: _PendingQuestion, course: IndexedCourse) -> None:
+        if pending.tried_snapshot is None:
+            self._report(QuestionUpdate(pending.request.id, QuestionQueued(0, 0)))
         try:
-            classifications = classify_questions(
-                [(course.classifier, pending.request) for pending, course in ready]
-            )
-            for (pending, course), classification in zip(ready, classifications, strict=True):
-                self._respond(pending, course, classification)
+            self._respond(pending, course, *classify_questions([(course.classifier, pending.request)]))
         except MemoryError:
-            for pending, _ in ready:
-                if pending in self._pending:
-                    self._fail(
-                        pending,
-                        "out_of_memory",
-                        translatable("The tutor ran out of memory. Try again later."),
-                    )
+            if pending in self._pending:
+                self._fail(
+                    pending, "out_of_memory", translatable("The tutor ran out of memory. Try again later.")
+                )
 
     def _respond(
         self, pending: _PendingQuestion, course: IndexedCourse, classification: Classification
@@ -666,7 +671,7 @@ def select_sources(
     Returns:
         The decision, with its reason updated for a hint or a draft review, and the sources.
     """
-    decision, query, vector, follow_up_prob = routed.classification
+    decision, query, vector, _ = routed.classification
     encoder, closed = course.classifier.encoder, {*request.closed, *request.solutions}
     excluded = {*closed, *course.tasks}  # assignments contain questions, not answers
     if decision.reason == RelevanceReason.TRACEBACK:
@@ -684,10 +689,7 @@ def select_sources(
             query, vector = f"{request.text} {line[0]}", line[1]
             return decision, select_quotes(retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded))
     if decision.reason not in TASK_REASONS:
-        prior = (
-            follow_up_prior(course.index, request.history[-1][1], follow_up_prob) if request.history else 0.0
-        )
-        hits = retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded, prior)
+        hits = (routed.evidence or course.router.search(request, routed.classification)).hits
         quotes = select_quotes(hits or retrieve(course.index, query, vector, RETRIEVAL_DEPTH, closed))
         example = find_worked_example(hits) if decision.reason == RelevanceReason.REPHRASE else None
         if example is not None and not any(example.quote in source.quote for source in quotes):
@@ -704,14 +706,11 @@ def answer_study_request(request: AuthorisedQuestion, course: IndexedCourse) -> 
     """Return a summary, review questions or other study help, or None for an ordinary question."""
 
     def search(text: str) -> tuple[QuotedPassage, ...]:
-        question = replace(request, text=text, history=(), assignment=0, attached_text="", confirmed=True)
-        (result,) = classify_questions([(course.classifier, question)])
-        if result.decision.verdict is AnswerStatus.DECLINED:
+        question = replace(request, text=text, history=(), assignment=0, attached_text="", confirmed=False)
+        routed = course.route(question, *classify_questions([(course.classifier, question)]))
+        if routed.classification.decision.verdict is AnswerStatus.DECLINED:
             return ()
-        routed = RoutedQuestion(
-            result._replace(decision=replace(result.decision, reason=RelevanceReason.ON_TOPIC))
-        )
-        return select_sources(question, course, routed, will_generate=False)[1]
+        return (routed.evidence or course.router.search(question, routed.classification)).quotes
 
     hidden = {*request.closed, *request.solutions}
     parts = [part for part in course.outline if part.document not in hidden]
@@ -756,8 +755,10 @@ class GenerationThread(threading.Thread):
     later, the thread raises, so that the node restarts the worker.
     """
 
-    def __init__(self, folder: Path, report: Callable[[WorkerReport], None]) -> None:
+    def __init__(self, folder: Path, report: Callable[[WorkerReport], None], notes: Text = "") -> None:
+        """Create the thread. Its `Ready` report repeats the worker's other `notes`."""
         super().__init__(name="generation", daemon=True)
+        self._notes = notes
         self._folder = folder
         self._report = report
         self._loop = asyncio.SelectorEventLoop()
@@ -804,9 +805,9 @@ class GenerationThread(threading.Thread):
                 with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
                     runner.run(warm_up(backend))
                 self._generator = AnswerGenerator(backend, self._report)
-                ready = Ready("generative", backend.name, "")
+                ready = Ready("generative", backend.name, self._notes)
             except ModelError as error:
-                ready = Ready("extractive", "", as_text(error))
+                ready = Ready("extractive", "", join_texts(as_text(error), self._notes))
             self.step_started_at = time.monotonic()
             self._report(ready)
             with asyncio.Runner(loop_factory=lambda: self._loop) as runner:

@@ -19,7 +19,7 @@ from PyInstaller.utils.hooks import collect_submodules, copy_metadata
 sys.path.insert(0, str(contents.ROOT))
 from lms_desktop import __version__ as version
 from lms_desktop.sandbox.image import image_path
-from lms_desktop.tutor.model_catalog import MINILM_FOLDER  # under `sys.prefix`, also when frozen
+from lms_desktop.tutor.model_catalog import SEARCH_MODELS_FOLDER  # under `sys.prefix`, also when frozen
 
 os.environ["ORT_DISABLE_TELEMETRY"] = "1"  # PyInstaller imports the packages that it collects
 
@@ -33,7 +33,7 @@ analysis = Analysis(
     pathex=[str(contents.ROOT)],
     datas=[
         *contents.resources(),
-        (str(MINILM_FOLDER), str(MINILM_FOLDER.relative_to(sys.prefix))),
+        (str(SEARCH_MODELS_FOLDER), str(SEARCH_MODELS_FOLDER.relative_to(sys.prefix))),
         *copy_metadata("httpx2"),  # both read their own version on import
         *copy_metadata("httpcore2"),
     ],

@@ -19,7 +19,7 @@ def measure(quick: bool) -> Mapping[str, float]:
     """
     with tempfile.TemporaryDirectory(prefix="lms-bench-", ignore_cleanup_errors=True) as folder:
         corpus = index_corpus(Path(folder))
-        results = metrics.relevance_metrics(held_out(), corpus.classify(held_out()))
+        results = metrics.relevance_metrics(held_out(), corpus.route(held_out()))
         english = [
             question for question in held_out() if question.course in LAYOUTS and question.language == "en"
         ]

@@ -254,7 +254,7 @@ def test_every_component_has_a_licence(bundle: Path) -> None:
     model = "paraphrase-multilingual-minilm-l12-v2"
     for name in ("pyside6-essentials", "numpy", "pyzmq", "pynacl", model, "python"):
         assert re.search(rf"^{name} +\S+ +\S", listed, re.MULTILINE), name
-    for name in ("numpy", "onnxruntime", "pyzmq", "python", model):
+    for name in ("numpy", "onnxruntime", "pyzmq", "python", model, "ms-marco-minilm-l6-v2", "tokenizers"):
         assert any((bundle / "licences" / name).iterdir()), name
 
 

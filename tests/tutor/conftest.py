@@ -6,6 +6,7 @@ from functools import lru_cache
 import pytest
 
 from lms_desktop.tutor.retrieval.encoder import Encoder, FloatArray, load_encoder
+from lms_desktop.tutor.retrieval.reranker import Reranker, load_reranker
 
 
 class CachingEncoder:
@@ -26,3 +27,9 @@ class CachingEncoder:
 def encoder() -> Encoder:
     """The real encoder, on the backend that `LMS_DESKTOP_ENCODER` selects."""
     return CachingEncoder(load_encoder(prefer_addon=True))
+
+
+@pytest.fixture(scope="session")
+def reranker() -> Reranker:
+    """The real reranker, on the same backend."""
+    return load_reranker(prefer_addon=True)

@@ -12,6 +12,7 @@ from lms_desktop.tutor.llm.answer_filter import AnswerFilter
 from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClassifier, classify_questions
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
+from lms_desktop.tutor.retrieval.reranker import Reranker
 from lms_desktop.tutor.retrieval.search import extractive_answer
 from lms_desktop.tutor.worker import IndexedCourse, build_grounding, select_sources
 from tests.tutor.courses import make_question
@@ -23,7 +24,7 @@ TRACEBACK = 'Traceback (most recent call last):\n  File "a.py", line 2, in <modu
 
 
 @pytest.fixture(scope="module")
-def course(encoder: Encoder, tmp_path_factory: pytest.TempPathFactory) -> IndexedCourse:
+def course(encoder: Encoder, reranker: Reranker, tmp_path_factory: pytest.TempPathFactory) -> IndexedCourse:
     folder = tmp_path_factory.mktemp("course")
     store = IndexStore(folder / "index.db", encoder, TextCache(folder / "text"))
     texts = {**TEXTS, ERRORS: ("material", "Errors", NAME_ERROR)}
@@ -34,7 +35,12 @@ def course(encoder: Encoder, tmp_path_factory: pytest.TempPathFactory) -> Indexe
     index = store.load_course(1)
     store.close()
     return IndexedCourse(
-        index, RelevanceClassifier(index, BackgroundSet(encoder)), True, True, assignments(index)
+        index,
+        RelevanceClassifier(index, BackgroundSet(encoder)),
+        True,
+        True,
+        assignments(index),
+        reranker=reranker,
     )
 
 

@@ -26,12 +26,16 @@ from lms_desktop.protocol.tutor import (
     Ready,
     RelevanceChecked,
     RelevanceReason,
+    SafetyCheck,
+    SafetyResult,
     WorkerReport,
 )
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.tutor import worker
 from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import Encoder
+from lms_desktop.tutor.retrieval.reranker import RERANKER, OnnxReranker
 from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
 from tests.support.polling import until
 from tests.tutor import scans
@@ -212,6 +216,40 @@ def test_repeated_solution_request_gets_next_hint(running: RunningIndexer) -> No
         assert isinstance(updates[1], RelevanceChecked)
         assert updates[1].reason == expected
         assert isinstance(updates[3], AnswerFinished)
+
+
+def test_thirty_questions_can_be_cancelled_and_do_not_delay_the_safety_check(
+    tmp_path: Path, encoder: Encoder, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    reranker, entered, release = OnnxReranker(RERANKER.folder), threading.Event(), threading.Event()
+    run = reranker._session.run
+
+    def stall(*arguments: object) -> object:
+        entered.set()
+        release.wait()
+        return run(*arguments)
+
+    monkeypatch.setattr(reranker._session, "run", stall)
+    reports: list[QuestionUpdate] = []
+    checks: list[SafetyResult] = []
+    indexer = IndexerThread(tmp_path, encoder, lambda _: None, reranker=reranker)
+    retrieval = RetrievalThread(indexer, None, reports.append)
+    safety = worker.SafetyThread(SafetyClassifier(encoder), checks.append)
+    for number in range(30):
+        retrieval.submit(structs.replace(make_question("what is a heap"), id=bytes([number]) * 16))
+    indexer.submit(IndexCourse(7, 1, (Document(2, "material", "Heaps", HEAP),), False))
+    for thread in (indexer, retrieval, safety):
+        thread.start()
+    with closing(indexer):
+        try:
+            until(entered.is_set)
+            retrieval.cancel(bytes([1]) * 16)
+            safety.checks.put(SafetyCheck(1, "i would be better off not being alive"))
+            until(lambda: checks == [SafetyResult(1, True)])
+        finally:
+            release.set()
+        until(lambda: reports[-1].id[0] == 29 and isinstance(reports[-1].update, AnswerFinished))
+    assert [end.id[0] for end in reports if isinstance(end.update, AnswerFinished)] == [0, *range(2, 30)]
 
 
 # --- generation ---

@@ -7,6 +7,7 @@ from lms_desktop.client.courses.course import get_assignment, open_assignment, o
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.session import Session
 from lms_desktop.formats.file_types import file_extension, is_paginated
+from lms_desktop.formats.subtitles import format_offset
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.discussions.discussions import Citation
@@ -25,6 +26,7 @@ class Source:
         file: Index into the document's attachments.
         name: The attachment's file name. Empty if the only attachment has pages.
         is_slide: The attachment is a presentation.
+        start_ms: For subtitles, the offset in the recording at which the quote starts.
     """
 
     document: int
@@ -36,11 +38,14 @@ class Source:
     file: int = 0
     name: str = ""
     is_slide: bool = False
+    start_ms: int | None = None
 
     @property
     def location(self) -> str:
-        """The document title, file name and page, formatted for display."""
+        """The document title, file name and page or time, formatted for display."""
         title = self.title or _("a document that is no longer in the course")
+        if self.start_ms is not None:
+            return f"{title}, {format_offset(self.start_ms)}"
         if self.name:
             title = f"{title}, {self.name}"
         if self.name and not is_paginated(self.name):
@@ -87,19 +92,20 @@ def build_source(
     quote: str,
     score: int | None = None,
     file: int = 0,
+    start_ms: int | None = None,
 ) -> Source:
     """Build a `Source`, taking its title, kind and file name from `documents` if it is listed there."""
     row = documents.get(document)
     if row is None:
-        return Source(document, page, quote, score, file=file)
+        return Source(document, page, quote, score, file=file, start_ms=start_ms)
     files = row.files.files if page and row.files else ()
     name = files[file].name if file < len(files) else ""
     is_slide = file_extension(name) in ("pptx", "odp")
     name = "" if len(files) == 1 and is_paginated(name) else name
-    return Source(document, page, quote, score, row.kind, row.title, file, name, is_slide)
+    return Source(document, page, quote, score, row.kind, row.title, file, name, is_slide, start_ms)
 
 
 def to_citation(source: Source) -> Citation:
     """Convert a source to a citation for a discussion post, truncating its quote if necessary."""
     quote = source.quote[: limits.MAX_QUOTE_LENGTH].strip()
-    return Citation(source.document, source.page, quote, source.file)
+    return Citation(source.document, source.page, quote, source.file, source.start_ms)

@@ -422,7 +422,10 @@ def _resolve_citations(
     documents_by_id: Mapping[int, DocumentRow], pages: Sequence[Citation]
 ) -> tuple[Source, ...]:
     return tuple(
-        build_source(documents_by_id, page.document, page.page, page.quote, file=page.file) for page in pages
+        build_source(
+            documents_by_id, page.document, page.page, page.quote, file=page.file, start_ms=page.start_ms
+        )
+        for page in pages
     )
 
 

@@ -2,6 +2,7 @@
 
 It is plain text with blank lines between paragraphs. A line of code starts with `CODE_MARK`, and each table
 cell with `CELL_MARK`. Both count as whitespace, so search and embeddings see only the words.
+Each line of a transcript starts with `TIME_MARK`, its offset in milliseconds and a space.
 """
 
 import re
@@ -12,6 +13,7 @@ from typing import Final, NamedTuple
 
 CODE_MARK: Final = "\x1e"
 CELL_MARK: Final = "\x1f"
+TIME_MARK: Final = "\x1d"
 TEXT_ATTACHMENT: Final = "lms-desktop-text.json"
 """The file embedded in an office document's PDF preview that holds the layout text of each page."""
 MONOSPACE_FONT: Final = re.compile(

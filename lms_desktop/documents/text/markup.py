@@ -10,6 +10,7 @@ import lxml.html
 from lms_desktop.documents.text.layout import (
     CELL_MARK,
     CODE_MARK,
+    TIME_MARK,
     Line,
     code_block,
     join_lines,
@@ -20,6 +21,7 @@ from lms_desktop.documents.text.layout import (
 from lms_desktop.formats.csv_table import csv_reader
 from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.formats.markdown import markdown_to_html
+from lms_desktop.formats.subtitles import Cue, is_subtitle, parse_cues
 
 _MAX_OUTPUT_CHARS: Final = 500  # longer notebook outputs are data or logs
 _BLOCK: Final = re.compile(
@@ -34,6 +36,8 @@ _HIDING_STYLE: Final = re.compile(r"display\s*:\s*none|visibility\s*:\s*hidden",
 
 def read_text_document(name: str, text: str) -> str:
     """Return a file's visible content as layout text. A malformed notebook or CSV file raises an error."""
+    if is_subtitle(name) and (cues := parse_cues(text)):
+        return "\n".join(_read_cues(cues))
     match file_type(name):
         case FileType.MARKDOWN:
             return read_markdown(text)
@@ -46,6 +50,15 @@ def read_text_document(name: str, text: str) -> str:
         case FileType.CODE:
             return code_block(text)
     return join_lines([Line(line) for line in text.expandtabs(4).split("\n")])
+
+
+def _read_cues(cues: list[Cue]) -> Iterator[str]:
+    """Yield the lines of a transcript. Roll-up captions repeat the lines of the previous cue."""
+    previous: list[str] = []
+    for cue in cues:
+        lines = [" ".join(line.split()) for line in cue.text.splitlines() if line.strip()]
+        yield from (f"{TIME_MARK}{cue.start_ms} {line}" for line in lines if line not in previous)
+        previous = lines
 
 
 def read_markdown(text: str) -> str:

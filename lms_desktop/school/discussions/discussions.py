@@ -62,7 +62,7 @@ from lms_desktop.school.schema import (
     without_content,
 )
 from lms_desktop.school.tutor.tutor import ConversationId, require_own_conversation
-from lms_desktop.trust.tutor_messages import FileIndex
+from lms_desktop.trust.tutor_messages import FileIndex, MediaOffset
 from lms_desktop.wire import Record, decode
 
 
@@ -73,6 +73,7 @@ class Citation(Record):
     page: Annotated[int, Meta(ge=0, le=limits.MAX_PAGES)]
     quote: Annotated[str, multiline(limits.MAX_QUOTE_LENGTH), Erasable("")]
     file: FileIndex = 0
+    start_ms: MediaOffset | None = None  # for subtitles
 
 
 class ThreadCreate(Command):

@@ -8,17 +8,19 @@ paragraph, heading or list item. Replacing both breaks with spaces gives the whi
 offsets are the same in both forms.
 """
 
+import bisect
 import math
 import re
 import statistics
 import unicodedata
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
-from itertools import groupby, pairwise
+from dataclasses import dataclass, field, replace
+from itertools import accumulate, groupby, pairwise
 from typing import Final, TypeAlias
 
-from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK
+from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK, TIME_MARK
+from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.quoting import excerpt, slice_layout, to_markdown, visible_offsets
 
 Span: TypeAlias = tuple[int, int]
@@ -61,7 +63,8 @@ def split_sentences(marked: str) -> list[Span]:
     """
     spans: list[Span] = []
     for sentence in _raw_sentence_spans(marked):
-        if spans and spans[-1][1] - spans[-1][0] < _MIN_SENTENCE_CHARS:
+        follows_question = marked.endswith(f"?{BLOCK_BREAK}", 0, sentence[0])
+        if spans and spans[-1][1] - spans[-1][0] < _MIN_SENTENCE_CHARS and not follows_question:
             sentence = spans.pop()[0], sentence[1]
         spans.extend(_split_long_span(marked, *sentence))
     return spans
@@ -159,7 +162,8 @@ _MIN_ENCODED_CHARS: Final = 400  # a few bytes or one hash may be an example in 
 _EXPONENT: Final = re.compile(r"(?<=[0-9])(?=[⁰¹²³⁴-⁹⁻])")  # NFKC alone would turn 2⁸ into 28
 
 # An end-of-line hyphen, but not a suspended one as in "pre- and postfix".
-_HYPHENATED: Final = re.compile(r"(?<=\w)- (?=[^\W\d_])(?!(?:and|or|to|und|oder|bis|et|ou|y|o)\b)")
+_HYPHENATED: Final = re.compile(r"\b(\w+)[-‐] *\n *(?!(?:and|or|to|und|oder|bis|et|ou|y|o)\b)([^\W\d_]+)")
+_TIMED_LINE: Final = re.compile(rf"^{TIME_MARK}(\d{{1,9}}) (.*\S)", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,10 +173,12 @@ class Passage:
     Attributes:
         document: ID of the material or assignment.
         page: 1-based page number within `file`, or 0 for the document's own title and body.
-        start: Offset at which `text` occurs verbatim in the whitespace-normalised page.
+        start: Offset at which `text` occurs in the page, after normalising whitespace and hyphenation.
         sentences: (start, end) offsets into `text`.
         file: The number of the file among the document's attachments.
         layout: `text` with its original whitespace, which records code, tables and paragraphs.
+        times_ms: For subtitles, the offset in the recording at which each sentence starts.
+        non_answers: Indices of the sentences that are review questions, objectives or contents.
     """
 
     document: int
@@ -182,10 +188,23 @@ class Passage:
     sentences: tuple[Span, ...]
     file: int = 0
     layout: str = ""
+    times_ms: tuple[int, ...] = ()
+    non_answers: frozenset[int] = field(default=frozenset(), compare=False)
+
+    def sentence(self, index: int) -> str:
+        """Return the text of one of the `sentences`."""
+        start, end = self.sentences[index]
+        return self.text[start:end]
 
     def markdown(self, start: int, end: int) -> str:
         """Format `text[start:end]` as a quote, with its code blocks, lists and tables."""
         return to_markdown(excerpt(self.layout or self.text, self.text, start, end))
+
+    def quote(self, start: int, end: int, score: int = 0) -> QuotedPassage:
+        """Cite `text[start:end]`. `score` is in thousandths."""
+        sentence = sum(first <= start for first, _ in self.sentences[1:])
+        start_ms = self.times_ms[sentence] if self.times_ms else None
+        return QuotedPassage(self.document, self.page, self.markdown(start, end), score, self.file, start_ms)
 
 
 def chunk_document(document: int, pages: Mapping[int, str]) -> Iterator[Passage]:
@@ -198,6 +217,10 @@ def chunk_document(document: int, pages: Mapping[int, str]) -> Iterator[Passage]
         document: The ID to record in each passage.
         pages: Text by page number, in page order.
     """
+    if _TIMED_LINE.match(pages.get(1, "")):
+        yield from _chunk_transcript(document, "".join(pages.values()))
+        return
+    pages = _join_hyphenated(pages)
     signatures = {page: [_line_signature(line) for line in text.split("\n")] for page, text in pages.items()}
     for page, following in pairwise(pages):
         if Counter(filter(None, signatures[page])) <= Counter(signatures[following]):
@@ -230,8 +253,35 @@ def chunk_page(document: int, page: int, text: str) -> list[Passage]:
 
 
 def normalize_for_index(text: str) -> str:
-    """Rejoin hyphenated words and apply NFKC normalisation, ready for embedding and lexical indexing."""
-    return unicodedata.normalize("NFKC", _EXPONENT.sub("^", _HYPHENATED.sub("", text)))
+    """Apply NFKC normalisation, ready for embedding and lexical indexing."""
+    return unicodedata.normalize("NFKC", _EXPONENT.sub("^", text))
+
+
+def _chunk_transcript(document: int, transcript: str) -> Iterator[Passage]:
+    """Join the lines of subtitles into sentences, and note when each sentence starts."""
+    cues = [(int(time), normalize_whitespace(line)) for time, line in _TIMED_LINE.findall(transcript)]
+    ends = list(accumulate(len(line) + 1 for _, line in cues))
+    for passage in chunk_page(document, 1, " ".join(line for _, line in cues)):
+        times = (cues[bisect.bisect(ends, passage.start + start)][0] for start, _ in passage.sentences)
+        yield replace(passage, times_ms=tuple(times))
+
+
+def _join_hyphenated(pages: Mapping[int, str]) -> dict[int, str]:
+    """Rejoin words that are split across lines. The document's other words show which are compounds."""
+    unbroken = _HYPHENATED.sub(" ", "\n".join(pages.values())).lower()
+    words = {match[0] for match in re.finditer(r"\w+", unbroken)}
+    prefixes = set(re.findall(r"\b(\w+)-\w", unbroken))
+
+    def join(match: re.Match[str]) -> str:
+        head, tail = match.groups()
+        is_compound = (head + tail).lower() not in words and (
+            not head.isalpha()
+            or (tail[0].isupper() and not head.isupper())
+            or (len(head) > 3 and head.lower() in (words if tail in words else prefixes))
+        )
+        return f"{head}{'-' * is_compound}{tail}"
+
+    return {page: _HYPHENATED.sub(join, text) for page, text in pages.items()}
 
 
 def _group_sentences(marked: str, sentences: Sequence[Span]) -> list[list[Span]]:

@@ -29,7 +29,7 @@ from lms_desktop.tutor.llm.backend import (
     answer_budget,
 )
 from lms_desktop.tutor.llm.model_store import ModelInfo, fits_gpu
-from lms_desktop.tutor.retrieval.encoder import disable_hub_access
+from lms_desktop.tutor.retrieval.bert import disable_hub_access
 
 MAX_SLOTS: Final = {"cuda": 32, "cpu": MAX_CPU_SLOTS}
 BATCH_TOKENS: Final = {"cuda": 1_024, "cpu": 256}

@@ -31,10 +31,14 @@ from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.tutor.relevance.intent import INTENTS, Intent, IntentClassifier
 from lms_desktop.tutor.retrieval.encoder import QUERY_ADAPTER_FILE, Encoder, FloatArray, load_encoder
 from lms_desktop.tutor.retrieval.index import CourseIndex
-from lms_desktop.tutor.retrieval.text_analysis import content_words, detect_language, read_resource_lines
+from lms_desktop.tutor.retrieval.text_analysis import (
+    content_words,
+    detect_language,
+    read_resource_lines,
+    refers_back,
+)
 
 MAX_QUESTION_CHARS: Final = 2_000
-MAX_NEAREST_QUOTE_CHARS: Final = 300
 
 _CALIBRATION_PERCENTILE: Final = 97
 _BASELINE_LOGIT: Final = 0.0  # highest logit at that percentile among the training courses
@@ -45,7 +49,7 @@ _RECORD_INTENT_MASK: Final = np.array([intent.value in RECORD_LOOKUP_REASONS for
 _RECORD_THRESHOLDS: Final = 0.75, 0.85
 """Total probability of record intents needed to answer from records: (if off topic, if on topic)."""
 _DISTRESS_THRESHOLD: Final = 0.2
-_MAX_FOLLOW_UP_WORDS: Final = 8  # longer questions are treated as self-contained
+_MAX_FOLLOW_UP_WORDS: Final = 8  # longer questions are self-contained unless they refer back
 _MIN_INTENT_WORDS: Final = 4  # shorter questions ("but why") take their intent from the context
 _REQUEST_INTENTS: Final = [INTENTS.index(label) for label in (Intent.REPHRASE, Intent.HOMEWORK, Intent.LATE)]
 """Intents that even a short question keeps: "another hint"."""
@@ -217,6 +221,8 @@ class RelevanceClassifier:
         follow_up_prob = (
             logit_to_permille(log_odds(features, _FOLLOW_UP_WEIGHTS)) / 1000 if request.history else 0.0
         )
+        if len(texts) > 1 and refers_back(texts[0]) and features.max_similarity < _OWN_TOPIC_SIMILARITY:
+            follow_up_prob = max(follow_up_prob, _MIN_CONFIDENCE)
         vector = vectors[0] + _CONTEXT_WEIGHT * follow_up_prob * (vectors[-1] - vectors[0])
         query = texts[-1 if follow_up_prob >= _MIN_CONFIDENCE else 0]
         rephrase_prob = float(all_probs[0, INTENTS.index(Intent.REPHRASE)])
@@ -348,12 +354,16 @@ def analyze_questions(questions: QuestionBatch) -> list[QuestionAnalysis]:
 
 
 def query_variants(text: str, history: Sequence[tuple[str, str]]) -> tuple[str, ...]:
-    """Return the texts to embed: the question and, if it is short, the previous question joined to it."""
+    """Return the texts to embed: the question and, if it may be a follow-up, the same after its context.
+
+    The context is the previous question and, if that refers back too, the last one that does not.
+    """
     question = text[:MAX_QUESTION_CHARS]
-    may_be_follow_up = history and len(question.split()) <= _MAX_FOLLOW_UP_WORDS
-    return (
-        (question, f"{history[-1][0][:MAX_QUESTION_CHARS]} {question}") if may_be_follow_up else (question,)
-    )
+    if not history or not (len(question.split()) <= _MAX_FOLLOW_UP_WORDS or refers_back(question)):
+        return (question,)
+    earlier = [turn[:MAX_QUESTION_CHARS] for turn, _ in history]
+    opener = next((turn for turn in reversed(earlier) if not refers_back(turn)), earlier[-1])
+    return question, " ".join((*dict.fromkeys((opener, earlier[-1])), question))
 
 
 def _embed_unique(encoder: Encoder, texts: Collection[str]) -> dict[str, FloatArray]:
@@ -391,13 +401,7 @@ def _nearest_sentence(vector: FloatArray, course: CourseIndex) -> QuotedPassage 
     row = int(course.sentence_rows[index])
     passage = course.passages[row]
     start, end = passage.sentences[index - course.sentence_slice(row).start]
-    quote = passage.text[start:end]
-    if len(quote) > MAX_NEAREST_QUOTE_CHARS:
-        quote = quote[: MAX_NEAREST_QUOTE_CHARS + 1].rpartition(" ")[0] or quote[:MAX_NEAREST_QUOTE_CHARS]
-    score = round(1000 * float(cosines[index]))
-    return QuotedPassage(
-        passage.document, passage.page, passage.markdown(start, start + len(quote)), score, passage.file
-    )
+    return passage.quote(start, end, round(1000 * float(cosines[index])))
 
 
 if __name__ == "__main__":  # uses ONNX Runtime, which every installation has

@@ -11,6 +11,7 @@ import time
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import cached_property
 from itertools import islice
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -30,9 +31,10 @@ from lms_desktop.tutor.ingest.chunking import (
     normalize_whitespace,
 )
 from lms_desktop.tutor.ingest.extraction import ExtractedText, ExtractionJob, TextCache, sanitize_text
+from lms_desktop.tutor.ingest.non_answers import mark_non_answers
 from lms_desktop.tutor.ingest.ocr_job import OcrJob
 from lms_desktop.tutor.retrieval.bm25 import Bm25Index
-from lms_desktop.tutor.retrieval.encoder import EMBEDDING_DIM, MODEL_SHA256, Encoder, FloatArray
+from lms_desktop.tutor.retrieval.encoder import EMBEDDING_DIM, ENCODER, Encoder, FloatArray
 
 MAX_PASSAGES_PER_COURSE: Final = 12_000  # about 5,000 pages, or 180 MB of embeddings in memory
 MAX_INDEX_BYTES: Final = 4 << 30  # above this, the least recently built course is evicted
@@ -57,7 +59,7 @@ UNSUPPORTED_NOTE: Final = translatable(
 _MAX_NAMES_PER_NOTE: Final = 5
 _TEXT_KEY_PREFIX: Final = b"f"
 _OCR_KEY_PREFIX: Final = b"p"
-_FORMAT_VERSION: Final = 5  # covers schema, chunking and embeddings; a mismatch forces a rebuild
+_FORMAT_VERSION: Final = 6  # covers schema, chunking and embeddings; a mismatch forces a rebuild
 _CORRUPTION_CODES: Final = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_ERROR})
 _SCHEMA: Final = """
 CREATE TABLE meta (
@@ -78,6 +80,7 @@ CREATE TABLE passages (
     start INTEGER NOT NULL,
     layout TEXT NOT NULL, -- the text with its original whitespace
     sentences BLOB NOT NULL, -- (start, end) offsets into text, int32 little-endian
+    times BLOB NOT NULL, -- of the sentences of subtitles, in milliseconds, int32 little-endian
     vectors BLOB NOT NULL -- float16 little-endian, 384 for the passage, then for each sentence
 ) STRICT;
 CREATE INDEX passages_content ON passages (content);
@@ -121,7 +124,7 @@ class BuildProgress(NamedTuple):
     only_ocr_left: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class CourseIndex:
     """An immutable in-memory snapshot of one course's index. A "row" is an index into `passages`.
 
@@ -135,6 +138,16 @@ class CourseIndex:
     sentence_vectors: FloatArray  # (sentences, 384)
     sentence_rows: NDArray[np.int32]  # (sentences,)
     lexical: Bm25Index
+
+    @cached_property
+    def can_answer(self) -> NDArray[np.bool_]:
+        """Whether each sentence is outside its passage's `non_answers`, shape (sentences,)."""
+        flags = (
+            index not in passage.non_answers
+            for passage in self.passages
+            for index in range(len(passage.sentences))
+        )
+        return np.fromiter(flags, bool)
 
     def sentence_slice(self, row: int) -> slice:
         """Return the slice of `sentence_vectors` that belongs to `passages[row]`."""
@@ -187,7 +200,7 @@ class IndexStore:
         """
         with self._transaction() as db:
             rows = db.execute(
-                "SELECT belongs.document, page, start, layout, sentences, vectors, file "
+                "SELECT belongs.document, page, start, layout, sentences, times, vectors, file "
                 "FROM passages JOIN (SELECT content, min(document) AS document, file "
                 "FROM members WHERE course = ? GROUP BY content) "
                 "AS belongs USING (content) ORDER BY belongs.document, file, page, passage LIMIT ?",
@@ -195,14 +208,17 @@ class IndexStore:
             ).fetchall()
         passages, matrices = [], []
         try:
-            for document, page, start, layout, sentences, vectors, file in rows:
+            for document, page, start, layout, sentences, times, vectors, file in rows:
                 offsets = np.frombuffer(sentences, "<i4").reshape(-1, 2)
                 matrices.append(np.frombuffer(vectors, "<f2").reshape(-1, EMBEDDING_DIM))
                 if len(matrices[-1]) != len(offsets) + 1:
                     raise ValueError("embedding count does not match sentence count")
                 spans = tuple((int(first), int(last)) for first, last in offsets)
+                times_ms = tuple(np.frombuffer(times, "<i4").tolist())
                 passages.append(
-                    Passage(document, page, start, normalize_whitespace(layout), spans, file, layout)
+                    Passage(
+                        document, page, start, normalize_whitespace(layout), spans, file, layout, times_ms
+                    )
                 )
         except ValueError as error:
             raise self._reset_after_corruption(error) from error
@@ -212,7 +228,7 @@ class IndexStore:
         sentences = _stack([matrix[1:] for matrix in matrices])
         sentences[np.array(is_question, bool)] *= _QUESTION_PENALTY
         return CourseIndex(
-            tuple(passages),
+            tuple(mark_non_answers(passages)),
             _stack([matrix[:1] for matrix in matrices]),
             sentences,
             np.repeat(np.arange(len(passages), dtype=np.int32), lengths),
@@ -379,9 +395,12 @@ class IndexStore:
             db.execute("PRAGMA synchronous = NORMAL")
             if not db.execute("PRAGMA schema_version").fetchone()[0]:
                 db.executescript(f"BEGIN; {_SCHEMA}")
-                db.execute("INSERT INTO meta VALUES (1, ?, ?)", (_FORMAT_VERSION, MODEL_SHA256))
+                db.execute("INSERT INTO meta VALUES (1, ?, ?)", (_FORMAT_VERSION, ENCODER.sha256))
                 db.execute("COMMIT")
-            elif db.execute("SELECT format, encoder FROM meta").fetchone() != (_FORMAT_VERSION, MODEL_SHA256):
+            elif db.execute("SELECT format, encoder FROM meta").fetchone() != (
+                _FORMAT_VERSION,
+                ENCODER.sha256,
+            ):
                 raise _FormatMismatchError
         except BaseException:
             db.close()
@@ -492,9 +511,19 @@ def _embed_passages(encoder: Encoder, passages: Sequence[Passage]) -> list[Float
 
 def _insert(db: sqlite3.Connection, content: int, passage: Passage, vectors: FloatArray) -> None:
     sentences = np.array(passage.sentences, "<i4").tobytes()
+    times = np.array(passage.times_ms, "<i4").tobytes()
     db.execute(
-        "INSERT INTO passages (content, page, start, layout, sentences, vectors) VALUES (?, ?, ?, ?, ?, ?)",
-        (content, passage.page, passage.start, passage.layout, sentences, vectors.astype("<f2").tobytes()),
+        "INSERT INTO passages (content, page, start, layout, sentences, times, vectors) "
+        "VALUES (?, ?, ?, ?, ?, ?, ?)",
+        (
+            content,
+            passage.page,
+            passage.start,
+            passage.layout,
+            sentences,
+            times,
+            vectors.astype("<f2").tobytes(),
+        ),
     )
 
 

@@ -5,8 +5,9 @@ Dense scores are standardised across the course, which makes them independent of
 added to weighted BM25 scores.
 """
 
+import re
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import islice
 from typing import Final
 
@@ -14,6 +15,7 @@ import numpy as np
 
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import Passage, normalize_whitespace
+from lms_desktop.tutor.ingest.non_answers import asks_for_overview, is_question
 from lms_desktop.tutor.retrieval.encoder import FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
 
@@ -24,17 +26,22 @@ _FOLLOW_UP_BOOST: Final = 1.0  # standard deviations added to the previously quo
 _STD_EPSILON: Final = 0.01  # stabilises z-scores when there are very few passages
 _SENTENCE_WEIGHT: Final = 0.7  # the whole-passage embedding gets the remainder
 _CENTROID_WEIGHT: Final = 0.5  # fraction of the course centroid subtracted from the query
-_NEIGHBOUR_RATIO: Final = 0.6  # quote neighbours that reach this fraction of the best similarity
-_MIN_QUOTE_CHARS: Final = 320  # shorter quotes are extended regardless of similarity
+_MIN_QUOTE_CHARS: Final = 300  # about two sentences of a textbook
+_CONTINUATION: Final = re.compile(r"(?:It|They|This|These|That|Such|He|She|Thus|Therefore|Cela|Dies|Esto)\b")
 
 
 @dataclass(frozen=True, slots=True)
 class Hit:
-    """A retrieved passage. `cosines` has each sentence's similarity to the query; `score` is the highest."""
+    """A retrieved passage.
+
+    Attributes:
+        score: The cosine between the query and the passage's most similar explanation.
+        sentence_scores: Each sentence's cosine with the query, to which reranking adds.
+    """
 
     passage: Passage
     score: float
-    cosines: tuple[float, ...]
+    sentence_scores: tuple[float, ...]
 
 
 def retrieve(
@@ -45,7 +52,7 @@ def retrieve(
     closed: Collection[int] = (),
     prior: FloatArray | float = 0.0,
 ) -> list[Hit]:
-    """Return the passages that best match a query, best first.
+    """Return the passages that best match a query, best first. Those with only non-answers come last.
 
     Args:
         course: The index to search.
@@ -59,7 +66,10 @@ def retrieve(
         return []
     sentence_scores = course.sentence_vectors @ vector
     best = np.full(len(course.passages), -1.0, np.float32)
-    np.maximum.at(best, course.sentence_rows, sentence_scores)
+    can_answer = course.can_answer | asks_for_overview(query)
+    np.maximum.at(best, course.sentence_rows[can_answer], sentence_scores[can_answer])
+    has_answer = best > -1
+    best[~has_answer] = 0
     passage_scores = course.passage_vectors @ (
         vector - _CENTROID_WEIGHT * course.passage_vectors.mean(axis=0)
     )
@@ -67,12 +77,15 @@ def retrieve(
     scores = (scores - scores.mean()) / (scores.std() + _STD_EPSILON)
     scores += _LEXICAL_WEIGHT * course.lexical.scores(query) + prior
     ranked = (
-        row for row in np.argsort(-scores, kind="stable") if course.passages[row].document not in closed
+        row for row in np.lexsort((-scores, ~has_answer)) if course.passages[row].document not in closed
     )
     hits = []
     for row in islice(ranked, limit):
         cosines = sentence_scores[course.sentence_slice(row)].tolist()
-        hits.append(Hit(course.passages[row], float(best[row]), tuple(cosines)))
+        passage = course.passages[row]
+        if asks_for_overview(query):
+            passage = replace(passage, non_answers=frozenset())
+        hits.append(Hit(passage, float(best[row]), tuple(cosines)))
     return hits
 
 
@@ -95,11 +108,11 @@ def select_quotes(hits: Sequence[Hit], limit: int = MAX_QUOTES) -> tuple[QuotedP
     for hit in hits:
         if len(sources) == limit:
             break
-        passage, quote = hit.passage, _extract_quote(hit)
-        is_duplicate = any(quote in source.quote or source.quote in quote for source in sources)
-        if quote and not is_duplicate:
-            score = round(hit.score * 1000)
-            sources.append(QuotedPassage(passage.document, passage.page, quote, score, passage.file))
+        new = _extract_quote(hit)
+        if new.quote and not any(
+            new.quote in source.quote or source.quote in new.quote for source in sources
+        ):
+            sources.append(new)
     return tuple(sources)
 
 
@@ -124,24 +137,41 @@ def extractive_answer(sources: Sequence[QuotedPassage]) -> str:
     return "\n\n".join(paragraph.removeprefix("“” ") for paragraph in paragraphs)
 
 
-def _extract_quote(hit: Hit) -> str:
-    """Grow a quote greedily from the best sentence towards its more similar neighbour."""
-    text, spans, scores = hit.passage.text, hit.passage.sentences, hit.cosines
-    if not spans:
-        return hit.passage.markdown(0, len(truncate_quote(text)))
-    first = last = scores.index(max(scores))
-    while neighbours := [index for index in (first - 1, last + 1) if 0 <= index < len(spans)]:
-        index = max(neighbours, key=scores.__getitem__)
-        if (
-            scores[index] < _NEIGHBOUR_RATIO * max(scores)
-            and spans[last][1] - spans[first][0] >= _MIN_QUOTE_CHARS
-        ):
-            break
-        if spans[max(last, index)][1] - spans[min(first, index)][0] > MAX_QUOTE_CHARS:
-            break
-        first, last = min(first, index), max(last, index)
+def quotable_sentences(passage: Passage) -> list[int]:
+    """Return the indices of a passage's explanations, and of any single question that introduces one."""
+    skipped, count = passage.non_answers, len(passage.sentences)
+    return [
+        index
+        for index in range(count)
+        if index not in skipped
+        or (
+            index + 1 < count
+            and skipped.isdisjoint((index - 1, index + 1))
+            and is_question(passage.sentence(index))
+        )
+    ]
+
+
+def _extract_quote(hit: Hit) -> QuotedPassage:
+    """Quote the best sentence and what follows it, since an explanation comes after its topic is named."""
+    passage, spans = hit.passage, hit.passage.sentences
+    quotable = quotable_sentences(passage) or range(len(spans))
+    first = last = best = max(quotable, key=hit.sentence_scores.__getitem__)
+
+    def fits(first: int, last: int, limit: int = MAX_QUOTE_CHARS) -> bool:
+        return first in quotable and last in quotable and spans[last][1] - spans[first][0] <= limit
+
+    if _CONTINUATION.match(passage.sentence(best)) and fits(first - 1, last):
+        first -= 1
+    while fits(first, last + 1) and (
+        last == best or last in passage.non_answers or fits(first, last, _MIN_QUOTE_CHARS)
+    ):
+        last += 1
+    while fits(first - 1, last) and fits(first, last, _MIN_QUOTE_CHARS):
+        first -= 1
     start = spans[first][0]
-    return hit.passage.markdown(start, start + len(truncate_quote(text[start : spans[last][1]])))
+    end = start + len(truncate_quote(passage.text[start : spans[last][1]]))
+    return passage.quote(start, end, round(hit.score * 1000))
 
 
 def truncate_quote(text: str) -> str:

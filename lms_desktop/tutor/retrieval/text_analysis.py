@@ -11,6 +11,11 @@ from lms_desktop.resources import resource
 CJK_RUN: Final = re.compile("[\u3040-\u9fff]+")  # tokenized as character bigrams
 _LETTERS: Final = r"(?:[^\W\d_]|[\u0900-\u0963\u0980-\u0dff])+"  # includes Indic vowel signs
 _WORD: Final = re.compile(rf"{_LETTERS}(?:['’]{_LETTERS})?|\d+")
+_ANAPHOR: Final = re.compile(
+    r"\b(?:it|its|that|this|these|those|they|them|their|he|him|his|she|her|ça|cela|eso|esto|isso|dazu|davon|dabei)\b",
+    re.IGNORECASE,
+)
+_MAX_WORDS_BEFORE_ANAPHOR: Final = 3  # content words; after more, it refers to one of them
 
 
 def read_resource_lines(name: str) -> tuple[str, ...]:
@@ -26,6 +31,13 @@ def content_words(text: str, language_code: str = "en") -> list[str]:
     return [
         word for word in _WORD.findall(spaced) if word.isdigit() or (len(word) > 1 and word not in stop_words)
     ]
+
+
+def refers_back(question: str) -> bool:
+    """Return whether a pronoun comes before a question has named a topic: "how could we show that"."""
+    pronoun = _ANAPHOR.search(question)
+    before = content_words(question[: pronoun.start()], detect_language(question)) if pronoun else None
+    return before is not None and len(before) <= _MAX_WORDS_BEFORE_ANAPHOR
 
 
 @cache

@@ -13,7 +13,6 @@ from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import BLOCK_BREAK, Passage, mark_breaks
 from lms_desktop.tutor.retrieval.encoder import FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
-from lms_desktop.tutor.study.summaries import quote_span
 
 _QUESTION_CHARS: Final = range(15, 400)
 _BLOCK: Final = re.compile(
@@ -71,7 +70,7 @@ def find_review_questions(index: CourseIndex, rows: Iterable[int]) -> list[Revie
             start, stem_end = block.span("text")
             vector = vectors[sum(first < stem_end for first, _ in page.sentences) - 1]
             stem, answer = page.text[start:stem_end], _listed_answer((page, *following), end, block["number"])
-            questions[stem] = ReviewQuestion(stem, quote_span(page, start, end), vector, answer)
+            questions[stem] = ReviewQuestion(stem, page.quote(start, end), vector, answer)
     return list(questions.values())
 
 
@@ -87,6 +86,7 @@ def _join(passages: Sequence[Passage]) -> Passage:
         page = replace(
             page,
             text=f"{page.text} {passage.text}",
+            times_ms=page.times_ms + passage.times_ms,
             layout=page.layout + (" " if is_same_line else "\n") + passage.layout,
             sentences=(*page.sentences, *((start + shift, end + shift) for start, end in passage.sentences)),
         )
@@ -101,7 +101,7 @@ def _listed_answer(passages: Sequence[Passage], after: int, number: str | None) 
             marker = r"\({}\)" if passage.text[heading.end()] == "(" else r"\b{}[.)]"
             pattern = re.compile(f"{marker.format(number)} (.+?)(?= {marker.format(int(number) + 1)} |$)")
             if entry := pattern.search(passage.text, heading.end()):
-                return quote_span(passage, *entry.span(1))
+                return passage.quote(*entry.span(1))
     return None
 
 

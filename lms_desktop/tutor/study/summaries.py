@@ -36,7 +36,7 @@ def key_points(index: CourseIndex, rows: Sequence[int], count: int) -> tuple[Quo
     """Return up to `count` quotes in reading order. Text as short as a slide is quoted in full."""
     passages = [index.passages[row] for row in rows]
     if len(rows) <= count and sum(len(passage.text) for passage in passages) <= MAX_QUOTE_CHARS:
-        return tuple(quote_span(passage, 0, len(passage.text)) for passage in passages)
+        return tuple(passage.quote(0, len(passage.text)) for passage in passages)
     sentences = _explanations(index, rows) or np.flatnonzero(np.isin(index.sentence_rows, rows)).tolist()
     theme = index.sentence_vectors[sentences].mean(axis=0)
     points = {}
@@ -57,23 +57,13 @@ def key_points(index: CourseIndex, rows: Sequence[int], count: int) -> tuple[Quo
             if following is not passage or next_start > end + 1 or end - start >= _MIN_POINT_CHARS:
                 break
             end = next_end
-        points[passage.text[start:end]] = quote_span(passage, start, end)
+        points[passage.text[start:end]] = passage.quote(start, end)
     return tuple(points.values())
-
-
-def quote_span(passage: Passage, start: int, end: int) -> QuotedPassage:
-    """Quote `passage.text[start:end]`, without a relevance score."""
-    return QuotedPassage(passage.document, passage.page, passage.markdown(start, end), 0, passage.file)
 
 
 def _explanations(index: CourseIndex, rows: Sequence[int]) -> list[int]:
     """Return the rows of `index.sentence_vectors`, without review questions, objectives and contents."""
-    return [
-        index.sentence_slice(row).start + position
-        for row in rows
-        for position, (_, end) in enumerate(index.passages[row].sentences)
-        if index.passages[row].text[end - 1] != "?"
-    ]
+    return [*map(int, np.flatnonzero(np.isin(index.sentence_rows, rows) & index.can_answer))]
 
 
 def _locate(index: CourseIndex, sentence: int) -> tuple[Passage, int, int]:

@@ -37,7 +37,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import text_edit
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
-from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.icons import IconLabel, icon
 
 _LINKS = {
     LinkTarget.ASSIGNMENT: ("assignment", N_("View assignment")),
@@ -49,6 +49,13 @@ _LINKS = {
     LinkTarget.GRADES: ("grades", N_("View my grades")),
 }
 _OFFERS = (RelevanceReason.PRACTICE, RelevanceReason.WHICH_DOCUMENT)  # shown as buttons, not as quotes
+_SEQUENCES = (  # all their quotes belong to the answer
+    RelevanceReason.SUMMARY,
+    RelevanceReason.TASK,
+    RelevanceReason.HINT,
+    RelevanceReason.DRAFT,
+    RelevanceReason.REPHRASE,
+)
 ATTACHMENT_HEIGHT = 110  # pixels; longer attachments scroll
 REDRAW_INTERVAL_MS = 60  # throttles layout while an answer streams
 RELEVANCE_ICONS = {
@@ -254,7 +261,9 @@ class ExchangeCard(QFrame):
             self._show_relevance(state)
         if self._has_changed("sources", state.sources):
             clear_layout(self._sources)
-            self._show_sources(() if state.reason_code in _OFFERS else state.sources)
+            self._show_sources(
+                () if state.reason_code in _OFFERS else state.sources, state.reason_code in _SEQUENCES
+            )
         self._generated.setVisible(bool(state.generated_text))
         if state.generated_text:
             self.answer.show_text(state.generated_text, state.unsupported)
@@ -304,7 +313,9 @@ class ExchangeCard(QFrame):
             self._check_icon.set_icon(*RELEVANCE_ICONS[AnswerStatus.BORDERLINE if is_weak else state.status])
             self._check.setText(text)
 
-    def _show_sources(self, sources: tuple[Source, ...]) -> None:
+    def _show_sources(self, sources: tuple[Source, ...], show_all: bool) -> None:
+        """Show the answer. Further sources are collapsed unless `show_all` is set."""
+        further = []
         self._pages.setVisible(bool(sources))
         if sources:
             self._sources.addWidget(label(_("From the course materials"), "strong"))
@@ -315,7 +326,25 @@ class ExchangeCard(QFrame):
                 number,
                 lambda source=source: self._actions.open_source(source),
             )
+            if number == 1 or show_all:
+                self._sources.addWidget(card)
+            else:
+                further.append(card)
+        if further:
+            self._add_collapsed(further)
+
+    def _add_collapsed(self, cards: list[RowButton]) -> None:
+        text = ngettext("{n} more source", "{n} more sources", len(cards)).format(n=len(cards))
+        toggle = button(text, f"{self.objectName()}.more", kind="link", icon_name="chevron-down")
+        toggle.setCheckable(True)
+        toggle.toggled.connect(
+            lambda shown: toggle.setIcon(icon("chevron-up" if shown else "chevron-down", "accent"))
+        )
+        self._sources.addLayout(hbox(toggle, None))
+        for card in cards:
+            card.hide()
             self._sources.addWidget(card)
+            toggle.toggled.connect(card.setVisible)
 
     def _show_relevance(self, state: ExchangeState) -> None:
         is_lookup = state.exchange is not None and state.exchange.is_records_lookup

@@ -214,8 +214,8 @@ def test_worker_over_memory_limit_is_restarted_with_backoff(
         ("raise SystemExit('broken')", "failed to start"),
         (
             "import sys; from lms_desktop.tutor import worker; "
-            "from lms_desktop.tutor.retrieval import encoder; "
-            "encoder.MINILM_FOLDER /= 'missing'; sys.exit(worker.main([]))",
+            "from lms_desktop.tutor.retrieval import bert; "
+            "bert.SEARCH_MODELS_FOLDER /= 'missing'; sys.exit(worker.main([]))",
             "still downloading",
         ),
     ],

@@ -4,6 +4,7 @@ import dataclasses
 import queue
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -17,7 +18,8 @@ from lms_desktop.tutor.relevance.classifier import (
     analyze_questions,
     classify_questions,
 )
-from lms_desktop.tutor.retrieval.encoder import load_encoder
+from lms_desktop.tutor.retrieval.encoder import FloatArray, load_encoder
+from lms_desktop.tutor.retrieval.reranker import load_reranker
 from lms_desktop.tutor.retrieval.search import extractive_answer
 from lms_desktop.tutor.worker import IndexedCourse, IndexerThread, select_sources
 from tests.tutor.courses import make_question
@@ -99,6 +101,17 @@ class IndexedCorpus:
         return {location for name, page in question.pages for location in course.pdf_pages(name, page)}
 
 
+class _CachingReranker:
+    """Several metrics ask the same questions."""
+
+    def __init__(self) -> None:
+        reranker = load_reranker(prefer_addon=False)
+        self.vocabulary, self._score = reranker.vocabulary, cache(reranker.score)
+
+    def score(self, question: str, texts: Sequence[str]) -> FloatArray:
+        return self._score(question, tuple(texts))
+
+
 def index_corpus(folder: Path, distractors: int = 0, names: Collection[str] = ()) -> IndexedCorpus:
     """Index the named courses, or all of them, adding `distractors` unrelated passages to each.
 
@@ -119,7 +132,7 @@ def index_corpus(folder: Path, distractors: int = 0, names: Collection[str] = ()
         if isinstance(report, IndexProgress) and report.state == "ready":
             ready.put(report.course)
 
-    indexer = IndexerThread(folder, load_encoder(prefer_addon=False), on_report)
+    indexer = IndexerThread(folder, load_encoder(prefer_addon=False), on_report, reranker=_CachingReranker())
     indexer.start()
     for number, documents in contents.items():
         indexer.submit(IndexCourse(number, 1, documents, more=False))

@@ -243,11 +243,7 @@ def test_passage_boundary_prefers_heading() -> None:
     assert chunk_page(1, 1, text)[1].text.startswith("3.2 How deltas are made")
 
 
-def test_hyphenation_is_removed_for_indexing_but_not_quoting() -> None:
-    text = "The recur-\nsion of pre- and postfix forms ends; the ﬁrst one is well-known."
-    (passage,) = chunk_page(1, 1, text)
-    assert passage.text.startswith("The recur- sion of pre- and postfix")
-    assert (
-        normalize_for_index(passage.text)
-        == "The recursion of pre- and postfix forms ends; the first one is well-known."
-    )
+def test_ligatures_are_expanded_for_indexing_but_not_quoting() -> None:
+    (passage,) = chunk_document(1, {1: "The recur-\nsion ends; the ﬁrst one is well-known."})
+    assert passage.text == "The recursion ends; the ﬁrst one is well-known."
+    assert normalize_for_index(passage.text) == "The recursion ends; the first one is well-known."

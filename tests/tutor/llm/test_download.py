@@ -20,6 +20,7 @@ from lms_desktop.tutor.llm import download, loader, model_setup, model_store
 from lms_desktop.tutor.llm.model_setup import install
 from lms_desktop.tutor.llm.model_store import ModelError
 from lms_desktop.tutor.model_catalog import GPT2, LANGUAGE_MODELS, PinnedFile, PinnedModel
+from lms_desktop.tutor.retrieval import bert
 from tests.tutor.hub import REPOSITORY, Mirror, serve
 from tests.tutor.model_folders import write_model, write_safetensors
 
@@ -71,12 +72,15 @@ def test_encoder_is_installed_in_float16_with_subfolders(
     encoder = replace(
         small, name="minilm", files=(*small.files, replace(config, name="1_Pooling/config.json"))
     )
-    monkeypatch.setattr(tutor, "MINILM", encoder)
-    monkeypatch.setattr(tutor, "MINILM_FOLDER", tmp_path / "share" / "minilm")
+    monkeypatch.setattr(tutor, "ENCODER", bert.Checkpoint(encoder, ""))
+    monkeypatch.setattr(tutor, "RERANKER", bert.Checkpoint(replace(small, name="reranker"), ""))
+    monkeypatch.setattr(bert, "SEARCH_MODELS_FOLDER", tmp_path / "share")
     assert tutor.main(["get", "minilm", "--from", mirror.address], data=tmp_path / "data") == 0
-    assert str(tmp_path / "share" / "minilm") in capsys.readouterr().out
+    assert str(tmp_path / "share") in capsys.readouterr().out
+    assert {path.name for path in (tmp_path / "share").iterdir()} == {"minilm", "reranker"}
     installed = {
-        path.relative_to(tmp_path / "share" / "minilm") for path in (tmp_path / "share").rglob("*.*")
+        path.relative_to(tmp_path / "share" / "minilm")
+        for path in (tmp_path / "share" / "minilm").rglob("*.*")
     }
     assert installed == {Path(file.name) for file in encoder.files}
     modes = {(tmp_path / "share" / "minilm" / name).stat().st_mode for name in installed}
@@ -84,6 +88,18 @@ def test_encoder_is_installed_in_float16_with_subfolders(
     with safe_open(tmp_path / "share" / "minilm" / "model.safetensors", "np") as tensors:
         assert {tensors.get_slice(name).get_dtype() for name in tensors.keys()} == {"F16"}  # noqa: SIM118
     assert not (tmp_path / "data").exists(), "the encoder must not be added to the model store"
+
+
+def test_encoder_is_installed_even_if_the_reranker_cannot_be(
+    mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    small = pin_model(mirror)
+    corrupt = replace(small, name="reranker", files=(replace(small.files[0], sha256="0" * 64),))
+    monkeypatch.setattr(tutor, "ENCODER", bert.Checkpoint(small, ""))
+    monkeypatch.setattr(tutor, "RERANKER", bert.Checkpoint(corrupt, ""))
+    monkeypatch.setattr(bert, "SEARCH_MODELS_FOLDER", tmp_path / "share")
+    assert tutor.main(["get", "minilm", "--from", mirror.address], data=tmp_path / "data") == 1
+    assert (tmp_path / "share" / "small" / "model.safetensors").exists()
 
 
 def test_download_resumes_after_disconnect(mirror: Mirror, tmp_path: Path) -> None:

@@ -8,7 +8,6 @@ import pytest
 from lms_desktop.protocol.tutor import RelevanceChecked, RelevanceReason
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.relevance.classifier import (
-    MAX_NEAREST_QUOTE_CHARS,
     MAX_QUESTION_CHARS,
     BackgroundSet,
     Classification,
@@ -178,7 +177,7 @@ def test_the_nearest_sentence_is_verbatim_and_short(
     for text in ("what's a pivot", "What should I cook tonight?"):
         nearest = decide(classifier, text).nearest
         assert nearest is not None
-        assert len(nearest.quote) <= MAX_NEAREST_QUOTE_CHARS
+        assert len(nearest.quote) <= 300
         pages = [
             p.text
             for p in courses["algorithms"].passages
@@ -225,8 +224,8 @@ def test_retrieval_ranks_best_passage_first(
     assert len(hits) == 3
     assert "pivot" in hits[0].passage.text
     for hit in hits:
-        assert len(hit.cosines) == len(hit.passage.sentences)
-        assert hit.score >= max(hit.cosines) - 1e-6
+        assert len(hit.sentence_scores) == len(hit.passage.sentences)
+        assert hit.score >= max(hit.sentence_scores) - 1e-6
     everything = retrieve(course, "pivot", vector, 10_000)
     assert len(everything) == len({(h.passage.document, h.passage.page, h.passage.start) for h in everything})
 

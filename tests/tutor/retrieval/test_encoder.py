@@ -14,13 +14,13 @@ import pytest
 from pypdf import PdfReader
 
 from lms_desktop.resources import resource
+from lms_desktop.tutor.retrieval import bert
 from lms_desktop.tutor.retrieval import encoder as under_test
+from lms_desktop.tutor.retrieval.bert import BACKEND_VARIABLE
 from lms_desktop.tutor.retrieval.encoder import (
-    BACKEND_VARIABLE,
+    ENCODER,
     EncoderError,
     OnnxEncoder,
-    check_weights,
-    find_encoder_dir,
     load_encoder,
 )
 
@@ -33,7 +33,7 @@ def default_environment() -> dict[str, str]:
 
 @pytest.fixture(scope="module")
 def encoder() -> OnnxEncoder:
-    return OnnxEncoder(find_encoder_dir())
+    return OnnxEncoder(ENCODER.folder)
 
 
 @pytest.fixture(scope="module")
@@ -64,7 +64,7 @@ def texts() -> list[str]:
 
 
 def test_embedding_table_is_not_loaded_into_memory(encoder: OnnxEncoder) -> None:
-    """The table is 192 MB."""
+    """The table is 96 MB."""
     process = psutil.Process()
     before = process.memory_info().rss
     assert encoder._token_embeddings.lookup(range(0, 250_000, 100)).shape == (2500, under_test.EMBEDDING_DIM)
@@ -146,20 +146,23 @@ def test_long_text_is_truncated(encoder: OnnxEncoder) -> None:
     assert ends[0] @ ends[1] > 0.999999
 
 
-def test_modified_weights_are_rejected(tmp_path: Path) -> None:
-    altered = bytearray((find_encoder_dir() / "model.safetensors").read_bytes())
+@pytest.fixture
+def copied_encoder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    shutil.copytree(ENCODER.folder, tmp_path / "minilm")
+    monkeypatch.setattr(bert, "SEARCH_MODELS_FOLDER", tmp_path)
+    return tmp_path / "minilm"
+
+
+def test_modified_weights_are_rejected(copied_encoder: Path) -> None:
+    altered = bytearray((copied_encoder / "model.safetensors").read_bytes())
     altered[-1] ^= 1
-    (tmp_path / "model.safetensors").write_bytes(altered)
+    (copied_encoder / "model.safetensors").write_bytes(altered)
     with pytest.raises(EncoderError, match=r"model\.safetensors is corrupt: .* tutor get minilm"):
-        check_weights(tmp_path)
+        load_encoder(prefer_addon=False)
 
 
-def test_missing_file_error_includes_download_command(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    part = shutil.copytree(find_encoder_dir(), tmp_path / "minilm")
-    (part / "tokenizer.json").unlink()
-    monkeypatch.setattr(under_test, "MINILM_FOLDER", part)
+def test_missing_file_error_includes_download_command(copied_encoder: Path) -> None:
+    (copied_encoder / "tokenizer.json").unlink()
     with pytest.raises(EncoderError, match=r"tokenizer\.json is missing.* lms-desktop tutor get minilm"):
         load_encoder(prefer_addon=False)
 

@@ -40,9 +40,9 @@ def reef() -> Passage:
     return passage
 
 
-def test_quote_includes_similar_neighbours(reef: Passage) -> None:
+def test_quote_starts_at_the_best_sentence_and_continues(reef: Passage) -> None:
     assert len(reef.sentences) == 5
-    (source,) = select_quotes([make_hit(reef, 0.1, 0.2, 0.6, 0.8, 0.7)])
+    (source,) = select_quotes([make_hit(reef, 0.1, 0.2, 0.8, 0.6, 0.1)])
     assert source.quote.startswith("Reef-building corals")
     assert source.quote.endswith("not dead yet.")
     assert (source.document, source.page, source.score) == (7, 3, 800)

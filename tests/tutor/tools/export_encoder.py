@@ -1,7 +1,7 @@
-"""Export the encoder's ONNX graph, without weights: `python -m tests.tutor.tools.export_encoder`.
+"""Export the encoder's and reranker's ONNX graphs: `python -m tests.tutor.tools.export_encoder`.
 
-Needs the `gpu` extra and `pip install onnx`. Run it only when the architecture changes: `OnnxEncoder`
-supplies the weights and the query adapter when it loads the graph.
+Needs the `gpu` extra and `pip install onnx`. Run it only when the architecture changes: the graphs have no
+weights, which are supplied when they are loaded.
 """
 
 import io
@@ -9,10 +9,11 @@ import io
 import onnx
 import torch
 from onnx.helper import make_node
-from transformers import AutoModel
+from transformers import AutoModel, AutoModelForSequenceClassification
 
 from lms_desktop.resources import resource
-from lms_desktop.tutor.retrieval.encoder import EMBEDDING_DIM, GRAPH_FILE, find_encoder_dir
+from lms_desktop.tutor.retrieval import reranker
+from lms_desktop.tutor.retrieval.encoder import EMBEDDING_DIM, ENCODER, GRAPH_FILE
 
 
 class PooledBert(torch.nn.Module):  # type: ignore[misc]
@@ -20,7 +21,7 @@ class PooledBert(torch.nn.Module):  # type: ignore[misc]
 
     def __init__(self) -> None:
         super().__init__()
-        bert = AutoModel.from_pretrained(find_encoder_dir(), dtype=torch.float32, attn_implementation="eager")
+        bert = AutoModel.from_pretrained(ENCODER.folder, dtype=torch.float32, attn_implementation="eager")
         del bert.embeddings.word_embeddings
         self.embeddings, self.encoder = bert.embeddings, bert.encoder
 
@@ -32,16 +33,36 @@ class PooledBert(torch.nn.Module):  # type: ignore[misc]
         return torch.nn.functional.normalize(self.encoder(hidden).last_hidden_state.mean(dim=1))
 
 
-def trace() -> onnx.ModelProto:
+class PairClassifier(torch.nn.Module):  # type: ignore[misc]
+    """Maps a pair's token embeddings (tokens, 384) and segment IDs (tokens,) to a logit, shape (1, 1)."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        model = AutoModelForSequenceClassification.from_pretrained(
+            reranker.RERANKER.folder, dtype=torch.float32, attn_implementation="eager"
+        )
+        del model.bert.embeddings.word_embeddings
+        self.embeddings, self.encoder = model.bert.embeddings, model.bert.encoder
+        self.pooler, self.classifier = model.bert.pooler, model.classifier
+
+    def forward(self, tokens: torch.Tensor, segments: torch.Tensor) -> torch.Tensor:
+        positions = torch.arange(tokens.shape[0])[None]
+        hidden = self.embeddings(
+            inputs_embeds=tokens[None], position_ids=positions, token_type_ids=segments[None]
+        )
+        return self.classifier(self.pooler(self.encoder(hidden).last_hidden_state))
+
+
+def trace(module: torch.nn.Module, inputs: dict[str, torch.Tensor]) -> onnx.ModelProto:
     """Return the float32 graph. Its weights are inputs, named as in the published checkpoint."""
     file = io.BytesIO()
     torch.onnx.export(
-        PooledBert().eval(),
-        (torch.zeros(5, EMBEDDING_DIM),),
+        module.eval(),
+        tuple(inputs.values()),
         file,
-        input_names=["tokens"],
+        input_names=list(inputs),
         output_names=["vector"],
-        dynamic_axes={"tokens": {0: "length"}},
+        dynamic_axes={name: {0: "length"} for name in inputs},
         export_params=False,
         do_constant_folding=False,
         opset_version=17,
@@ -68,14 +89,14 @@ def quantized_matmul(source: str, weight: str, target: str) -> list[onnx.NodePro
     ]
 
 
-def prepare_for_runtime(model: onnx.ModelProto) -> None:
+def prepare_for_runtime(model: onnx.ModelProto, input_count: int) -> None:
     """Replace linear layers with int8 ones, and weight inputs with external initializers."""
     graph = model.graph
     shapes = {
         weight.name: [axis.dim_value for axis in weight.type.tensor_type.shape.dim]
-        for weight in graph.input[1:]
+        for weight in graph.input[input_count:]
     }
-    del graph.input[1:]
+    del graph.input[input_count:]
     matrices = {}
     nodes = []
     for node in graph.node:
@@ -98,7 +119,13 @@ def prepare_for_runtime(model: onnx.ModelProto) -> None:
         tensor.external_data.add(key="location", value="supplied-at-load")
 
 
+def export(name: str, module: torch.nn.Module, **inputs: torch.Tensor) -> None:
+    model = trace(module, inputs)
+    prepare_for_runtime(model, len(inputs))
+    (resource("tutor") / name).write_bytes(model.SerializeToString())
+
+
 if __name__ == "__main__":
-    exported = trace()
-    prepare_for_runtime(exported)
-    resource("tutor", GRAPH_FILE).write_bytes(exported.SerializeToString())
+    example = torch.zeros(5, EMBEDDING_DIM)
+    export(GRAPH_FILE, PooledBert(), tokens=example)
+    export(reranker.GRAPH_FILE, PairClassifier(), tokens=example, segments=torch.zeros(5, dtype=torch.long))

@@ -24,16 +24,16 @@ import torch
 from safetensors.numpy import load_file, save_file
 from torch import Tensor, nn
 from torch.nn import functional
-from transformers import AutoModel
 
 from lms_desktop.resources import resource
 from lms_desktop.tutor.ingest.chunking import split_sentences
 from lms_desktop.tutor.relevance.intent import INTENTS, NUM_BUCKETS, Intent, hash_buckets
+from lms_desktop.tutor.retrieval.bert import load_with_torch
 from lms_desktop.tutor.retrieval.encoder import (
+    ENCODER,
     QUERY_ADAPTER_FILE,
     EncoderTokenizer,
     OnnxEncoder,
-    find_encoder_dir,
 )
 
 DEFAULT_TRAINING_S = 900.0
@@ -131,10 +131,12 @@ class TrainableEncoder:
 
     def __init__(self, checkpoint: Mapping[str, Tensor]) -> None:
         model = (
-            AutoModel.from_pretrained(find_encoder_dir(), dtype=torch.float32).eval().requires_grad_(False)
+            load_with_torch("SentenceTransformer", ENCODER.folder, device="cpu")[0]
+            .auto_model.eval()
+            .requires_grad_(False)
         )
         self._embeddings, self._layers = model.embeddings, model.encoder.layer
-        self._tokenizer = EncoderTokenizer(find_encoder_dir())
+        self._tokenizer = EncoderTokenizer(ENCODER.folder)
         self.adapters: dict[str, LoraLinear] = {}
         for number, layer in enumerate(self._layers):
             if number >= FIRST_LORA_LAYER:
@@ -177,7 +179,7 @@ def fit(seconds: float) -> dict[str, np.ndarray[Any, Any]]:
     random.seed(7)
     torch.manual_seed(7)
     examples, texts, subjects = load_examples()
-    passages = embed_passages(OnnxEncoder(find_encoder_dir()), texts, subjects)
+    passages = embed_passages(OnnxEncoder(ENCODER.folder), texts, subjects)
     adaptation = resource("tutor", QUERY_ADAPTER_FILE)
     before = {name: torch.from_numpy(part).float() for name, part in load_file(adaptation).items()}
     model = TrainableEncoder(before)

@@ -76,8 +76,8 @@ def test_tutor_answers_course_questions_and_declines_others(mia: Actor) -> None:
     assert find_label_problems(mia.window) == []
     assert not page._chat.states[0].generated_text
     sources = page._chat.states[0].sources
-    counting = next(n for n, source in enumerate(sources, 1) if source.title.startswith("Counting"))
-    mia.press(f"ask.exchange.1.source.{counting}")
+    assert sources[0].title.startswith("Counting")
+    mia.press("ask.exchange.1.source.1")
     mia.wait_until(lambda: page.cited.reader.view.highlights)
     mia.press_keys("Esc")
 
@@ -121,19 +121,19 @@ EXPECTED_TEXT = {
 }
 EXPECTED_BUTTONS = {
     "queued": {"cancel"},
-    "answering": {"source.1", "source.2", "cancel"},
-    "answered": {"source.1", "source.2"},
-    "doubted": {"source.1", "source.2"},
-    "extractive": {"source.1", "source.2"},
+    "answering": {"source.1", "more", "cancel"},
+    "answered": {"source.1", "more"},
+    "doubted": {"source.1", "more"},
+    "extractive": {"source.1", "more"},
     "borderline": {"nearest", "yes", "instructor"},
     "declined": {"nearest", "instructor"},
     "records": {"records.open"},
     "more_time": {"records.open", "instructor"},
-    "weak_match": {"source.1", "source.2", "instructor"},
+    "weak_match": {"source.1", "more", "instructor"},
     "traceback": {"instructor"},
     "care": {"help.tell"},
     "busy": {"again", "instructor"},
-    "crashed": {"source.1", "source.2", "again", "instructor"},
+    "crashed": {"source.1", "more", "again", "instructor"},
     "unreachable": {"again", "instructor"},
 }
 
@@ -149,6 +149,16 @@ def test_every_answer_state_is_accessible_and_has_expected_controls(mia: Actor) 
             assert part in text, name
         offered = {button.objectName().removeprefix("ask.exchange.1.") for button in _buttons(card)}
         assert offered == EXPECTED_BUTTONS.get(name, offered), name
+
+
+def test_further_sources_open_on_request_and_subtitles_are_cited_by_time(mia: Actor) -> None:
+    state = sample_conversations.states()["extractive"]
+    first, second = state.sources
+    spoken = replace(second, title="Lecture 2", name="talk.en.vtt", start_ms=754_000)
+    card = show_exchange(mia, replace(state, sources=(first, spoken)))
+    assert "Lecture 2" not in mia.visible_text(card)
+    mia.press("ask.exchange.1.more", settle=False)
+    mia.wait_for_text("Lecture 2, 12:34")
 
 
 def _buttons(card: ExchangeCard):

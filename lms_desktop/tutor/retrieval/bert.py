@@ -1,0 +1,209 @@
+"""Storage and inference shared by the tutor's two BERT models, the encoder and the reranker.
+
+Weights are stored in float16. The token table, which is most of each model, is stored in int8 with a scale
+per token. ONNX Runtime and sentence-transformers read the same files.
+"""
+
+import importlib.util
+import json
+import os
+import shutil
+import sys
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+from types import ModuleType
+from typing import Any, Final, TypeVar, cast
+
+import numpy as np
+import safetensors
+from numpy.typing import NDArray
+from safetensors.numpy import save_file
+
+from lms_desktop.resources import resource
+from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER, PinnedModel, file_sha256
+
+FloatArray = NDArray[np.float32]
+_Input = TypeVar("_Input")
+
+WEIGHTS_FILE: Final = "model.safetensors"
+BACKEND_VARIABLE: Final = "LMS_DESKTOP_ENCODER"
+_DOWNLOAD_HINT: Final = f"Download it with: lms-desktop tutor get {MINILM.name}"
+_TOKEN_TABLE: Final = "embeddings.word_embeddings.weight"
+_TOKEN_SCALES: Final = "embeddings.word_embeddings.scales"
+_MAX_WEIGHT: Final = 63  # 7 bits: the full int8 range saturates on x86 CPUs without VNNI
+_NUM_THREADS: Final = min(4, os.cpu_count() or 1)
+
+
+class EncoderError(Exception):
+    """A model's files or runtime are missing or corrupt. The message names the fix."""
+
+
+@dataclass(frozen=True, slots=True)
+class Checkpoint:
+    """The installed form of a published model. `sha256` is that of the weights that `install` writes."""
+
+    published: PinnedModel
+    sha256: str
+
+    @property
+    def folder(self) -> Path:
+        return SEARCH_MODELS_FOLDER / self.published.name
+
+    def install(self, download: Path) -> None:
+        """Copy the published files from the folder `download`, compressing the weights."""
+        weights: dict[str, NDArray[Any]] = {}
+        for key in _tensor_names(download):
+            name, tensor = key.removeprefix("bert."), load_tensor(download, key)
+            if name == _TOKEN_TABLE:
+                weights[_TOKEN_SCALES] = scales = np.abs(tensor).max(axis=1, keepdims=True) / 127
+                weights[name] = np.rint(tensor / scales).astype(np.int8)
+            elif name != "embeddings.position_ids":
+                weights[name] = tensor.astype(np.float16)
+        shutil.copytree(
+            download, self.folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns(WEIGHTS_FILE)
+        )
+        save_file(weights, self.folder / WEIGHTS_FILE)
+        shutil.copymode(download / WEIGHTS_FILE, self.folder / WEIGHTS_FILE)  # safetensors ignores the umask
+
+    def verify(self) -> Path:
+        """Return the model's folder. Raises `EncoderError` if a file is missing or has the wrong hash."""
+        expected = {file.name: file.sha256 for file in self.published.files} | {WEIGHTS_FILE: self.sha256}
+        for name, digest in expected.items():
+            path = self.folder / name
+            if not path.is_file():
+                raise EncoderError(f"The tutor is not fully installed: {path} is missing. {_DOWNLOAD_HINT}")
+            if file_sha256(path) != digest:
+                raise EncoderError(f"{path} is corrupt: its SHA-256 is not {digest}. {_DOWNLOAD_HINT}")
+        return self.folder
+
+    def is_installed(self) -> bool:
+        """Return whether `verify` succeeds."""
+        try:
+            self.verify()
+        except EncoderError:
+            return False
+        return True
+
+
+def _tensor_names(folder: Path) -> list[str]:
+    with safetensors.safe_open(str(folder / WEIGHTS_FILE), framework="np") as tensors:
+        return list(tensors.keys())
+
+
+def load_tensor(folder: Path, name: str) -> FloatArray:
+    """Load one of a model's tensors as float32. Unmapping the file afterwards halves resident memory."""
+    with safetensors.safe_open(str(folder / WEIGHTS_FILE), framework="np") as tensors:
+        return np.asarray(tensors.get_tensor(name), dtype=np.float32)
+
+
+# --- ONNX Runtime ---
+
+
+class TokenTable:
+    """A model's token embeddings, read on demand from its file (https://huggingface.co/docs/safetensors).
+
+    It is not memory-mapped because read-ahead would make most of it resident after a few pages of text.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self._path = folder / WEIGHTS_FILE
+        with self._path.open("rb") as file:
+            header_size = int.from_bytes(file.read(8), "little")
+            table = json.loads(file.read(header_size))[_TOKEN_TABLE]
+        self._start, self._width = 8 + header_size + table["data_offsets"][0], table["shape"][1]
+        self._scales = load_tensor(folder, _TOKEN_SCALES)
+
+    def lookup(self, token_ids: Sequence[int]) -> FloatArray:
+        """Return the embeddings of the tokens, shape (len(token_ids), 384)."""
+        data = bytearray()
+        with self._path.open("rb", buffering=0) as file:
+            for token_id in token_ids:
+                file.seek(self._start + token_id * self._width)
+                data += file.read(self._width)
+        return np.frombuffer(data, np.int8).reshape(-1, self._width) * self._scales[token_ids]
+
+
+def load_initializers(folder: Path, *unused: str) -> dict[str, NDArray[Any]]:
+    """Return a model's weights for `create_session`, except those whose names have an `unused` prefix."""
+    names = (
+        name for name in _tensor_names(folder) if not name.startswith((_TOKEN_TABLE, _TOKEN_SCALES, *unused))
+    )
+    return to_initializers((name, load_tensor(folder, name)) for name in names)
+
+
+def run_each(function: Callable[[_Input], Any], inputs: Iterable[_Input]) -> FloatArray:
+    """Run a model on each input, in parallel, and stack the outputs.
+
+    Inputs are not batched, because dynamic quantization would make an output depend on the rest of its batch.
+    Each call has its own threads. It therefore never queues behind another, and keeps its caller's priority.
+    """
+    with ThreadPoolExecutor(_NUM_THREADS, "bert") as pool:
+        return np.asarray(list(pool.map(function, inputs)), dtype=np.float32)
+
+
+def _import_onnxruntime() -> ModuleType:
+    """Import ONNX Runtime with its telemetry off. Raises `EncoderError`."""
+    os.environ["ORT_DISABLE_TELEMETRY"] = "1"  # `disable_telemetry_events()` would come after the first event
+    if sys.platform == "win32" and (qt := importlib.util.find_spec("PySide6")) and qt.origin:
+        os.add_dll_directory(str(Path(qt.origin).parent))  # has the C++ runtime, which Windows may lack
+    try:
+        import onnxruntime
+    except ImportError as error:
+        raise EncoderError(f"Cannot load ONNX Runtime: {error}. Reinstall LMS Desktop.") from error
+    return cast(ModuleType, onnxruntime)
+
+
+def create_session(graph: str, initializers: Mapping[str, NDArray[Any]]) -> Any:
+    """Return a single-threaded `InferenceSession` of a bundled graph, with a copy of these weights."""
+    runtime = _import_onnxruntime()
+    options = runtime.SessionOptions()
+    options.intra_op_num_threads = 1
+    options.enable_mem_pattern = False  # would cache a plan for every input shape
+    values = [runtime.OrtValue.ortvalue_from_numpy(array) for array in initializers.values()]
+    options.add_external_initializers(list(initializers), values)
+    return runtime.InferenceSession(resource("tutor", graph), options, providers=["CPUExecutionProvider"])
+
+
+def to_initializers(tensors: Iterable[tuple[str, FloatArray]]) -> dict[str, NDArray[Any]]:
+    """Convert linear layers to int8 of shape (inputs, outputs) with a scale per output, and keep the rest."""
+    initializers: dict[str, NDArray[Any]] = {}
+    for name, tensor in tensors:
+        if name.startswith("encoder.") and tensor.ndim == 2:
+            initializers[f"{name}.scales"] = scales = np.abs(tensor).max(axis=1) / _MAX_WEIGHT
+            initializers[name] = np.rint(tensor.T / scales).astype(np.int8, order="C")
+        else:
+            initializers[name] = tensor
+    return initializers
+
+
+# --- sentence-transformers ---
+
+
+def disable_hub_access() -> None:
+    """Put the Hugging Face libraries in offline mode. Must be called before they are imported."""
+    os.environ |= {"HF_HUB_OFFLINE": "1", "TRANSFORMERS_OFFLINE": "1", "HF_HUB_DISABLE_TELEMETRY": "1"}
+
+
+def can_use_torch() -> bool:
+    """Return whether sentence-transformers is installed, and `LMS_DESKTOP_ENCODER` is not `onnx`."""
+    return os.environ.get(BACKEND_VARIABLE) != "onnx" and bool(
+        importlib.util.find_spec("sentence_transformers")
+    )
+
+
+def load_with_torch(class_name: str, folder: Path, **options: Any) -> Any:
+    """Load an installed model in float32, as an instance of a class of sentence-transformers."""
+    disable_hub_access()
+    import sentence_transformers  # imported lazily: uses 0.5 GB
+    import transformers
+
+    transformers.logging.set_verbosity_error()  # it would report the scales as unexpected weights
+    transformers.logging.disable_progress_bar()
+    model = getattr(sentence_transformers, class_name)(
+        str(folder), local_files_only=True, model_kwargs={"dtype": "float32"}, **options
+    )
+    table = next(weight.data for name, weight in model.named_parameters() if name.endswith(_TOKEN_TABLE))
+    table.mul_(table.new_tensor(load_tensor(folder, _TOKEN_SCALES)))
+    return model

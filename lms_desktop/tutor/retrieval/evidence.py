@@ -1,0 +1,80 @@
+"""Finds the few sentences of a course that answer a question.
+
+Hybrid search proposes passages. In English, the reranker reorders them and then scores each sentence of the
+best ones. It treats other languages as unrelated text, so for them the order of the search stands.
+"""
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from lms_desktop.trust.tutor_messages import QuotedPassage
+from lms_desktop.tutor.ingest.chunking import normalize_for_index
+from lms_desktop.tutor.retrieval.encoder import FloatArray
+from lms_desktop.tutor.retrieval.index import CourseIndex
+from lms_desktop.tutor.retrieval.queries import ASKS_FOR_WEIGHT, rewrite_query
+from lms_desktop.tutor.retrieval.reranker import Reranker
+from lms_desktop.tutor.retrieval.search import MAX_QUOTES, Hit, quotable_sentences, retrieve, select_quotes
+from lms_desktop.tutor.retrieval.text_analysis import detect_language
+
+RETRIEVAL_DEPTH: Final = 8
+_MAX_QUERY_CHARS: Final = 300  # the reranker reads the query again for every sentence
+_LOGITS_PER_COSINE: Final = 8.0  # puts the encoder's and the reranker's scores on one scale
+_MAX_LOGIT_GAP: Final = 8.0  # a passage that is further behind the best one is about something else
+
+
+class Evidence(NamedTuple):
+    """The best passages, in order. `logit` is the reranker's highest score, or None if it did not run."""
+
+    hits: Sequence[Hit]
+    logit: float | None = None
+
+    @property
+    def quotes(self) -> tuple[QuotedPassage, ...]:
+        """The answer, followed by further sources."""
+        return select_quotes(self.hits)
+
+
+def find_evidence(
+    course: CourseIndex,
+    reranker: Reranker | None,
+    query: str,
+    vector: FloatArray,
+    excluded: Collection[int] = (),
+    prior: FloatArray | float = 0.0,
+) -> Evidence:
+    """Search a course and rerank the results. The other arguments are those of `retrieve`."""
+    if ASKS_FOR_WEIGHT.search(query):
+        query += " grade weight %"  # a syllabus answers with a table, which has none of the question's words
+    hits = retrieve(course, query, vector, RETRIEVAL_DEPTH, excluded, prior)
+    hits = [hit for hit in hits if quotable_sentences(hit.passage)] or hits
+    sentences = [_sentence_texts(hit) for hit in hits]
+    texts = [" ".join(passage.values()) for passage in sentences]
+    if (
+        reranker is None
+        or not any(texts)
+        or {*map(detect_language, (query, texts[0], " ".join(texts)))} != {"en"}
+    ):
+        return Evidence(hits)
+    query = rewrite_query(query[-_MAX_QUERY_CHARS:], course.lexical.words, reranker.vocabulary)
+    logits = reranker.score(query, texts)
+    scores = logits - np.log1p(np.arange(len(hits)))  # the search's rank decides when the reranker is unsure
+    order = [rank for rank in np.argsort(-scores) if logits[rank] > logits.max() - _MAX_LOGIT_GAP]
+    best_logit = float(logits.max())
+    for rank in order[:MAX_QUOTES]:
+        sentence_logits = reranker.score(query, list(sentences[rank].values()))
+        combined = np.array(hits[rank].sentence_scores)
+        combined[list(sentences[rank])] += sentence_logits / _LOGITS_PER_COSINE
+        hits[rank] = replace(hits[rank], sentence_scores=tuple(combined))
+        scores[rank] += (sentence_logits.max() - logits[rank]) / 2
+        best_logit = max(best_logit, float(sentence_logits.max()))
+    order[:MAX_QUOTES] = sorted(order[:MAX_QUOTES], key=lambda rank: -scores[rank])
+    return Evidence([hits[rank] for rank in order], best_logit)
+
+
+def _sentence_texts(hit: Hit) -> dict[int, str]:
+    return {
+        index: normalize_for_index(hit.passage.sentence(index)) for index in quotable_sentences(hit.passage)
+    }

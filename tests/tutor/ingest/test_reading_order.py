@@ -1,0 +1,86 @@
+"""Formulas, hyphenated words and subtitles are read as whole sentences."""
+
+import io
+from pathlib import Path
+
+import pypdfium2
+import pytest
+from reportlab.pdfgen.canvas import Canvas
+
+from lms_desktop.documents.text.markup import read_text_document
+from lms_desktop.documents.text.pdf import read_page_text
+from lms_desktop.documents.text_search import locate_quote
+from lms_desktop.tutor.ingest.chunking import chunk_document
+from lms_desktop.tutor.ingest.extraction import sanitize_text
+
+
+def read_lines(pdf: bytes) -> list[str]:
+    return read_page_text(pypdfium2.PdfDocument(pdf)[0].get_textpage()).split("\n")
+
+
+def test_formulas_printed_by_a_browser_stay_in_their_sentences() -> None:
+    """Chromium printed the page. It has KaTeX formulas, and a subscript that is positioned with CSS."""
+    assert read_lines(Path(__file__).with_name("katex.pdf").read_bytes()) == [
+        "A solution with pH < 7 is acidic.",
+        "E = mc² relates energy to the mass m.",
+        *("The acceleration is", "a = F/m", "where F is the net force."),
+        "Water is H₂O.",
+        "Kinetic energy is 1/2 mv², and x₁² is a square.",
+        *("Gravity:", "F = G (m₁m₂)/(r²)", "Ohm:", "V/I = R", "The end is y = 2"),
+    ]
+
+
+def test_columns_are_not_interleaved() -> None:
+    lines = [
+        "The left column starts",
+        "and then it continues.",
+        "The right one follows",
+        "until the very end.",
+    ]
+    canvas = Canvas(io.BytesIO())
+    for number, line in enumerate(lines):
+        canvas.drawString(72 + 120 * (number // 2), 700 - 14 * (number % 2), line)
+    assert read_lines(canvas.getpdfdata()) == lines
+
+
+@pytest.mark.parametrize(
+    ("broken", "joined"),
+    [
+        ("photo-\nsynthesis", "photosynthesis"),
+        ("Hardy-\nWeinberg", "Hardy-Weinberg"),
+        ("small-\nbilled", "small-billed"),
+        ("24-\nhour", "24-hour"),
+        ("pre-\nand postfix", "pre- and postfix"),
+    ],
+)
+def test_quotes_join_hyphenated_words_and_can_be_highlighted(broken: str, joined: str) -> None:
+    page = f"A large-billed bird is not small, and this page mentions {broken} once."
+    (passage,) = chunk_document(1, {1: page})
+    quote = passage.quote(0, len(passage.text), 0).quote
+    assert quote == page.replace(broken, joined)
+    assert locate_quote(page, quote) == (0, len(page))
+
+
+def test_subtitles_are_quoted_in_sentences_and_cited_by_time() -> None:
+    subtitles = """WEBVTT
+
+12:01.000 --> 12:04.000
+<v Ada>The mitochondria release
+
+12:04.000 --> 12:08.000
+The mitochondria release
+energy from glucose. Muscle cells
+
+12:08.000 --> 12:11.000
+have thousands of them.
+
+01:00:00.000 --> 01:00:02.000
+Red blood cells have none.
+"""
+    (passage,) = chunk_document(1, {1: sanitize_text(read_text_document("talk.en.vtt", subtitles))})
+    quotes = [passage.quote(start, end, 0) for start, end in passage.sentences]
+    assert [(quote.start_ms, quote.quote) for quote in quotes] == [
+        (721_000, "The mitochondria release energy from glucose."),
+        (724_000, "Muscle cells have thousands of them."),
+        (3_600_000, "Red blood cells have none."),
+    ]

@@ -1,0 +1,76 @@
+"""Answers from a small science course, with the real encoder and reranker."""
+
+import csv
+from collections.abc import Iterator
+from contextlib import closing
+from dataclasses import asdict, replace
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.protocol.question_lists import TrialQuestion
+from lms_desktop.tutor.relevance.classifier import query_variants
+from lms_desktop.tutor.retrieval import reranker
+from lms_desktop.tutor.standalone import Trial, load_trial_course
+from tests.bench.answers import SAMPLE, judge
+
+pytestmark = pytest.mark.integration
+
+ROWS = list(csv.DictReader((SAMPLE / "questions.csv").read_text("utf-8").splitlines()))
+
+
+def start_trial(scratch: Path) -> Trial:
+    trial = Trial(load_trial_course(SAMPLE / "course"), scratch, None)
+    trial.build_index(lambda done, total: None)
+    return trial
+
+
+@pytest.fixture(scope="module")
+def trial(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Trial]:
+    with closing(start_trial(tmp_path_factory.mktemp("index"))) as started:
+        yield started
+
+
+@pytest.mark.parametrize("row", ROWS, ids=lambda row: row["question"])
+def test_response_is_good(trial: Trial, row: dict[str, str]) -> None:
+    result = trial.ask(TrialQuestion(row["question"], row["previous"]))
+    assert judge(row, asdict(result)) == "good", result
+
+
+@pytest.mark.parametrize(
+    ("question", "previous", "reason"),
+    [
+        ("what is a restriction enzyme", "", "not_in_material"),
+        ("what is a restriction enzyme", "what is osmosis", "not_in_material"),
+        ("wats osmossis", "", "on_topic"),
+        ("pourquoi les cellules musculaires ont beaucoup de mitochondries", "", "on_topic"),
+        ("what is my grade", "", "grade"),
+        ("how many points is it worth", "", "points"),
+        ("when is the lab report due", "", "due"),
+    ],
+)
+def test_reason(trial: Trial, question: str, previous: str, reason: str) -> None:
+    assert trial.ask(TrialQuestion(question, previous)).reason == reason
+
+
+def test_subtitles_are_cited_by_time_without_unrelated_sources(trial: Trial) -> None:
+    (quote,) = trial.ask(TrialQuestion("why do muscle cells have so many mitochondria")).quotes
+    assert (quote.document, quote.time) == ("Lecture.srt", "12:01")
+
+
+def test_second_follow_up_keeps_the_topic() -> None:
+    history = [(turn, "") for turn in ("what is an enzyme", "what is osmosis", "why does it happen")]
+    question = "ok so how could we actually show that in the lab"
+    assert query_variants(question, history)[-1] == f"what is osmosis why does it happen {question}"
+
+
+def test_without_the_reranker_the_tutor_answers_and_says_how_to_get_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    missing = replace(reranker.RERANKER, published=replace(reranker.RERANKER.published, name="missing"))
+    monkeypatch.setattr(reranker, "RERANKER", missing)
+    with closing(start_trial(tmp_path)) as trial:
+        result = trial.ask(TrialQuestion("why do enzymes stop working when its too hot"))
+    assert "loses its shape" in result.quotes[0].quote
+    (warning,) = trial.problems
+    assert "tutor get minilm" in warning
