@@ -111,7 +111,7 @@ class HtmlReader:
             self.notes.append(_("Text colours were removed."))
         nodes = self._content(element, style)
         if "overline" in css.get("text-decoration", "") and _has_text(element):
-            nodes = [_overline(_leaves(nodes))]
+            nodes = [_overline(leaves(nodes))]
         if tag == "q":
             return [*_text("“", style), *nodes, *_text("”", style)]
         if tag == "pre" or (_BLOCK.fullmatch(tag) and _is_code(element, css, style)):
@@ -320,9 +320,10 @@ def _line(spans: list[Span]) -> list[Span]:
     return line
 
 
-def _leaves(nodes: Iterable[Block | Span]) -> Iterator[Span]:
+def leaves(nodes: Iterable[Block | Span]) -> Iterator[Span]:
+    """Yield every span, in reading order."""
     for node in nodes:
-        yield from [node] if isinstance(node, Span) else _leaves((*node.spans, *node.children))
+        yield from [node] if isinstance(node, Span) else leaves((*node.spans, *node.children))
 
 
 def _is_code(element: Any, css: Css, style: TextStyle) -> bool:
@@ -333,11 +334,11 @@ def _is_code(element: Any, css: Css, style: TextStyle) -> bool:
 
 
 def _code(element: Any, nodes: list[Block | Span]) -> Iterable[Block]:
-    if any(span.kind not in ("text", "break") or span.marks & {"sup", "sub"} for span in _leaves(nodes)):
+    if any(span.kind not in ("text", "break") or span.marks & {"sup", "sub"} for span in leaves(nodes)):
         return _blocks(nodes)
     code = ""
     for node in nodes:
-        text = "".join(span.text or "\n" for span in _leaves([node]))
+        text = "".join(span.text or "\n" for span in leaves([node]))
         if isinstance(node, Block):
             text = "\n" * (not code.endswith("\n")) + text + "\n" * bool(text)
         code += text

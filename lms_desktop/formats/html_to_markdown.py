@@ -6,11 +6,11 @@ none. General-purpose converters do not check: they turn 10<sup>3</sup> into 103
 
 import base64
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from html import escape, unescape
-from itertools import groupby
+from itertools import groupby, pairwise
 from typing import Final, NamedTuple
 from urllib.parse import unquote_to_bytes
 
@@ -78,13 +78,8 @@ def html_to_markdown(
     """
     reader = HtmlReader(image, link)
     html = _keep_one_language(html, language or current_language(), reader.notes)
-    parts: list[str] = []
-    previous = Block("")
-    for block in reader.read(_mark_formulas(html)):
-        would_merge = block.tag == previous.tag == "ol"
-        parts.append(_html(block) if would_merge else _write(block))
-        previous = block
-    return Conversion("\n\n".join(parts), tuple(dict.fromkeys(reader.notes)))
+    blocks = reader.read(_mark_formulas(html))
+    return Conversion(write_blocks(blocks), tuple(dict.fromkeys(reader.notes)))
 
 
 def data_url_bytes(url: str) -> bytes | None:
@@ -140,12 +135,21 @@ def _mark_formula(has_maths: bool, match: re.Match[str]) -> str:
     return _span_html(Span("tex", tex)) + unbalanced
 
 
-def _write(block: Block) -> str:
+def write_block(block: Block) -> str:
+    """Return the Markdown of a block from `HtmlReader`."""
     notations = (_Notation(), _Notation(escapes=True), _Notation(escapes=True, tags=True))
     for markdown in (notation.block(block) for notation in notations):
         if HtmlReader(str, str).read(content_to_html(markdown)) == (block,):
             return markdown
-    return _html(block)
+    return block_html(block)
+
+
+def write_blocks(blocks: Sequence[Block], write: Callable[[Block], str] = write_block) -> str:
+    """Return the Markdown of a document. A numbered list after another is HTML, or they would merge."""
+    return "\n\n".join(
+        block_html(block) if block.tag == previous.tag == "ol" else write(block)
+        for previous, block in pairwise((Block(""), *blocks))
+    )
 
 
 def _runs(spans: Sequence[Span]) -> Iterator[tuple[str, str, list[Span]]]:
@@ -231,14 +235,14 @@ def _backticks(code: str, minimum: int) -> str:
     return "`" * max([minimum, *(len(run) + 1 for run in re.findall("`+", code))])
 
 
-def _html(block: Block) -> str:
+def block_html(block: Block) -> str:
     """Write a block without empty lines, which would end the HTML in Markdown."""
     attributes = "".join(f' {name}="{value}"' for name, value in block.attributes)
     if block.tag in ("li", "td", "th") and [child.tag for child in block.children] == ["p"]:
         content = _spans_html(block.children[0].spans)
     else:
         separator = "\n" * (block.tag in ("table", "ul", "ol"))
-        content = _spans_html(block.spans) + separator.join(("", *map(_html, block.children), ""))
+        content = _spans_html(block.spans) + separator.join(("", *map(block_html, block.children), ""))
     return "<hr>" if block.tag == "hr" else f"<{block.tag}{attributes}>{content}</{block.tag}>"
 
 

@@ -10,7 +10,7 @@ also keeps its line breaks, and borrows Pandoc's lettered lists and attribute sy
 import re
 from base64 import b32decode, b32encode
 from collections.abc import Sequence
-from functools import cache
+from functools import cache, partial
 from html import escape, unescape
 from string import ascii_lowercase
 from typing import Any, Final
@@ -91,6 +91,13 @@ def content_to_html(text: str) -> str:
     return str(_parser(False, True).render(text))
 
 
+def has_link_definitions(text: str) -> bool:
+    """Return whether course content has lines such as `[1]: https://...`, which leave no trace in HTML."""
+    environment: dict[str, Any] = {}
+    _parser(False, True).parse(text if "]:" in text else "", environment)
+    return bool(environment.get("references"))
+
+
 def escape_markdown(text: str, *, is_label: bool = False) -> str:
     """Return the source that displays `text` literally in course content, apart from its spacing.
 
@@ -157,7 +164,9 @@ def _as_entities(pattern: str, text: str) -> str:
 def _parser(is_message: bool, is_content: bool) -> MarkdownIt:
     parser = MarkdownIt("commonmark", {"html": not is_message, "breaks": is_message or is_content})
     parser.enable(["table", "strikethrough"])
-    parser.block.ruler.before("table", "formula", _formula_block, {"alt": ["paragraph"]})
+    parser.block.ruler.before(
+        "table", "formula", partial(_formula_block, not is_content), {"alt": ["paragraph"]}
+    )
     parser.inline.ruler.before("escape", "formula", _formula)
     parser.inline.ruler.before("emphasis", "literal", _literal)
     parser.add_render_rule("formula", lambda _self, tokens, index, *_rest: tokens[index].content)
@@ -198,7 +207,7 @@ def _formula(state: StateInline, silent: bool) -> bool:
     return True
 
 
-def _formula_block(state: StateBlock, first: int, end: int, silent: bool) -> bool:
+def _formula_block(spans_paragraphs: bool, state: StateBlock, first: int, end: int, silent: bool) -> bool:
     """Parse a formula of several lines, which could otherwise be read as list items or headings."""
     start = state.bMarks[first] + state.tShift[first]
     formula = _match_formula(state.src, start, state.eMarks[end - 1])
@@ -206,6 +215,8 @@ def _formula_block(state: StateBlock, first: int, end: int, silent: bool) -> boo
         return False
     last = first + state.src.count("\n", start, formula[1])
     if last == first or state.src[formula[1] : state.eMarks[last]].strip():
+        return False
+    if not spans_paragraphs and any(map(state.isEmpty, range(first, last))):
         return False
     if not silent:
         state.push("paragraph_open", "p", 1)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from lms_desktop.client.courses import announcements, course, drafts, extensions
+from lms_desktop.client.courses.images import store_image
 from lms_desktop.client.discussions import discussions
 from lms_desktop.client.grading import comment_bank, grades, returned_files
 from lms_desktop.client.machines.disaster_recovery import build_recovery_command
@@ -24,6 +25,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course, CourseUnenrol
 from lms_desktop.school.courses.materials import Material
 from tests.e2e.lab import DAY_MS, Classroom, create_classroom, submit_file
+from tests.support.images import png
 from tests.support.templates import Template
 
 ESSAY, MARKED, NOTES = b"my essay", b"your essay, marked", b"lecture notes"
@@ -62,11 +64,15 @@ async def write_sample_changes(classroom: Classroom) -> OrphanedIds:
         (school.folder / name).write_bytes(content)
         return school.folder / name
 
+    image = await store_image(staff, classroom.course, png())
     announcement = (
         await announcements.publish(staff, course=classroom.course, content=Announcement("Trip", "Monday"))
     ).record_id
     await announcements.edit(
-        staff, announcement=announcement, replaces=announcement, content=Announcement("Trip", "Tuesday")
+        staff,
+        announcement=announcement,
+        replaces=announcement,
+        content=Announcement("Trip", f"Tuesday ![]({image})"),
     )
     await staff.send(CourseUnenrol(classroom.course, (classroom.students[1].person.number,)), label="")
     await course.add_material(

@@ -8,7 +8,7 @@ from typing import Any
 
 from PySide6.QtCore import Qt, QTimer
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QDialog, QFileDialog, QLineEdit, QPlainTextEdit, QWidget
+from PySide6.QtWidgets import QDialog, QFileDialog, QLineEdit, QPlainTextEdit, QTextEdit, QWidget
 
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.screen.intervals import Intervals
@@ -116,7 +116,7 @@ class Actor:
         """Replace a field's text, key by key."""
         field = self.find(name)
         field.setFocus()
-        assert isinstance(field, QLineEdit | QPlainTextEdit)
+        assert isinstance(field, QLineEdit | QPlainTextEdit | QTextEdit)
         field.selectAll()
         QTest.keyClicks(field, text) if text else QTest.keyClick(field, Qt.Key.Key_Delete)
 

@@ -94,6 +94,7 @@ class MarkdownPageFiles(StoredFiles):
     """Presents a page written in the app as a single Markdown attachment."""
 
     def __init__(self, session: Session, material: Material) -> None:
+        self.text = material.text
         self._data = material.text.encode()
         name = f"{portable_name(material.title, fallback='page')}.md"
         file = FileEntry(name, len(self._data), hashlib.sha256(self._data).digest())

@@ -6,9 +6,10 @@ Decryption and matching happen in the user's own app, so queries never leave the
 import asyncio
 import unicodedata
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
+from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.client.courses.announcements import list_own_announcements
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.overrides import load_accommodations
@@ -103,7 +104,7 @@ async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
             if include_archived or not material.archived:
                 content = material.content
                 names = [] if content.files is None else [file.name for file in content.files.files]
-                text = " ".join([*names, content.link, content.text])
+                text = "\n\n".join([content.text, *names, content.link])
                 entries.append(_entry(SearchKind.MATERIAL, material.material, course, content.title, text))
         entries += await _discussion_entries(session, course)
         entries += await _people_entries(session, course)
@@ -132,6 +133,11 @@ async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
 
 def index_entries(entries: Sequence[SearchEntry]) -> tuple[IndexedEntry, ...]:
     """Normalise entries once for `find_matches`. This is much slower than a search."""
+    markdown_kinds = (SearchKind.ASSIGNMENT, SearchKind.MATERIAL, SearchKind.ANNOUNCEMENT)
+    entries = [
+        replace(entry, text=item_plain_text(entry.text)) if entry.kind in markdown_kinds else entry
+        for entry in entries
+    ]
     return tuple(
         IndexedEntry(entry, normalize_text(entry.title), normalize_text(f"{entry.text} {entry.course_title}"))
         for entry in entries

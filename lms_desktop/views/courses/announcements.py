@@ -20,8 +20,10 @@ from lms_desktop.school import limits
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.courses.publishing import PublishDialog, cancel_schedule, format_schedule
+from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.viewer.content_label import ContentLabel
 from lms_desktop.views.widgets.common import (
     Card,
     EmptyState,
@@ -37,7 +39,7 @@ from lms_desktop.views.widgets.common import (
     set_visible,
     vbox,
 )
-from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm, form_field, line_edit, text_edit
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm, form_field, line_edit
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import ProseLayout
@@ -57,16 +59,24 @@ class AnnouncementCard(Card):
 
     seen = Signal()
 
-    def __init__(self, item: AnnouncementRow, zone: str, *corner: QWidget, origin: str = "") -> None:
+    def __init__(
+        self, item: AnnouncementRow, context: PageContext, *corner: QWidget, origin: str = ""
+    ) -> None:
         super().__init__(gap=6)
-        now = now_ms()
+        now, zone = now_ms(), context.zone
         byline = [origin, item.author_name, format_datetime(item.timestamp, zone, now)]
         if item.edited is not None:
             byline.append(_("edited {time}").format(time=format_datetime(item.edited, zone, now)))
         title = label(item.content.title, "strong", wrap=True)
         badges: list[LayoutItem] = [pill(_("New"), "accent")] if item.new else []
         badges += [pill(_("Unpublished"), "warning")] if item.withdrawn else []
-        self._text = label(item.content.text, wrap=True, selectable=True)
+        self._text = ContentLabel(
+            context,
+            item.course,
+            f"announcement.{item.announcement}.text",
+            item.content.title,
+            item.content.text,
+        )
         set_visible(self._text, bool(item.content.text))
         self._last_label: QWidget = self._text if item.content.text else title
         self.body.addLayout(hbox(title, *badges, *corner, stretch=0))
@@ -103,6 +113,8 @@ class AnnouncementCard(Card):
 class AnnouncementDialog(PublishDialog):
     """Creates or edits an announcement. Course 0 means the whole school."""
 
+    WIDTH = 720
+
     def __init__(
         self,
         parent: QWidget,
@@ -119,8 +131,7 @@ class AnnouncementDialog(PublishDialog):
         self._item = item
         self._initial = old = item.content if item else Announcement("", "")
         self.title = line_edit("announcement_dialog.title", _("Title"), old.title, limits.MAX_TITLE_LENGTH)
-        height = self.fontMetrics().lineSpacing() * 8
-        self.text = text_edit("announcement_dialog.text", _("Message"), old.text, height)
+        self.text = ContentEditor(context, course, "announcement_dialog.text", _("Message"), old.text)
         audience_hint = (
             _("Shown here and on the Dashboard of everyone in the course. Announcements are not private.")
             if course
@@ -131,7 +142,7 @@ class AnnouncementDialog(PublishDialog):
 
     async def submit_form(self) -> None:
         title, session, old = self.require_text(self.title, _("a title")), self.session, self._item
-        content = replace(self._initial, title=title, text=self.text.toPlainText().strip())
+        content = replace(self._initial, title=title, text=self.text.value())
         if not isinstance(old, AnnouncementRow) and self.course:
             await self.publish_or_save(content)
         elif not isinstance(old, AnnouncementRow):
@@ -213,7 +224,7 @@ class AnnouncementList(QWidget):
                 },
             )
             corner = (seen_button, more)
-        card = AnnouncementCard(item, self._page.context.zone, *corner)
+        card = AnnouncementCard(item, self._page.context, *corner)
         card.seen.connect(
             lambda: self._page.context.run_in_background(api.mark_seen(self._page.session, item))
         )

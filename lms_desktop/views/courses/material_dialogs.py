@@ -9,8 +9,7 @@ from pathlib import Path
 
 import msgspec
 from msgspec.structs import replace
-from PySide6.QtCore import QTimer, Signal
-from PySide6.QtGui import QTextCursor
+from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QProgressBar, QWidget
 
 from lms_desktop.client.courses import course as courses_api
@@ -26,16 +25,14 @@ from lms_desktop.client.files.preflight import (
     describe_warnings,
     recheck,
 )
-from lms_desktop.documents.preview.content import RichText
-from lms_desktop.documents.preview.document import open_file
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.courses.materials import Material, MaterialRow, Solutions
 from lms_desktop.views.courses.base import FilesField, format_unpublished_message
 from lms_desktop.views.courses.publishing import PublishDialog, format_release_warning
+from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.viewer.rich_text_view import RichTextView
 from lms_desktop.views.widgets.common import (
     Banner,
     button,
@@ -43,12 +40,11 @@ from lms_desktop.views.widgets.common import (
     hbox,
     icon_button,
     label,
-    make_splitter,
     named,
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import choose_folder, form_field, line_edit, text_edit
+from lms_desktop.views.widgets.dialogs import choose_folder, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown, DropZone
 from lms_desktop.views.widgets.formatting import format_size
 from lms_desktop.views.widgets.notifications import describe_error
@@ -58,8 +54,6 @@ SIZE_LABEL_WIDTH = 100
 LARGE_UPLOAD_BYTES = 20_000_000
 """Above this total size, the dialog warns that materials are copied to every computer."""
 ALL_FILES_FILTER = N_("All files (*)")
-PREVIEW_DEBOUNCE_MS = 300
-MIN_EDITOR_HEIGHT = 340  # pixels
 
 
 class MaterialFilesDialog(PublishDialog):
@@ -350,9 +344,9 @@ def _format_errors(errors: Sequence[InvalidFileError]) -> str:
 
 
 class PageDialog(PublishDialog):
-    """A Markdown editor with live preview for creating or editing a page."""
+    """Creates or edits a page."""
 
-    WIDTH = 1040
+    WIDTH = 860
 
     def __init__(
         self,
@@ -367,71 +361,15 @@ class PageDialog(PublishDialog):
         self._old = old
         self._initial = initial = old.content if old else Material("")
         self.title = line_edit("page_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
-        self.text = text_edit("page_dialog.text", _("Page content"), initial.text, 0)
-        self.text.setPlaceholderText(_("Type here. Use the buttons above to add headings, lists and links."))
-        self.preview = RichTextView("page_dialog.preview", RichText(()))
-        self.preview.setAccessibleName(_("Student preview"))
-        formats = (
-            (_("&Heading"), "heading", lambda: self._prefix_lines("## ")),
-            (_("&Bold"), "bold", lambda: self._wrap_selection("**", "**")),
-            (_("&List"), "list", lambda: self._prefix_lines("- ")),
-            (_("Lin&k"), "link", lambda: self._wrap_selection("[", "](https://)")),
-            (_("&Code"), "code", lambda: self._wrap_selection("`", "`")),
-            (_("Formula"), "formula", lambda: self._wrap_selection("$", "$")),
+        self.text = ContentEditor(
+            context, course, "page_dialog.text", _("Page content"), initial.text, lines=15
         )
-        toolbar = hbox(
-            *(button(text, f"page_dialog.{name}", on_click=action) for text, name, action in formats), None
-        )
-        preview_label = label(_("Student preview"), "muted")
-        splitter = make_splitter(
-            "page_dialog.sides",
-            _("Page editor"),
-            wrap_layout(vbox(toolbar, self.text, gap=6, stretch=1)),
-            wrap_layout(vbox(preview_label, self.preview, gap=6, stretch=1)),
-            sizes=[500, 500],
-            gap=12,
-        )
-        splitter.setMinimumHeight(MIN_EDITOR_HEIGHT)
         self.solutions = SolutionsField(self, course, initial.solutions)
-        self.add(form_field(_("&Title"), self.title), splitter, self.solutions)
-        self._preview_timer = QTimer(self, singleShot=True, interval=PREVIEW_DEBOUNCE_MS)
-        self._preview_timer.timeout.connect(lambda: self.tasks.start(self._update_preview(), key="preview"))
-        self.text.textChanged.connect(self._preview_timer.start)
-        self.tasks.start(self._update_preview(), key="preview")
+        self.add(form_field(_("&Title"), self.title), self.text, self.solutions)
         FormAutosave(self, context, self.autosave_key)
 
-    async def _update_preview(self) -> None:
-        document, decoded = await open_file(self.text.toPlainText().encode(), "page.md")
-        document.close()
-        self.preview.update_content(
-            decoded.content if isinstance(decoded.content, RichText) else RichText(())
-        )
-
-    def _wrap_selection(self, before: str, after: str) -> None:
-        """Surround the selection with Markdown markers and put the cursor where typing continues."""
-        cursor = self.text.textCursor()
-        selected = cursor.selectedText()
-        cursor.insertText(f"{before}{selected}{after}")
-        back = len(after) if not selected else 1 if after.endswith(")") else 0
-        cursor.movePosition(QTextCursor.MoveOperation.Left, QTextCursor.MoveMode.MoveAnchor, back)
-        self.text.setTextCursor(cursor)
-        self.text.setFocus()
-
-    def _prefix_lines(self, prefix: str) -> None:
-        """Insert `prefix` before each selected line, or before the current line."""
-        cursor = self.text.textCursor()
-        first, last = sorted((cursor.anchor(), cursor.position()))
-        document = self.text.document()
-        block, end = document.findBlock(first), document.findBlock(last)
-        cursor.beginEditBlock()
-        while block.isValid() and block.blockNumber() <= end.blockNumber():
-            QTextCursor(block).insertText(prefix)
-            block = block.next()
-        cursor.endEditBlock()
-        self.text.setFocus()
-
     async def submit_form(self) -> None:
-        title, text = self.require_text(self.title, _("a title")), self.text.toPlainText().strip()
+        title, text = self.require_text(self.title, _("a title")), self.text.value()
         if not text:
             self.text.setFocus()
             raise InvalidInputError(_("Enter the page content."))

@@ -158,7 +158,7 @@ class DashboardPage(Page):
         self._announcements = items
         clear_layout(self._announcement_cards)
         for item in items:
-            card = AnnouncementCard(item, self.context.zone, origin=item.course_title or self.session.school)
+            card = AnnouncementCard(item, self.context, origin=item.course_title or self.session.school)
             card.seen.connect(lambda item=item: self.context.run_in_background(mark_seen(self.session, item)))
             self._announcement_cards.addWidget(card)
 

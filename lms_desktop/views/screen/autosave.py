@@ -14,7 +14,16 @@ from typing import Any, NamedTuple
 
 from PySide6.QtCore import QDateTime, QObject, Qt, Signal
 from PySide6.QtGui import QTextCursor
-from PySide6.QtWidgets import QCheckBox, QComboBox, QLineEdit, QPlainTextEdit, QRadioButton, QSpinBox, QWidget
+from PySide6.QtWidgets import (
+    QCheckBox,
+    QComboBox,
+    QLineEdit,
+    QPlainTextEdit,
+    QRadioButton,
+    QSpinBox,
+    QTextEdit,
+    QWidget,
+)
 from shiboken6 import isValid
 
 from lms_desktop.client.drafts import FormDraft, TextDraft
@@ -331,8 +340,8 @@ class FormAutosave(QObject):
     def _to_draft(self, changes: dict[str, str]) -> FormDraft:
         bases = tuple(
             (name, self._bases.get(name, self._initial[name]))
-            for name, (_field, accessor) in self._fields.items()
-            if name in changes and accessor.kind in (QLineEdit, QPlainTextEdit)
+            for name, (field, _accessor) in self._fields.items()
+            if name in changes and isinstance(field, QLineEdit | QPlainTextEdit | QTextEdit)
         )
         return FormDraft(tuple(changes.items()), bases)
 

@@ -33,6 +33,7 @@ from lms_desktop.views.submissions.quiz_panel import QuizPanel
 from lms_desktop.views.submissions.rubric_card import load_rubric_cards
 from lms_desktop.views.submissions.submit_panel import SubmitPanel
 from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
+from lms_desktop.views.viewer.content_label import ContentLabel
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import (
@@ -97,7 +98,7 @@ class AssignmentPage(Page):
         self._conflict_banner = Banner("", "warning")
         self._rewrap_banner = PendingRewrapBanner(context, self.tasks)
         self.files = FileActions(self, context, self.tasks)
-        self._text = RichTextLabel("assignment.instructions", _("Instructions"))
+        self._text = ContentLabel(context, 0, "assignment.instructions", _("Instructions"))
         self._attachments_button = button(
             _("View attac&hments"), "assignment.pdf", icon_name="file", on_click=self._view_attachments
         )
@@ -223,6 +224,7 @@ class AssignmentPage(Page):
         )
         self._rewrap_banner.refresh()
         has_files = content.files is not None
+        self._text.course = details.row.course
         self._text.set_text(
             content.text or (_("See the attachments.") if has_files else _("No instructions."))
         )

@@ -14,7 +14,7 @@ from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.session import Session
 from lms_desktop.documents.preview.content import PlainText, PreviewContent, RichText
 from lms_desktop.documents.preview.document import open_file
-from lms_desktop.documents.preview.sanitizer import render_message
+from lms_desktop.documents.preview.sanitizer import render_content
 from lms_desktop.documents.text_search import locate_quote
 from lms_desktop.formats.file_types import FileType, file_type, is_paginated
 from lms_desktop.i18n import _
@@ -97,7 +97,7 @@ class CitationPanel(QWidget):
             document.close()
             content = opened.content
         else:
-            content = render_message(data.decode())
+            content = render_content(data.decode())
         if isinstance(content, PlainText):
             content = await asyncio.to_thread(_around_quote, content, quote)
         if not isinstance(content, RichText):  # the quote is the title of a file without text

@@ -12,6 +12,7 @@ from typing import Any
 from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QStackedWidget, QWidget
 
+from lms_desktop.client.courses.versions import MarkdownPageFiles
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.file_names import portable_paths
@@ -27,6 +28,7 @@ from lms_desktop.documents.preview.content import (
 )
 from lms_desktop.documents.preview.document import PreviewDocument, open_file
 from lms_desktop.documents.preview.messages import ExtractRequest, ExtractResult, OpenResult
+from lms_desktop.documents.preview.sanitizer import render_content
 from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.school import limits
@@ -334,7 +336,10 @@ class FileView(QWidget):
                     lambda file: self._tasks.start(self._open_member(document, content, file), key="open")
                 )
                 return view
-        rich_text, file = RichTextView(self._area, content), self._open_files[-1]
+        file = self._open_files[-1]
+        if isinstance(file.container, MarkdownPageFiles):
+            content = render_content(file.container.text)
+        rich_text = RichTextView(self._area, content)
         if isinstance(file.container, StoredFiles):
             rich_text.set_attachments(file.container, file.name)
         return rich_text

@@ -8,7 +8,6 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from html import escape
-from math import ceil
 from typing import Any
 
 from PySide6.QtCore import QEvent, QMimeData, Qt, QUrl, Signal
@@ -16,7 +15,6 @@ from PySide6.QtGui import (
     QAccessible,
     QColor,
     QImage,
-    QPainter,
     QTextBlockFormat,
     QTextCharFormat,
     QTextCursor,
@@ -25,6 +23,7 @@ from PySide6.QtGui import (
 )
 from PySide6.QtWidgets import QTextBrowser, QTextEdit
 
+from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.documents.preview.content import (
     AttachedImage,
@@ -43,20 +42,21 @@ from lms_desktop.documents.preview.embeds import render_embed, render_image_file
 from lms_desktop.documents.preview.speech import speak_embed, spoken_text
 from lms_desktop.errors import UserFacingError
 from lms_desktop.formats.file_types import FileType, file_type
+from lms_desktop.formats.markdown import IMAGE_URL, ITEM_URL
 from lms_desktop.i18n import N_, _
 from lms_desktop.system.limited_process import ResourceLimitError
+from lms_desktop.views.screen.item_links import open_item_link
+from lms_desktop.views.screen.page import Page, PageContext
+from lms_desktop.views.viewer.embed_images import MAX_EMBED_PIXELS, paint_embed, transparent_image
 from lms_desktop.views.viewer.external_links import confirm_open_link
 from lms_desktop.views.viewer.spoken_words import insert_spoken_words, spoken_positions
 from lms_desktop.views.viewer.text_view import TOKEN_ROLES, apply_highlights
-from lms_desktop.views.widgets.common import named, plain_tooltip
+from lms_desktop.views.widgets.common import find_ancestor, named, plain_tooltip
 from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import CODE_FONTS, FORMULA_HTML, IMAGE_HTML, SPACER_HTML, theme
 
 EXTERNAL_SCHEMES = ("http", "https", "mailto")
-MAX_EMBED_PIXELS = 40_000_000  # per view; later formulas stay as source text
 REDRAW_INTERVAL_S = 1.0  # while formulas are being typeset
-FORMULA_SCALE = 1.15  # STIX has a smaller x-height than the text font
-MAX_FORMULA_ZOOM = 2.0
 MAX_SPOKEN_CHARS = 5_000  # the rest is read line by line
 OMISSION_LABELS = {
     "image": N_("Image not shown"),
@@ -92,7 +92,9 @@ class RichTextView(QTextBrowser):
                 self.textInteractionFlags() | Qt.TextInteractionFlag.TextSelectableByKeyboard
             )
         self.anchorClicked.connect(self._on_link_clicked)
-        self.highlighted.connect(lambda url: self.setToolTip(plain_tooltip(url.toDisplayString())))
+        self.highlighted.connect(
+            lambda url: self.setToolTip(plain_tooltip(ITEM_URL.sub("", url.toDisplayString())))
+        )
         theme.changed.connect(self._render)
         self.update_content(content)
 
@@ -153,7 +155,7 @@ class RichTextView(QTextBrowser):
 
     def loadResource(self, kind: int, url: QUrl | str) -> Any:
         """Answer every request with a blank image. Given None, Qt would read the file itself."""
-        return _transparent_image(1, 1)
+        return transparent_image(1, 1)
 
     def changeEvent(self, event: QEvent) -> None:
         super().changeEvent(event)
@@ -203,7 +205,15 @@ class RichTextView(QTextBrowser):
                 drawn_at = time.monotonic()
         self._render()
 
+    def _scope(self) -> tuple[PageContext, int] | None:
+        """Return the context that reads stored images, and the course that item links lead into."""
+        page = find_ancestor(self, Page)
+        return None if page is None else (page.context, page.course_id or 0)
+
     async def _load_image(self, image: AttachedImage) -> ImageOutput | None:
+        if IMAGE_URL.fullmatch(image.path) and (scope := self._scope()):
+            with suppress(UserFacingError):  # its description is shown instead
+                return await render_image_file(await read_image(scope[0].session, image.path))
         path = posixpath.normpath(posixpath.join(self._folder, image.path))
         for file in self._attachments.files if self._attachments else ():
             if file.name == path and file_type(path) is FileType.IMAGE:
@@ -216,6 +226,9 @@ class RichTextView(QTextBrowser):
     def _on_link_clicked(self, url: QUrl) -> None:
         if url.scheme() in EXTERNAL_SCHEMES:
             confirm_open_link(self, url)
+        elif (item := ITEM_URL.fullmatch(url.toString())) and (scope := self._scope()):
+            if not self.window().isModal():  # a preview must not leave its form
+                scope[0].run_in_background(open_item_link(*scope, int(item[1])))
         elif not url.scheme() and url.hasFragment():
             self.scrollToAnchor(url.fragment())
 
@@ -275,17 +288,18 @@ class RichTextView(QTextBrowser):
 
     def _embed_html(self, embed: Embed) -> str:
         match self._results.get(embed) or embed:
-            case FormulaImage() as formula if len(formula.alpha) == formula.width * formula.height:
-                return self._image_html(self._paint_formula(formula), embed.text, FORMULA_HTML)
-            case ImageOutput(pixels, width, height) if len(pixels) == 4 * width * height:
-                image = QImage(pixels, width, height, 4 * width, QImage.Format.Format_RGB32)
-                return self._image_html(image.convertToFormat(QImage.Format.Format_RGB888))
+            case FormulaImage() as formula if image := paint_embed(self, formula):
+                return self._image_html(image, embed.text, FORMULA_HTML)
+            case ImageOutput() as pixels:
+                source = embed if isinstance(embed, AttachedImage) else AttachedImage("", "")
+                image = paint_embed(self, pixels, source.width)
+                return self._image_html(image, source.description) if image else ""
             case Markup(html):
                 return html
             case Formula(text) | CodeBlock(text):
                 return escape(text)
             case AttachedImage(path, description):
-                return self._embed_html(OmittedContent("image", description or path[:200]))
+                return self._embed_html(OmittedContent("image", description or IMAGE_URL.sub("", path)[:200]))
             case OmittedContent(kind, description):
                 note = " – ".join(filter(None, (_(OMISSION_LABELS[kind]), description)))
                 return f'<i class="comment">[{escape(note)}]</i>'
@@ -296,29 +310,6 @@ class RichTextView(QTextBrowser):
         self._image_texts[name] = text
         self.document().addResource(QTextDocument.ResourceType.ImageResource.value, QUrl(name), image)
         return template.format(name=name, text=escape(text))
-
-    def _paint_formula(self, formula: FormulaImage) -> QImage:
-        """Scale and colour a formula like the text, and pad it so that the baselines align."""
-        ratio = self.devicePixelRatioF()
-        em = self.fontInfo().pixelSize() * FORMULA_SCALE * ratio
-        mask = QImage(
-            formula.alpha, formula.width, formula.height, formula.width, QImage.Format.Format_Alpha8
-        )
-        scale = min((formula.ascent + formula.descent) * em / formula.height, MAX_FORMULA_ZOOM)
-        mask = mask.convertToFormat(QImage.Format.Format_ARGB32_Premultiplied).scaledToHeight(
-            max(round(formula.height * scale), 1), Qt.TransformationMode.SmoothTransformation
-        )
-        # Qt centres a middle-aligned image a quarter of the x-height above the baseline.
-        above = round(formula.ascent * em - self.fontMetrics().xHeight() * ratio / 4)
-        above = min(max(above, -ceil(em)), mask.height() + ceil(em))
-        half = max(above, mask.height() - above)
-        image = _transparent_image(max(mask.width(), 1), 2 * half)
-        with QPainter(image) as painter:
-            painter.drawImage(0, half - above, mask)
-            painter.setCompositionMode(QPainter.CompositionMode.CompositionMode_SourceIn)
-            painter.fillRect(image.rect(), QColor(theme.palette.text))
-        image.setDevicePixelRatio(ratio)
-        return image
 
     def _insert_code(self, cursor: QTextCursor, code: PlainText) -> None:
         """Insert a code cell in a shaded frame, below its label."""
@@ -337,12 +328,6 @@ class RichTextView(QTextBrowser):
         for highlights in code.highlights:
             apply_highlights(block, highlights)
             block = block.next()
-
-
-def _transparent_image(width: int, height: int) -> QImage:
-    image = QImage(width, height, QImage.Format.Format_ARGB32_Premultiplied)
-    image.fill(Qt.GlobalColor.transparent)
-    return image
 
 
 def _apply_style_sheet(document: QTextDocument) -> None:

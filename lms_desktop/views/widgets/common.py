@@ -49,6 +49,12 @@ def named(widget: W, object_name: str, accessible_name: str) -> W:
     return widget
 
 
+def find_ancestor(widget: QWidget, kind: type[W]) -> W | None:
+    """Return the nearest widget of this class that contains `widget`."""
+    parent = widget.parentWidget()
+    return parent if parent is None or isinstance(parent, kind) else find_ancestor(parent, kind)
+
+
 def plain_tooltip(text: str) -> str:
     """Escape text for a tooltip. Qt would otherwise render anything HTML-like and load its images."""
     return f"<qt>{escape(text)}</qt>" if "<" in text or "&lt;" in text else text

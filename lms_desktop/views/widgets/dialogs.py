@@ -23,6 +23,7 @@ from PySide6.QtWidgets import (
     QLineEdit,
     QListWidget,
     QPlainTextEdit,
+    QTextEdit,
     QWidget,
 )
 
@@ -48,6 +49,7 @@ from lms_desktop.views.widgets.tasks import TaskScope
 EDIT_SIGNALS = (
     (QLineEdit, "textEdited"),
     (QPlainTextEdit, "textChanged"),
+    (QTextEdit, "draft_changed"),  # read-only views lack it
     (QAbstractSpinBox, "editingFinished"),
     (QComboBox, "activated"),
     (QListWidget, "itemChanged"),
@@ -69,7 +71,7 @@ class FormErrorBanner(Banner):
         super().set_message(text, tone)
         for kind, signal in EDIT_SIGNALS if text else ():
             for field in self._form.findChildren(kind):
-                if not field.property(_CONNECTED_PROPERTY):
+                if hasattr(field, signal) and not field.property(_CONNECTED_PROPERTY):
                     field.setProperty(_CONNECTED_PROPERTY, True)
                     getattr(field, signal).connect(self._on_edit)
 

@@ -41,23 +41,27 @@ class _BaseLayout(QLayout):
 class FlowLayout(_BaseLayout):
     """Right-aligned widgets that wrap onto further lines, based on Qt's flow layout example.
 
-    With `first_at_left`, the first widget is left-aligned.
+    With `first_at_left`, the first widget is left-aligned, and with `align_left` all are.
     """
 
-    def __init__(self, *widgets: QWidget, first_at_left: bool = False) -> None:
+    def __init__(
+        self, *widgets: QWidget, first_at_left: bool = False, align_left: bool = False, gap: int = GAP
+    ) -> None:
         super().__init__(*widgets)
         self._first_at_left = first_at_left
+        self._align_left = align_left
+        self._gap = gap
 
     def expandingDirections(self) -> Qt.Orientation:
         return Qt.Orientation.Horizontal
 
     def heightForWidth(self, width: int) -> int:
         lines = self._lines(width)
-        return sum(map(_max_height, lines)) + GAP * max(len(lines) - 1, 0)
+        return sum(map(_max_height, lines)) + self._gap * max(len(lines) - 1, 0)
 
     def sizeHint(self) -> QSize:
         visible = self._visible_items()
-        width = sum(item.sizeHint().width() + GAP for item in visible) - GAP
+        width = sum(item.sizeHint().width() + self._gap for item in visible) - self._gap
         return QSize(max(width, 0), _max_height(visible))
 
     def minimumSize(self) -> QSize:
@@ -69,14 +73,16 @@ class FlowLayout(_BaseLayout):
         top = rect.top()
         for line in self._lines(rect.width()):
             left = rect.right() + 1
+            if self._align_left:
+                left = rect.left() + sum(item.sizeHint().width() + self._gap for item in line) - self._gap
             height = _max_height(line)
             for item in reversed(line):
                 size = item.sizeHint()
                 left -= size.width()
                 x = rect.left() if self._first_at_left and item is self._items[0] else left
                 item.setGeometry(QRect(x, top + (height - size.height()) // 2, size.width(), size.height()))
-                left -= GAP
-            top += height + GAP
+                left -= self._gap
+            top += height + self._gap
 
     def _lines(self, width: int) -> list[list[QLayoutItem]]:
         lines: list[list[QLayoutItem]] = []
@@ -87,7 +93,7 @@ class FlowLayout(_BaseLayout):
                 lines.append([])
                 left = width
             lines[-1].append(item)
-            left -= needed + GAP
+            left -= needed + self._gap
         return lines
 
 

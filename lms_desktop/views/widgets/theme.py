@@ -23,7 +23,7 @@ from lms_desktop.resources import resource
 POINT_SIZE = 10.5
 FONTS = ("Segoe UI Variable Text", "Segoe UI", ".AppleSystemUIFont", "Inter")
 """System UI fonts come first. The bundled Inter is for Linux, which has no dependable default."""
-IMAGE_HTML = '<img src="{name}" style="max-width: 100%">'
+IMAGE_HTML = '<img src="{name}" alt="{text}" style="max-width: 100%">'
 FORMULA_HTML = '<img src="{name}" alt="{text}" style="vertical-align: middle">'
 SPACER_HTML = '<div style="font-size: 1px">&nbsp;</div>'
 CODE_FONTS = ("Cascadia Mono", "Consolas", "SF Mono", "DejaVu Sans Mono", "monospace")

@@ -46,7 +46,7 @@ class ScriptedAnnouncementWindow(AppWindow):
             context = self.shell.context
             dialog = AnnouncementDialog(self, context, int(self._inputs[2]), None, lambda: None)
             dialog.open()
-            QTest.keyClicks(dialog.text, self._inputs[3])
+            QTest.keyClicks(dialog.text.field, self._inputs[3])
             print("typed", flush=True)
         elif self._step == 2 and list(self._drafts.rglob("*.draft")):
             self._timer.stop()

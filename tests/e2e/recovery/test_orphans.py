@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.courses import announcements, course, drafts
+from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.encryption import GradeContent, PostContent, QuestionContent
 from lms_desktop.client.grading import comment_bank, grades, returned_files
@@ -17,6 +18,7 @@ from lms_desktop.client.people import people
 from lms_desktop.client.recovery import changes, restorer
 from lms_desktop.client.session import Session
 from lms_desktop.demo.school import STUDENTS, DemoSchool, wait_for_voters
+from lms_desktop.formats.markdown import IMAGE_URL
 from lms_desktop.school.audit.audit import (
     AuditFilter,
     Purge,
@@ -33,6 +35,7 @@ from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import Trait
 from tests.e2e.lab import has_blob, read_single_file, temporary_classroom
+from tests.support.images import png
 from tests.support.orphans import (
     ESSAY,
     MARKED,
@@ -47,7 +50,7 @@ from tests.support.templates import Templates
 from tests.support.timeouts import WAIT_S
 
 Recovered = tuple[DemoSchool, OrphanedIds]
-ORPHANS = 18
+ORPHANS = 19
 MANUAL = [CourseUnenrol, CourseEnrol, GradeDraft]
 
 
@@ -74,7 +77,9 @@ async def assert_restored(school: DemoSchool, staff: Session, lost: OrphanedIds)
     """Check the whole day of `write_sample_changes`; `staff` is signed in on the last node."""
     student = await session_at(school, school.nodes[-1], STUDENTS[0].username)
     news = [row.content for row in await announcements.list_announcements(student, lost.course)]
-    assert [item.text for item in news if item.title == "Trip"] == ["Tuesday"]
+    (trip,) = (item.text for item in news if item.title == "Trip")
+    assert trip.startswith("Tuesday")
+    assert await read_image(student, IMAGE_URL.findall(trip)[0]) == png()
     (notes,) = await student.query(list_materials, lost.course, student.person.number)
     assert notes.content.files is not None
     assert has_blob(school.nodes[-1], notes.content.files.manifest)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from lms_desktop.views.courses.materials import _ITEM_MIME_TYPE
 from PySide6.QtCore import QMimeData, QPointF, Qt, QUrl
 from PySide6.QtGui import QDesktopServices, QDropEvent
 from PySide6.QtWidgets import QLabel, QWidget
@@ -15,7 +16,6 @@ from lms_desktop.client.courses import materials as api
 from lms_desktop.client.tutor import tutor
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
-from lms_desktop.views.courses.materials import _ITEM_MIME_TYPE
 from lms_desktop.views.screen.page import Route
 from tests.documents import office_files
 from tests.views.actor import Actor
@@ -89,7 +89,7 @@ def test_dropped_files_become_materials_that_students_can_open(omar: Actor, tmp_
     assert mia.run(mia.page.file.data()) == b"PK\x03\x04 a project"
 
 
-def test_page_has_live_preview_and_links_show_destination(
+def test_page_is_formatted_and_links_show_destination(
     omar: Actor, open_app, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     omar.page.tabs.setCurrentIndex(1)
@@ -97,9 +97,7 @@ def test_page_has_live_preview_and_links_show_destination(
     omar.type("page_dialog.title", "Rules")
     omar.type("page_dialog.text", "Save often")
     omar.find("page_dialog.text").selectAll()
-    omar.press("page_dialog.bold", settle=False)
-    preview = omar.dialog("page_dialog").preview
-    omar.wait_until(lambda: preview.toPlainText().strip() == "Save often")
+    omar.press("page_dialog.text.bold", settle=False)
     omar.press("page_dialog.ok", settle=False)
     omar.wait_until_closed("page_dialog")
     omar.press("course.add_link", settle=False)

@@ -1,5 +1,6 @@
 """Writing, importing and storing questions, and building a quiz from them."""
 
+from io import BytesIO
 from pathlib import Path
 
 import pytest
@@ -63,8 +64,11 @@ def test_a_question_with_an_image_survives_closing_the_editor(omar: Actor, tmp_p
     Image.new("RGB", (8, 8)).save(path := tmp_path / "answer.png")
     omar.choose_menu_item("bank.new", "bank.new.multiple_choice")
     dialog = omar.dialog("item_dialog")
-    dialog.insert.add_image(path)
-    omar.wait_until(dialog.text.value)
+    omar.press("item_dialog.text.image", settle=False)
+    omar.choose_file(path)
+    omar.type("image_dialog.alt", "A square")
+    submit(omar, "image_dialog")
+    path.unlink()
     for number, text in enumerate("abc", 1):
         omar.type(f"item_dialog.options.{number}.text", text)
     omar.press("item_dialog.ok")
@@ -75,11 +79,13 @@ def test_a_question_with_an_image_survives_closing_the_editor(omar: Actor, tmp_p
     omar.settle()
     omar.choose_menu_item("bank.new", "bank.new.multiple_choice")
     dialog = omar.dialog("item_dialog")
-    omar.wait_until(lambda: dialog.insert.images)
+    omar.wait_until(dialog.text.value)
     submit(omar, "item_dialog")
     item = omar.page.browser.table.selected_row().item
     assert [option.credit / FULL_CREDIT for option in item.body.options] == [0.5, -0.5, 0.5]
-    assert item.prompt().images[0].data == path.read_bytes()
+    (image,) = item.prompt().images
+    assert Image.open(BytesIO(image.data)).size == (8, 8)
+    assert item.text == f"![A square]({image.name})"
     assert b"answer" not in encode(item.prompt())
 
 

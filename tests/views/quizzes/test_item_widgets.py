@@ -11,7 +11,7 @@ from PySide6.QtWidgets import QLabel
 from lms_desktop.assessment.items import BODY_TYPES, item_image
 from lms_desktop.assessment.prompts import Response, ResponseFile
 from lms_desktop.client.errors import InvalidFileError
-from lms_desktop.views.quizzes.items.body_editor import GrowingTextEdit
+from lms_desktop.views.quizzes.items.body_editor import ItemTextEdit
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
@@ -47,7 +47,7 @@ def test_a_response_is_restored_silently_and_reviewed(qtbot, kind: str) -> None:
 
 @pytest.mark.parametrize("kind", BODY_TYPES)
 def test_an_untouched_editor_changes_nothing(qtbot, kind: str) -> None:
-    editor = TYPE_WIDGETS[kind].editor("editor", ITEMS[kind].body, GrowingTextEdit("text", "Text"))
+    editor = TYPE_WIDGETS[kind].editor("editor", ITEMS[kind].body, ItemTextEdit("text", "Text"))
     qtbot.addWidget(editor)
     assert editor.value() == ITEMS[kind].body
 

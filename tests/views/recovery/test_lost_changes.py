@@ -21,7 +21,7 @@ def school(templates: Templates, run: Runner) -> Iterator[DemoSchool]:
 def test_instructor_reviews_restores_and_discards_lost_changes(open_app) -> None:
     instructor = open_app("A").sign_in(INSTRUCTOR.username)
     instructor.window.resize(1366, 768)
-    instructor.wait_for_text("18 of your changes were left out")
+    instructor.wait_for_text("19 of your changes were left out")
     instructor.wait_until(lambda: "Some work is missing" in instructor.window.shell.status.text())
     instructor.press("header.lost_changes", settle=False)
     dialog = instructor.find("lost_changes")
@@ -29,7 +29,7 @@ def test_instructor_reviews_restores_and_discards_lost_changes(open_app) -> None
     assert dialog.submit_button.text() == "Restore 15 changes"
     assert dialog.height() < instructor.window.height()
     details = ""
-    for number in range(18):
+    for number in range(19):
         dialog.table.selectRow(number)
         details += dialog.content.toPlainText()
     for content in ("Points: 17.5", "Feedback: Well argued", "Reason: Ill", "notes.txt", "Text: Translate."):

@@ -86,7 +86,7 @@ def test_form_input_is_restored_after_app_is_terminated(
         assert window.shell is not None
         dialog = AnnouncementDialog(window, window.shell.context, classroom.course, None, lambda: None)
         dialog.open()
-        run.until(lambda: dialog.text.toPlainText() == TYPED_TEXT)
+        run.until(lambda: dialog.text.value() == TYPED_TEXT)
         run(window.shutdown())
     finally:
         school.close()

@@ -34,7 +34,7 @@ def test_restored_solutions_stay_private(open_app: OpenApp, monkeypatch: pytest.
     assignment = publish(omar)
     page = open_form(omar, PageDialog, None)
     page.title.setText("Answered")
-    page.text.setPlainText("42")
+    page.text.set_value("42")
     page.solutions.assignment.setCurrentText("Planets")
     selection, course = page.solutions.value, page.course
     escape(page)

@@ -41,6 +41,7 @@ WITHOUT_AUTOSAVE = {
     "_CohortListDialog": "a search box",
     "DraftQuestionsDialog": "chooses a material; the question editor autosaves",
     "CourseImportDialog": "a resumed import takes its options from the course",
+    **dict.fromkeys(("FormulaDialog", "ImageDialog", "TextLinkDialog"), "one element of an autosaved text"),
     "CrashDialog": "read-only",
     "LostChangesDialog": "read-only",
     "PlacementDialog": "a question about the files just dropped",
@@ -191,11 +192,11 @@ def test_draft_says_that_it_is_local_and_discard_can_be_undone(open_app: OpenApp
 def test_lists_and_files_are_restored_but_secrets_are_not(open_app: OpenApp, tmp_path: Path) -> None:
     omar = open_app("A").sign_in("omar")
     page = open_form(omar, PageDialog, None)
-    page.text.setPlainText("42")
+    page.text.set_value("42")
     page.solutions.assignment.setCurrentIndex(1)
     escape(page)
     page = open_form(omar, PageDialog, None)
-    assert (page.text.toPlainText(), page.solutions.assignment.currentIndex()) == ("42", 1)
+    assert (page.text.value(), page.solutions.assignment.currentIndex()) == ("42", 1)
     page.cancel_button.click()
 
     staff = open_form(omar, StaffDialog)

@@ -95,6 +95,7 @@ class AttemptPage(Page):
             self.view.stop()
             self.view.hide()
             self.view.deleteLater()
+        self.course_id = attempt.quiz.course
         self.view = AttemptView(self, attempt)
         self._body.addWidget(self.view)
 

@@ -114,6 +114,7 @@ class QuizReviewPage(Page):
 
     async def load(self) -> None:
         quiz = await load_quiz(self.session, self._assignment)
+        self.course_id = quiz.course
         attempt = await load_own_review(self.session, quiz)
         content = (await get_assignment(self.session, self._assignment)).content
         if (attempt, content) == self._shown:

@@ -147,7 +147,13 @@ def new_question_button(
     def create(body: AnyBody) -> None:
         item = QuizItem("", body, 0 if isinstance(body, TextOnly) else 100, category=category())
         ItemDialog(
-            menu.parentWidget(), context, item, f"{bank.course}/{body.kind()}", save, bank.categories
+            menu.parentWidget(),
+            context,
+            bank.course,
+            item,
+            f"{bank.course}/{body.kind()}",
+            save,
+            bank.categories,
         ).open()
 
     menu = menu_button(
@@ -173,6 +179,8 @@ def edit_question(parent: QWidget, context: PageContext, bank: ItemBank, row: Ba
             )
         notify_saved(context, await bank.change({row.question: item}), _("Question saved"))
 
-    dialog = ItemDialog(parent, context, row.item, f"{bank.course}/{row.question}", save, bank.categories)
+    dialog = ItemDialog(
+        parent, context, bank.course, row.item, f"{bank.course}/{row.question}", save, bank.categories
+    )
     dialog.open()
     return dialog

@@ -105,7 +105,9 @@ class DraftQuestionsDialog(Dialog):
 
         def review() -> None:
             autosave = f"{self._bank.course}/{source.document}/{draft.item.title}"
-            ItemDialog(self, self._context, draft.item, autosave, save, self._bank.categories).open()
+            ItemDialog(
+                self, self._context, self._bank.course, draft.item, autosave, save, self._bank.categories
+            ).open()
 
         card.body.addLayout(
             hbox(

@@ -9,9 +9,12 @@ from PySide6.QtCore import QSize, QTimer, Signal
 from PySide6.QtWidgets import QCheckBox, QGridLayout, QPlainTextEdit, QSizePolicy, QWidget
 
 from lms_desktop.assessment.prompts import MAX_PARTS
+from lms_desktop.assessment.text import item_html
 from lms_desktop.assessment.types.base import FULL_CREDIT, STANDARD_CREDITS
 from lms_desktop.client.grading.points import format_points
+from lms_desktop.formats.html_blocks import Block, leaves
 from lms_desktop.i18n import _
+from lms_desktop.views.editor.text_edit import RichTextEdit
 from lms_desktop.views.quizzes.items.answer_widget import ClosedWheelDropDown
 from lms_desktop.views.widgets.common import (
     button,
@@ -27,7 +30,7 @@ from lms_desktop.views.widgets.dialogs import form_field
 
 
 class GrowingTextEdit(QPlainTextEdit):
-    """A Markdown field that grows with its text."""
+    """A plain text field that grows with its text."""
 
     def __init__(self, object_name: str, title: str, *, lines: int = 1) -> None:
         super().__init__()
@@ -55,6 +58,18 @@ class GrowingTextEdit(QPlainTextEdit):
 
     def set_value(self, text: str) -> None:
         self.setPlainText(text)
+
+
+class ItemTextEdit(RichTextEdit):
+    """Edits the text of a question, an option or feedback."""
+
+    to_html = item_html
+
+    def _write(self, blocks: Sequence[Block]) -> str:
+        """End a heading or list of one line with a newline. Otherwise `item_html` would show its markup."""
+        text = super()._write(blocks)
+        is_formatted = any(block.tag != "p" and any(leaves([block])) for block in blocks)
+        return f"{text}\n" if is_formatted and text and "\n" not in text else text
 
 
 class CreditInput(ClosedWheelDropDown):
@@ -94,7 +109,7 @@ class EditorColumn(NamedTuple):
 
     attribute: str
     title: str
-    create: Callable[[str, str], Any] = GrowingTextEdit
+    create: Callable[[str, str], Any] = ItemTextEdit
     stretch: int = 3
 
 
@@ -181,7 +196,7 @@ class BodyEditor(QWidget):
 
     changed = Signal()
 
-    def __init__(self, prefix: str, body: Any, question_text: GrowingTextEdit) -> None:
+    def __init__(self, prefix: str, body: Any, question_text: ItemTextEdit) -> None:
         super().__init__()
         self.prefix, self.original, self.question_text = prefix, body, question_text
         self._inputs: dict[str, Any] = {}
@@ -202,7 +217,7 @@ class BodyEditor(QWidget):
         self.bind(attribute, FlagInput(f"{self.prefix}.{attribute}", title))
 
     def bind_text(self, attribute: str, title: str, hint: str = "") -> None:
-        self.bind(attribute, GrowingTextEdit(f"{self.prefix}.{attribute}", title), title, hint)
+        self.bind(attribute, ItemTextEdit(f"{self.prefix}.{attribute}", title), title, hint)
 
     def on_edit(self, *_args: object) -> None:
         self.changed.emit()

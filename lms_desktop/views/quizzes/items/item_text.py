@@ -38,7 +38,7 @@ class ItemText(RichTextLabel):
             if candidate.name == image.path:
                 with suppress(UserFacingError):  # its description is shown instead
                     return await render_image_file(candidate.data)
-        return None
+        return await super()._load_image(image)
 
     def mouseReleaseEvent(self, event: QMouseEvent) -> None:
         super().mouseReleaseEvent(event)

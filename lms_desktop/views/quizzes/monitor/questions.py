@@ -233,7 +233,14 @@ class ItemAnalysisTab(QWidget):
             if source is not None and also_bank.isChecked():
                 await bank.change({question: as_bank_item(item, source)})
 
-        editor = ItemDialog(page, page.context, row.item, f"quiz-key/{page.assignment_id}/{row.index}", save)
+        editor = ItemDialog(
+            page,
+            page.context,
+            page.course_id or 0,
+            row.item,
+            f"quiz-key/{page.assignment_id}/{row.index}",
+            save,
+        )
         editor.add_status(also_bank)
         also_bank.setVisible(source is not None)
         relabel(editor.submit_button, _("Regrade"))

@@ -1,0 +1,1 @@
+"""The visual editor for pages, instructions, announcements and questions."""

@@ -1,0 +1,64 @@
+"""Paints decoded formulas and images, for the viewer and the editor."""
+
+from math import ceil
+
+from PySide6.QtCore import Qt
+from PySide6.QtGui import QColor, QImage, QPainter
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.documents.preview.content import FormulaImage, ImageOutput
+from lms_desktop.views.widgets.theme import theme
+
+MAX_EMBED_PIXELS = 40_000_000  # per view; later formulas stay as source text
+FORMULA_SCALE = 1.15  # STIX has a smaller x-height than the text font
+MAX_FORMULA_ZOOM = 2.0
+
+
+def paint_embed(widget: QWidget, embed: FormulaImage | ImageOutput | None, width: int = 0) -> QImage | None:
+    """Return the image to show in `widget`, or None if there are no valid pixels.
+
+    Args:
+        width: The author's choice for an image, in pixels, or 0 for its own.
+    """
+    match embed:
+        case FormulaImage() if len(embed.alpha) == embed.width * embed.height:
+            return _paint_formula(widget, embed)
+        case ImageOutput() if len(embed.pixels) == 4 * embed.width * embed.height:
+            image = QImage(
+                embed.pixels, embed.width, embed.height, 4 * embed.width, QImage.Format.Format_RGB32
+            )
+            image = image.convertToFormat(QImage.Format.Format_RGB888)
+            if width:
+                pixels = min(round(width * widget.devicePixelRatioF()), embed.width)
+                image = image.scaledToWidth(pixels, Qt.TransformationMode.SmoothTransformation)
+                image.setDevicePixelRatio(pixels / width)
+            return image
+    return None
+
+
+def _paint_formula(widget: QWidget, formula: FormulaImage) -> QImage:
+    """Scale and colour a formula like the text, and pad it so that the baselines align."""
+    ratio = widget.devicePixelRatioF()
+    em = widget.fontInfo().pixelSize() * FORMULA_SCALE * ratio
+    mask = QImage(formula.alpha, formula.width, formula.height, formula.width, QImage.Format.Format_Alpha8)
+    scale = min((formula.ascent + formula.descent) * em / formula.height, MAX_FORMULA_ZOOM)
+    mask = mask.convertToFormat(QImage.Format.Format_ARGB32_Premultiplied).scaledToHeight(
+        max(round(formula.height * scale), 1), Qt.TransformationMode.SmoothTransformation
+    )
+    # Qt centres a middle-aligned image a quarter of the x-height above the baseline.
+    above = round(formula.ascent * em - widget.fontMetrics().xHeight() * ratio / 4)
+    above = min(max(above, -ceil(em)), mask.height() + ceil(em))
+    half = max(above, mask.height() - above)
+    image = transparent_image(max(mask.width(), 1), 2 * half)
+    with QPainter(image) as painter:
+        painter.drawImage(0, half - above, mask)
+        painter.setCompositionMode(QPainter.CompositionMode.CompositionMode_SourceIn)
+        painter.fillRect(image.rect(), QColor(theme.palette.text))
+    image.setDevicePixelRatio(ratio)
+    return image
+
+
+def transparent_image(width: int, height: int) -> QImage:
+    image = QImage(width, height, QImage.Format.Format_ARGB32_Premultiplied)
+    image.fill(Qt.GlobalColor.transparent)
+    return image
