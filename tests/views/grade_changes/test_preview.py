@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from lms_desktop.views.courses.course import AssignmentsTab
 from msgspec.structs import fields, replace
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
@@ -18,7 +19,6 @@ from lms_desktop.school.courses.assignments import Assignment, GradingType, Requ
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
-from lms_desktop.views.courses.course import AssignmentsTab
 from lms_desktop.views.courses.roster import ExemptionDialog
 from lms_desktop.views.quizzes.bank.quiz_dialog import QuizDialog
 from lms_desktop.views.screen.page import Route
