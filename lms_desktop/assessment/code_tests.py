@@ -1,14 +1,19 @@
 """The tests of a programming assignment."""
 
+import re
 from enum import IntEnum
 from typing import Annotated
 
 from msgspec import Meta
+from msgspec.structs import replace
 
+from lms_desktop.assessment.output_comparison import Comparison
 from lms_desktop.wire import Record
 
-MAX_TESTS = 200
-MAX_SUITE_BYTES = 500_000
+MAX_TESTS = 1_000
+MAX_SUITE_BYTES = 32 << 20
+MAX_PATH_LENGTH = 180
+MAX_TIME_LIMIT_S = 60
 UNIT_TEST_TEMPLATE = "import {module}\n\n\ndef test_double():\n    assert {module}.double(2) == 4\n"
 """The initial text of a new unit test file."""
 
@@ -17,9 +22,9 @@ class CaseKind(IntEnum):
     """What the `text` of a `CodeTest` holds."""
 
     OUTPUT = 0
-    """The input for which the program must print `expected`."""
+    """The input for which the program must print `expected`. For a query, SQL that runs first."""
     UNIT = 1
-    """A unittest or pytest file."""
+    """A unittest, pytest or doctest file, or a script of asserts."""
     SUPPORT = 2
     """A data file or module that is placed next to the program."""
     SOLUTION = 3
@@ -27,7 +32,15 @@ class CaseKind(IntEnum):
 
 
 class CodeTest(Record):
-    """A test case or a file that belongs to the tests. `points` are hundredths."""
+    """A test case or a file that belongs to the tests.
+
+    Attributes:
+        name: For a file, its relative POSIX path.
+        points: Hundredths.
+        data: The bytes of a file that is not UTF-8 text. `text` is then empty.
+        script: The file that an input/output case runs, if it is not the suite's.
+        any_order: Whether the lines or rows may come in any order.
+    """
 
     kind: CaseKind
     name: str
@@ -35,18 +48,45 @@ class CodeTest(Record):
     expected: str = ""
     points: Annotated[int, Meta(ge=0)] = 100
     hidden: bool = False
+    data: bytes = b""
+    script: str = ""
+    any_order: bool = False
+
+    @property
+    def content(self) -> bytes:
+        return self.data or self.text.encode()
+
+    @property
+    def source(self) -> str:
+        """The text to search, whatever the encoding."""
+        return self.text or self.data.decode("latin-1")
 
     @property
     def is_scored(self) -> bool:
         return self.kind in (CaseKind.OUTPUT, CaseKind.UNIT)
 
 
+class ModelLimits(Record):
+    """The limits of one test that the model solution calls for.
+
+    Attributes:
+        time_s: Nominal seconds of a desktop Python. They are counted in instructions.
+        is_large: Whether it needs the higher limits on memory, output and files.
+    """
+
+    time_s: Annotated[int, Meta(ge=1, le=MAX_TIME_LIMIT_S)] = 1
+    is_large: bool = False
+
+
 class CodeTestSuite(Record):
-    """An assignment's tests. Input/output cases run `script`."""
+    """An assignment's tests. Input/output cases run `script`. The higher of the two time limits applies."""
 
     cases: Annotated[tuple[CodeTest, ...], Meta(max_length=MAX_TESTS)] = ()
     script: str = "main.py"
     ignore_prompts: bool = True
+    comparison: Comparison = Comparison()
+    time_limit_s: Annotated[int, Meta(ge=1, le=MAX_TIME_LIMIT_S)] = 1
+    model_limits: ModelLimits = ModelLimits()
 
     @property
     def has_tests(self) -> bool:
@@ -54,14 +94,25 @@ class CodeTestSuite(Record):
 
     def files(self, kind: CaseKind) -> dict[str, bytes]:
         """Return the contents of the files of one kind, by name."""
-        return {case.name: case.text.encode() for case in self.cases if case.kind is kind}
+        return {case.name: case.content for case in self.cases if case.kind is kind}
 
     def for_students(self) -> "CodeTestSuite":
         """Return the suite without its hidden tests and model solution."""
         cases = (case for case in self.cases if not case.hidden and case.kind is not CaseKind.SOLUTION)
-        return CodeTestSuite(tuple(cases), self.script, self.ignore_prompts)
+        return replace(self, cases=tuple(cases))
 
 
-def normalize_output(text: str) -> list[str]:
-    """Split output into lines, without trailing whitespace or trailing blank lines."""
-    return [line.rstrip() for line in text.rstrip().splitlines()]
+def is_program(name: str) -> bool:
+    """Return whether a file name is that of a Python program, a notebook or a query."""
+    return name.lower().endswith((".py", ".ipynb", ".sql"))
+
+
+def is_query(name: str) -> bool:
+    """Return whether a file name is that of a SQL file."""
+    return name.lower().endswith(".sql")
+
+
+def is_safe_path(path: str) -> bool:
+    """Return whether a POSIX path stays inside its folder, and can be created on Windows too."""
+    forbidden = r'(?i)[\x00-\x1f\ud800-\udfff<>:"\\|?*]|[. ]$|^$|^(con|prn|aux|nul|com\d|lpt\d)(\.|$)'
+    return len(path) <= MAX_PATH_LENGTH and not any(re.search(forbidden, part) for part in path.split("/"))

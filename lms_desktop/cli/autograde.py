@@ -2,21 +2,30 @@
 
 import argparse
 import json
+import math
 import sys
 from collections import Counter
 from contextlib import closing, suppress
 from pathlib import Path
 
-from lms_desktop.assessment.code_tests import CaseKind, CodeTest
-from lms_desktop.documents.text.encoding import decode_text
+from msgspec.structs import replace
+
+from lms_desktop.assessment.code_tests import MAX_TIME_LIMIT_S, CaseKind, CodeTest, CodeTestSuite, is_program
+from lms_desktop.assessment.output_comparison import Comparison
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
-from lms_desktop.sandbox.autograder import Autograder
+from lms_desktop.sandbox.autograder import (
+    Autograder,
+    CaseResult,
+    calibrate,
+    describe_model_failures,
+    score_range,
+)
 from lms_desktop.sandbox.folders import ProgramFilesError, read_program, read_tests
 from lms_desktop.sandbox.image import prepare_image
+from lms_desktop.sandbox.importer import ImportedTests
+from lms_desktop.sandbox.layout import absent_modules, find_script, referenced_paths
 from lms_desktop.sandbox.process import ProgramFiles, Sandbox
-
-_TEST_SUFFIXES = (".in", ".out", ".py")
 
 
 def main(arguments: list[str]) -> int:
@@ -25,16 +34,31 @@ def main(arguments: list[str]) -> int:
         prog="lms-desktop autograde", description=_("Test Python submissions in a sandbox.")
     )
     for name, summary in {
-        "tests": _("a folder of NAME.in and NAME.out pairs for main.py, and test_*.py files"),
+        "tests": _("a folder or ZIP archive of tests and the files that they need"),
         "submissions": _("a folder with one folder per student"),
     }.items():
         parser.add_argument(name, type=Path, nargs="?", metavar=name.upper(), help=summary)
     parser.add_argument("--json", type=Path, metavar="OUT", help=_("write each test's status to this file"))
     parser.add_argument("--keep-prompts", action="store_true", help=_("compare input() prompts too"))
+    for flag, summary in {
+        "--ignore-case": _("ignore upper and lower case"),
+        "--ignore-spacing": _("ignore spacing and line breaks"),
+        "--contains": _("allow other output before and after"),
+        "--any-order": _("accept lines or rows in any order"),
+    }.items():
+        parser.add_argument(flag, action="store_true", help=summary)
+    parser.add_argument("--tolerance", type=float, default=0.0, help=_("how much numbers may differ"))
+    parser.add_argument(
+        "--time-limit", type=int, default=1, metavar="SECONDS", help=_("the time for one test")
+    )
+    parser.add_argument("--script", default="main.py", metavar="FILE", help=_("the file to run"))
     parser.add_argument("--prepare", action="store_true", help=_("only prepare the sandbox"))
     options = parser.parse_intermixed_args(arguments)
     if not options.prepare and options.submissions is None:
         parser.error(_("TESTS and SUBMISSIONS are required"))
+    if not (0 <= options.tolerance < math.inf and 1 <= options.time_limit <= MAX_TIME_LIMIT_S):
+        text = _("the tolerance must be 0 or more, and the time limit from 1 to {seconds}")
+        parser.error(text.format(seconds=MAX_TIME_LIMIT_S))
     try:
         if options.prepare:
             prepare_image(_note)
@@ -58,48 +82,78 @@ def _entries(folder: Path) -> list[Path]:
     return sorted(path for path in folder.iterdir() if not path.name.startswith((".", "__")))
 
 
-def _read_cases(folder: Path) -> list[CodeTest]:
-    # A model solution next to the tests must not replace the students' programs.
-    paths = [path for path in _entries(folder) if path.name != "main.py"]
-    cases = read_tests(path for path in paths if path.suffix in _TEST_SUFFIXES)
-    for path in (path for path in paths if path.suffix not in _TEST_SUFFIXES):
-        try:
-            cases += read_tests([path])
-        except ProgramFilesError:
-            _note(_("Ignored {name}: tests can use only text files.").format(name=path.name))
-    return cases
-
-
-def _replaced_modules(files: ProgramFiles, cases: list[CodeTest]) -> set[str]:
-    """Return the names of the support modules of which a submission has a different version."""
+def _own_versions(files: ProgramFiles, modules: list[CodeTest]) -> dict[str, bool]:
+    """Return the names of the modules that a submission has too, and whether its version differs."""
     return {
-        case.name
-        for case in cases
-        if case.kind is CaseKind.SUPPORT and case.name.endswith(".py") and case.name != "conftest.py"
-        for name, data in files.items()
-        if name.rpartition("/")[2] == case.name and decode_text(data) != case.text
+        case.name: files[name].split() != case.content.split()
+        for case in modules
+        if (name := find_script(files, case.name) or find_script(files, case.name.rpartition("/")[2]))
+        and (name.endswith(case.name) or not name.endswith("__init__.py"))
     }
 
 
-def _without_solutions(cases: list[CodeTest], folders: list[Path]) -> list[CodeTest]:
-    """Leave out the modules of which at least half of the Python submissions have their own version."""
+def _resolve_modules(imported: ImportedTests, folders: list[Path]) -> list[CodeTest]:
+    """Tell helpers from model solutions, which are the modules that most students wrote themselves."""
+    modules = [case for case in imported.cases if case.name in imported.ambiguous]
     authors: Counter[str] = Counter()
-    programs = 0
-    for folder in folders:
+    owners: Counter[str] = Counter()
+    source = "\n".join(case.source for case in imported.cases if case.kind is CaseKind.UNIT)
+    wanted = referenced_paths(source)
+    supplied = imported.ambiguous | {
+        case.name for case in imported.cases if case.kind is not CaseKind.SOLUTION
+    }
+    outside = [path for path in wanted if not find_script(supplied, path)]
+    programs, has_subject = 0, bool(absent_modules(source, supplied))
+    for folder in folders if modules else ():
         with suppress(ProgramFilesError, OSError):  # reported when it is graded
             files = read_program(folder)
-            programs += any(name.endswith(".py") for name in files)
-            authors.update(_replaced_modules(files, cases))
-    solutions = sorted(name for name, count in authors.items() if 2 * count >= programs)
-    for name in solutions:
-        _note(_("Ignored {name} in TESTS: students wrote their own.").format(name=name))
-    return [case for case in cases if case.is_scored or case.name not in solutions]
+            programs += any(map(is_program, files))
+            has_subject |= any(find_script(files, path) for path in outside)
+            versions = _own_versions(files, modules)
+            owners.update(versions.keys())
+            authors.update(name for name, differs in versions.items() if differs)
+    helpers = {case.name for case in modules if case.kind is CaseKind.SUPPORT}
+    solutions = {name for name, count in authors.items() if 2 * count >= programs + (name in helpers)}
+    if not (solutions or has_subject):  # the tests must test something
+        tested = {find_script(imported.ambiguous - helpers, path) or "" for path in wanted}
+        solutions = {name for name in tested if name and (authors or owners or Counter(tested))[name]}
+    for name in sorted(solutions):
+        _note(_("{name} in TESTS is taken for the model solution.").format(name=name))
+    kinds = dict.fromkeys(imported.ambiguous, CaseKind.SUPPORT) | dict.fromkeys(solutions, CaseKind.SOLUTION)
+    return [replace(case, kind=kinds.get(case.name, case.kind)) for case in imported.cases]
+
+
+def _build_suite(imported: ImportedTests, folders: list[Path], options: argparse.Namespace) -> CodeTestSuite:
+    cases = (
+        replace(case, hidden=False, any_order=case.any_order or options.any_order)
+        for case in _resolve_modules(imported, folders)
+    )
+    chosen = {name: value for name in Comparison.__struct_fields__ if (value := vars(options).get(name))}
+    comparison = replace(imported.comparison or Comparison(), **chosen)
+    return CodeTestSuite(
+        tuple(cases), options.script, not options.keep_prompts, comparison, options.time_limit
+    )
+
+
+def _summarize(results: list[CaseResult], suite: CodeTestSuite) -> str:
+    counts = Counter(result.status for result in results)
+    maximum = sum(case.points for case in suite.cases)
+    points = "..".join(f"{bound / 100:g}" for bound in dict.fromkeys(score_range(results, maximum)))
+    return (
+        ", ".join(f"{count} {status}" for status, count in counts.items()) + f" ({points}/{maximum / 100:g})"
+    )
 
 
 def _grade(options: argparse.Namespace) -> None:
-    cases = _read_cases(options.tests)
-    if not any(case.is_scored for case in cases):
-        hint = _("Add NAME.in and NAME.out pairs, or test_*.py files.")
+    options.tests.stat()
+    imported = read_tests([options.tests], options.script)
+    for name, reason in imported.skipped.items():
+        _note(_("Ignored {name}: {reason}").format(name=name, reason=reason))
+    for name, note in imported.notes.items():
+        if name not in imported.ambiguous:
+            _note(f"{name}: {note}")
+    if not any(case.is_scored for case in imported.cases):
+        hint = _("Add NAME.in and NAME.out pairs, or Python test files.")
         raise ProgramFilesError(_("There are no tests."), location=str(options.tests), hint=hint)
     folders = [path for path in _entries(options.submissions) if path.is_dir()]
     if not folders:
@@ -107,15 +161,21 @@ def _grade(options: argparse.Namespace) -> None:
         raise ProgramFilesError(_("There are no submissions."), location=str(options.submissions), hint=hint)
     if options.json:
         options.json.open("a").close()  # fail before the work
-    cases = _without_solutions(cases, folders)
+    suite = _build_suite(imported, folders, options)
+    helpers = [
+        case for case in suite.cases if case.name in imported.ambiguous and case.kind is CaseKind.SUPPORT
+    ]
     report = {}
     with closing(Sandbox(_note)) as sandbox:
-        autograder = Autograder(sandbox, cases, ignore_prompts=not options.keep_prompts)
+        suite, failures = calibrate(sandbox, suite)
+        if failures:
+            _note(describe_model_failures(failures))
+        autograder = Autograder(sandbox, suite)
         for folder in folders:
             name = folder.name.encode(errors="replace").decode()
             try:
                 files = read_program(folder)
-                for module in sorted(_replaced_modules(files, cases)):
+                for module in (key for key, differs in _own_versions(files, helpers).items() if differs):
                     text = _(
                         "{student}: {name} from TESTS replaces theirs. If it is a model solution, move it."
                     )
@@ -125,7 +185,6 @@ def _grade(options: argparse.Namespace) -> None:
                 _note(f"{name}: {error}")
                 results = autograder.skip(str(error))
             report[folder.name] = {result.name: result.status for result in results}
-            counts = Counter(result.status for result in results)
-            print(f"{name}:", ", ".join(f"{count} {status}" for status, count in counts.items()), flush=True)
+            print(f"{name}: {_summarize(results, suite)}", flush=True)
     if options.json:
         options.json.write_text(json.dumps(report, indent=2) + "\n", "utf-8")

@@ -1,21 +1,42 @@
 """Runs test cases on submissions. Expected output never enters the sandbox."""
 
+import csv
+import math
 import posixpath
 import re
-import sys
-from collections import Counter
-from collections.abc import Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from enum import StrEnum
+from functools import partial
+from typing import Annotated
 
 import msgspec
 from msgspec.structs import replace
 
-from lms_desktop.assessment.code_tests import CaseKind, CodeTest, normalize_output
+from lms_desktop.assessment.code_tests import (
+    MAX_TIME_LIMIT_S,
+    CaseKind,
+    CodeTest,
+    CodeTestSuite,
+    ModelLimits,
+    is_program,
+    is_query,
+)
+from lms_desktop.assessment.output_comparison import sort_printed_sets
 from lms_desktop.i18n import _
-from lms_desktop.sandbox.messages import RunLimits, RunOutcome
+from lms_desktop.sandbox import layout
+from lms_desktop.sandbox.folders import ProgramFilesError
+from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunOutcome
 from lms_desktop.sandbox.process import TEST_LIMITS, ProgramFiles, RunResult, Sandbox, describe_outcome
+
+MODEL_TIME_FACTOR = 5
+"""A submission may take this many times as long as the model solution's slowest test."""
+_MODEL_TIME_S = 20
+_MODEL_MEMORY = 96 << 20
+_SQL_TOLERANCE = 1e-13
+"""The sqlite3 shell prints 15 digits, and 2 equals 2.0."""
+_Weights = dict[str, Annotated[float, msgspec.Meta(ge=-1e6, le=1e6)] | None]
 
 
 class CaseStatus(StrEnum):
@@ -39,15 +60,21 @@ _STATUSES = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class CaseResult:
-    """The result of an input/output case, or of one test in a file, whose `name` is its pytest node ID."""
+class CaseResult(msgspec.Struct, frozen=True):
+    """The result of an input/output case, or of one test in a file, whose `name` is its pytest node ID.
+
+    Attributes:
+        weight: Its share of the file's points, relative to the other tests in the file.
+        partial_credit: The fraction that a failed test has earned.
+    """
 
     case: CodeTest
     name: str
     status: CaseStatus
     message: str = ""
     output: str = ""
+    weight: float = 1
+    partial_credit: float = 0
 
     @property
     def passed(self) -> bool:
@@ -62,144 +89,285 @@ class CaseResult:
         return path.rpartition("::")[2].removeprefix("test_").replace("_", " ") + bracket + parameters
 
 
-def score(results: Sequence[CaseResult], maximum: int) -> int | None:
-    """Return the share of `maximum` earned, or None if a person must grade.
+def score_range(results: Sequence[CaseResult], maximum: int) -> tuple[int, int]:
+    """Return the share of `maximum` that is earned if every unsupported test fails, and if every one passes.
 
-    Cases are weighted by their points, which the tests in a file share equally.
+    Cases are weighted by their points, which the tests in a file share by their weights.
     """
-    if any(result.status is CaseStatus.UNSUPPORTED for result in results):
-        return None
-    counts = Counter(result.case for result in results)
-    earned = sum(result.case.points / counts[result.case] for result in results if result.passed)
-    return round(maximum * earned / sum(case.points for case in counts)) if earned else 0
+    weights: defaultdict[CodeTest, float] = defaultdict(float)
+    for result in results:
+        weights[result.case] += result.weight
+    total = sum(case.points for case in weights)
+    earned = undecided = 0.0
+    for result in results:
+        share = maximum * result.case.points * result.weight / (total * weights[result.case] or 1)
+        if result.status is CaseStatus.UNSUPPORTED:
+            undecided += share
+        else:
+            earned += share * (1 if result.passed else result.partial_credit)
+    return round(earned), round(earned + undecided)
+
+
+def score(results: Sequence[CaseResult], maximum: int) -> int | None:
+    """Return the share of `maximum` earned, or None if it depends on a test that staff must decide."""
+    lowest, highest = score_range(results, maximum)
+    return lowest if lowest == highest else None
+
+
+def run_limits(suite: CodeTestSuite) -> RunLimits:
+    """Return the limits of one of a suite's tests."""
+    seconds = max(suite.time_limit_s, suite.model_limits.time_s)
+    limits = replace(TEST_LIMITS, fuel=seconds * TEST_LIMITS.fuel, wall_s=seconds * TEST_LIMITS.wall_s)
+    if suite.model_limits.is_large:
+        return replace(limits, memory=512 << 20, output=4 << 20, disk=64 << 20, files=2_000)
+    return limits
+
+
+def calibrate(
+    sandbox: Sandbox, suite: CodeTestSuite, on_progress: Callable[[str], object] = lambda _text: None
+) -> tuple[CodeTestSuite, list[str]]:
+    """Run the model solution to derive the limits, and the expected rows of queries that have none.
+
+    Returns:
+        The updated suite, and the names of the cases that the model solution does not pass.
+
+    Raises:
+        ProgramFilesError: A query has no expected rows, and its model solution does not run.
+    """
+    solution, cases, failures = suite.files(CaseKind.SOLUTION), list(suite.cases), []
+    seconds, is_large, allowed_s = 1, False, _MODEL_TIME_S
+    for index, case in enumerate(suite.cases):
+        if not (solution and case.is_scored):
+            continue
+        on_progress(_("Testing the model solution: {name}").format(name=case.name))
+        for needs_more in (False, True):
+            limits = run_limits(replace(suite, model_limits=ModelLimits(allowed_s, needs_more)))
+            if not needs_more:  # leaves a margin for students
+                limits = replace(limits, memory=_MODEL_MEMORY)
+            autograder = Autograder(sandbox, suite, limits=limits)
+            results = autograder.grade_case(case, solution)
+            statuses = {result.status for result in results}
+            if statuses.isdisjoint((CaseStatus.MEMORY, CaseStatus.OUTPUT_LIMIT)):
+                break
+        if case.kind is CaseKind.OUTPUT and is_query(case.script or suite.script) and not case.expected:
+            if results[0].message:
+                message = _("The model solution gives no expected rows. Correct it, or type the rows.")
+                raise ProgramFilesError(message, location=case.name, hint=results[0].message)
+            cases[index], statuses = replace(case, expected=results[0].output), {CaseStatus.PASSED}
+        if statuses != {CaseStatus.PASSED}:
+            failures.append(case.name)
+        if CaseStatus.TIMEOUT in statuses:
+            allowed_s = seconds  # do not wait so long for every case
+        elif CaseStatus.PASSED in statuses:
+            needed = math.ceil(MODEL_TIME_FACTOR * autograder.peak_fuel / TEST_LIMITS.fuel)
+            seconds, is_large = min(max(seconds, needed), MAX_TIME_LIMIT_S), is_large or needs_more
+    return replace(suite, cases=tuple(cases), model_limits=ModelLimits(seconds, is_large)), failures
+
+
+def describe_model_failures(names: Sequence[str]) -> str:
+    """Return a localised warning about the failures that `calibrate` found."""
+    listed = ", ".join([*names[:5], "…"] if names[5:] else names)
+    return _("The model solution does not pass: {names}").format(names=listed)
 
 
 class Autograder:
-    """Tests any number of submissions against the same cases. Blocks, and raises like `Sandbox.run`."""
+    """Tests any number of submissions against a suite. Blocks, and raises like `Sandbox.run`.
 
-    def __init__(
-        self,
-        sandbox: Sandbox,
-        cases: Sequence[CodeTest],
-        *,
-        script: str = "main.py",
-        ignore_prompts: bool = True,
-        limits: RunLimits = TEST_LIMITS,
-    ) -> None:
-        self._sandbox = sandbox
-        self._cases = cases
-        self._script = script
-        self._ignore_prompts = ignore_prompts
-        self._limits = limits
-        self._names: dict[CodeTest, list[str]] = {}
+    Attributes:
+        peak_fuel: The most instructions that one run has used so far.
+    """
+
+    def __init__(self, sandbox: Sandbox, suite: CodeTestSuite, *, limits: RunLimits | None = None) -> None:
+        self.peak_fuel = 0
+        self._sandbox, self._suite = sandbox, suite
+        self._limits = limits or run_limits(suite)
+        self._discovered: dict[CodeTest, _Weights] = {}
 
     def grade(self, files: ProgramFiles) -> list[CaseResult]:
         """Return a result for every test, whatever the submission does."""
-        results = []
-        for case in self._cases:
-            if case.kind is CaseKind.OUTPUT:
-                results.append(self._check_output(case, self._files_for(case, files)))
-            elif case.kind is CaseKind.UNIT:
-                results += self._run_unit_tests(case, self._files_for(case, files))
-        return results
+        cases = (case for case in self._suite.cases if case.is_scored)
+        return [result for case in cases for result in self.grade_case(case, files)]
+
+    def grade_case(self, case: CodeTest, files: ProgramFiles) -> list[CaseResult]:
+        """Return the results of one input/output case or test file."""
+        if case.kind is CaseKind.UNIT:
+            return self._run_unit_tests(case, files)
+        return [self._check_output(case, files)]
 
     def skip(self, reason: str) -> list[CaseResult]:
         """Return "unsupported" for every test, for a submission that could not be read."""
         return [
             CaseResult(case, name, CaseStatus.UNSUPPORTED, reason)
-            for case in self._cases
+            for case in self._suite.cases
             if case.is_scored
             for name in (self._discover(case) if case.kind is CaseKind.UNIT else [case.name])
         ]
 
-    def _files_for(self, case: CodeTest, submitted: ProgramFiles) -> ProgramFiles:
-        """Remove an enclosing folder and the student's pytest hooks, and add the instructor's files."""
-        scripts = [name for name in submitted if f"/{name}".endswith(f"/{self._script}")]
-        root = min(scripts, key=len).removesuffix(self._script) if scripts else ""
-        imported = _imported_modules(case)
-        if case.kind is CaseKind.UNIT and any(f"{module}.py" in submitted for module in imported):
-            root = ""  # not a folder of old versions that happens to have the script
-        folders = {posixpath.dirname(name) for name in submitted if name.endswith(".py")}
-        if not scripts and len(folders) == 1:
-            folder = folders.pop()
-            is_package = any(f"{word} {folder}" in case.text for word in ("from", "import"))
-            root = "" if is_package else f"{folder}/"
-        if not scripts:
-            root = _module_folder(imported, submitted) or root
-        outside_first = sorted(submitted, key=lambda name: name.startswith(root))
-        files = {name.removeprefix(root): submitted[name] for name in outside_first}
-        files = {
-            name: data for name, data in files.items() if name.lower() not in ("conftest.py", "__init__.py")
-        }
-        for other in self._cases:
-            is_shared = other.kind is CaseKind.SUPPORT and (case.hidden or not other.hidden)
-            if is_shared or (other is case and case.kind is CaseKind.UNIT):
-                files.pop(other.name, None)  # written last, so it also wins where names ignore case
-                files[other.name] = other.text.encode()
+    def _provided(self, case: CodeTest) -> dict[str, bytes]:
+        """Return the instructor's files that a case may see."""
+        kinds = (CaseKind.SUPPORT, CaseKind.UNIT) if case.kind is CaseKind.UNIT else (CaseKind.SUPPORT,)
+        cases = [other for other in self._suite.cases if other.kind in kinds and other.hidden <= case.hidden]
+        files = {other.name: other.content for other in cases}
+        folder = f"{posixpath.dirname(case.name)}/"
+        for other in cases:  # a test may have been written to run from its own folder
+            name = other.name.removeprefix(folder)
+            if not name.endswith(".py") and (case.kind is CaseKind.OUTPUT or name in case.source):
+                files.setdefault(name, files[other.name])
         return files
 
-    def _check_output(self, case: CodeTest, files: ProgramFiles) -> CaseResult:
-        if self._script not in files:
-            message = _("There is no file named {name}.").format(name=self._script)
-            return CaseResult(case, case.name, CaseStatus.ERROR, message)
+    def _candidate_scripts(self, case: CodeTest, files: ProgramFiles) -> list[str]:
+        names = [case.script] if case.script else [self._suite.script, f"{case.name}.sql"]
+        for name in names:
+            if script := layout.find_script(files, name):
+                return [script]
+        others = {other.script or self._suite.script for other in self._suite.cases if other.is_scored}
+        others |= {
+            other.name for other in self._suite.cases if other.kind in (CaseKind.SUPPORT, CaseKind.UNIT)
+        }
+        others |= {f"{other.name}.sql" for other in self._suite.cases}
+        taken = {layout.find_script(files, name) for name in others}
+        return layout.entry_points({name: data for name, data in files.items() if name not in taken})
+
+    def _check_output(self, case: CodeTest, submitted: ProgramFiles) -> CaseResult:
+        scripts, wanted = self._candidate_scripts(case, submitted), case.script or self._suite.script
+        if len(scripts) != 1 or (is_query(wanted) and not is_query(scripts[0])):
+            status = CaseStatus.UNSUPPORTED if scripts else CaseStatus.ERROR
+            return CaseResult(
+                case, case.name, status, _("There is no file named {name}.").format(name=wanted)
+            )
+        script, provided = posixpath.basename(scripts[0]), self._provided(case)
+        folder = scripts[0].removesuffix(script)
+        files, package = layout.move_to_top(submitted, folder), posixpath.basename(folder[:-1])
+        imported = layout.imported_modules(submitted[scripts[0]].decode(errors="replace"))
+        if any(module.partition(".")[0] == package for module in imported) and f"{package}.py" not in files:
+            files |= layout.move_to_top(submitted, folder.removesuffix(f"{package}/")) | files
+        provided.pop(script, None)
         limits = replace(self._limits, output=self._limits.output + 2 * len(case.expected.encode()))
-        run = self._sandbox.run(files, self._script, stdin=case.text, limits=limits)
-        with_prompts = run.text("stdout", "prompt")
-        output = run.text("stdout") if self._ignore_prompts else with_prompts
-        if run.outcome is RunOutcome.OK:
-            if normalize_output(case.expected) in map(normalize_output, (output, with_prompts)):
-                return CaseResult(case, case.name, CaseStatus.PASSED, output=output)
-            if not run.text("missing"):
-                prompts = [event.text.strip() for event in run.events if event.kind == "prompt"]
-                if any(prompts) and all(prompt in case.expected for prompt in prompts):
-                    output = with_prompts  # otherwise the diff would blame the prompts
-                return CaseResult(case, case.name, CaseStatus.FAILED, output=output)
-        return CaseResult(case, case.name, *_explain(run), output)
+        run = self._sandbox.run(
+            layout.overlay(files, provided), script, stdin=case.text, provided=tuple(provided), limits=limits
+        )
+        self.peak_fuel = max(self.peak_fuel, run.fuel_used)
+        return self._compare(case, run, is_query(script))
 
-    def _discover(self, case: CodeTest) -> list[str]:
-        """List a file's tests without any submission, which therefore cannot hide one."""
-        if case not in self._names:
-            run = self._sandbox.run(self._files_for(case, {}), case.name, mode="discover")
-            self._names[case] = _collected(run) or [case.name]
-        return self._names[case]
+    def _compare(self, case: CodeTest, run: RunResult, has_rows: bool) -> CaseResult:
+        comparison, answers = self._suite.comparison, [case.expected]
+        with_prompts = run.text("stdout", "prompt")  # a query's column names are as optional as prompts
+        output = run.text("stdout") if self._suite.ignore_prompts or has_rows else with_prompts
+        if run.outcome is not RunOutcome.OK or run.text("unavailable"):
+            return CaseResult(case, case.name, *_explain(run), output)
+        if has_rows:
+            tolerance = max(comparison.relative_tolerance, _SQL_TOLERANCE)
+            comparison = replace(comparison, relative_tolerance=tolerance)
+            with suppress(csv.Error):
+                for delimiter in ",\t" if "|" not in case.expected else "":
+                    rows = csv.reader(case.expected.splitlines(), delimiter=delimiter)
+                    answers.append("\n".join(map("|".join, rows)))
+        prompts = [event.text.strip() for event in run.events if event.kind == "prompt"]
+        expects_prompts = any(prompts) and all(prompt in case.expected for prompt in prompts)
+        # Otherwise the prompt "Odd or even?" would contain either answer.
+        outputs = {output, with_prompts} if expects_prompts or not comparison.contains else {output}
+        matches = partial(comparison.matches, any_order=case.any_order)
+        if any(matches(answer, text) for answer in answers for text in outputs):
+            return CaseResult(case, case.name, CaseStatus.PASSED, output=output)
+        if expects_prompts:
+            output = with_prompts  # otherwise the diff would blame the prompts
+        if run.text("different"):
+            return CaseResult(case, case.name, *_explain(run), output)
+        if comparison.review_differences or (
+            "{" in output and matches(sort_printed_sets(case.expected), sort_printed_sets(output))
+        ):
+            message = _("The output differs, but it may be correct too.")
+            return CaseResult(case, case.name, CaseStatus.UNSUPPORTED, message, output)
+        return CaseResult(case, case.name, CaseStatus.FAILED, output=output)
 
-    def _run_unit_tests(self, case: CodeTest, files: ProgramFiles) -> list[CaseResult]:
-        names: list[str] = []
-        results: dict[str, tuple[CaseStatus, str]] = {}
+    def _discover(self, case: CodeTest) -> _Weights:
+        """List a file's tests without any submission, which therefore cannot hide or reweigh one."""
+        if case not in self._discovered:
+            files = self._provided(case)
+            run = self._sandbox.run(files, case.name, mode="discover", provided=tuple(files))
+            self._discovered[case] = _collected(run) or {case.name: None}
+        return self._discovered[case]
+
+    def _run_unit_tests(self, case: CodeTest, submitted: ProgramFiles) -> list[CaseResult]:
+        provided, discovered = self._provided(case), self._discover(case)
+        source = _source_with_helpers(case, provided)
+        wanted = layout.referenced_paths(source)
+        files = layout.arrange(submitted, wanted - provided.keys())
+        support = self._suite.files(CaseKind.SUPPORT)
+        support |= layout.move_to_top(support, f"{posixpath.dirname(case.name)}/")
+        if replaced := _replaced_subject(files, wanted, support):
+            text = _("The support file {name} replaces the student's, so their work would not be tested.")
+            message = text.format(name=replaced)
+            return [CaseResult(case, name, CaseStatus.UNSUPPORTED, message) for name in discovered]
+        start = partial(
+            self._sandbox.run, layout.overlay(files, provided), case.name, provided=tuple(provided)
+        )
+        weights: dict[str, float] = {}
+        results: dict[str, CaseResult] = {}
         while True:
             finished = tuple(results)
-            run = self._sandbox.run(files, case.name, mode="pytest", finished=finished, limits=self._limits)
-            names = names or _required_tests(self._discover(case), _collected(run), case.name)
-            results |= {name: result for name, result in _reported(run).items() if name in names}
+            run = start(mode="pytest", finished=finished, limits=self._limits)
+            self.peak_fuel = max(self.peak_fuel, run.fuel_used)
+            weights = weights or _weigh(discovered, _collected(run), case.name)
+            results |= {result.name: result for result in _reported(case, run, weights)}
             # A test that ends the run is blamed only if it had the limits to itself. Otherwise it runs again.
-            if (only_test := run.text("started")) in names:
-                results.setdefault(only_test, _explain(run))
-            if len(results) in (len(finished), len(names)):
+            if (only_test := run.text("started")) in weights:
+                results.setdefault(only_test, CaseResult(case, only_test, *_explain(run)))
+            if len(results) in (len(finished), len(weights)):
                 break
-        for name in names:
-            status, message = results.setdefault(name, _explain(run))
-            if status is not CaseStatus.PASSED and self._tests_lack_a_package(case, files, message):
-                results[name] = CaseStatus.UNSUPPORTED, message
-        return [CaseResult(case, name, *results[name]) for name in names]
-
-    def _tests_lack_a_package(self, case: CodeTest, files: ProgramFiles, message: str) -> bool:
-        """Return whether one of a test file's imports failed although the student's module is present."""
-        modules = {name.partition(".")[0] for name in _imported_modules(case)}
-        submitted = files.keys() - {other.name for other in self._cases if other.kind is CaseKind.SUPPORT}
-        has_solution = any(f"{module}.py" in submitted for module in modules)
-        return has_solution and any(f"No module named '{module}'" in message for module in modules)
-
-
-def _imported_modules(case: CodeTest) -> list[str]:
-    return re.findall(r"^[ \t]*(?:from|import) +([\w.]+)", case.text, re.MULTILINE)
+        own = {name: data for name, data in files.items() if is_program(name) and name not in provided}
+        ordered = (
+            replace(results.get(name) or CaseResult(case, name, *_explain(run)), weight=weight)
+            for name, weight in weights.items()
+        )
+        marked = [*_mark_inconclusive(ordered, source, own)]
+        absent = layout.absent_modules(source, [*files, *provided])
+        if absent and any(own.values()) and not any(layout.find_script(own, path) for path in wanted):
+            message = _("There is no file named {name}.").format(name=min(absent))
+            if not all(result.passed for result in marked):  # the tests may look for other names
+                return [replace(result, status=CaseStatus.UNSUPPORTED, message=message) for result in marked]
+        return marked
 
 
-def _module_folder(imported: Sequence[str], files: ProgramFiles) -> str:
-    """Return the outermost folder, as a path prefix, that holds one of the modules and is not a package."""
-    wanted = {f"{module}.py" for module in imported if module not in sys.stdlib_module_names}
-    folders = [name.removesuffix(base) for name in files if (base := posixpath.basename(name)) in wanted]
-    folder = min(folders, key=len, default="")
-    return "" if f"{folder}__init__.py" in files else folder
+def _replaced_subject(files: ProgramFiles, wanted: set[str], support: ProgramFiles) -> str | None:
+    """Return a support module that replaces the only work of the student's that the tests use."""
+    used = {path: name for path in sorted(wanted) if (name := layout.find_script(files, path))}
+    if not used.keys() <= support.keys():
+        return None
+    replaced = (path for path in used if support[path].split() not in ([], files[used[path]].split()))
+    return next(replaced, None)
+
+
+def _source_with_helpers(case: CodeTest, provided: ProgramFiles) -> str:
+    paths = tuple(f"/{path}" for path in {"conftest.py", *layout.referenced_paths(case.source)})
+    helpers = (data.decode(errors="replace") for name, data in provided.items() if f"/{name}".endswith(paths))
+    return "\n".join([case.source, *helpers])
+
+
+def _mark_inconclusive(results: Iterable[CaseResult], source: str, own: ProgramFiles) -> Iterator[CaseResult]:
+    """Leave to staff the tests that cannot fail, and those that lack a package."""
+    only_prints = "print(" in source and not re.search(
+        r"assert|raise|exit\(|fail\w*\(|doctest|>>>|set_score", source
+    )
+    modules = layout.imported_modules(source)
+    modules |= {module.partition(".")[0] for module in modules}
+    has_work = any(own.values()) or any(f"{module}.py" in own for module in modules)
+    for result in results:
+        if result.passed and only_prints:
+            message = _("This test only prints its findings, so someone must read them.")
+            yield replace(result, status=CaseStatus.UNSUPPORTED, message=f"{message}\n{result.output}")
+        elif has_work and any(f"No module named '{module}'" in result.message for module in modules):
+            yield replace(result, status=CaseStatus.UNSUPPORTED)
+        else:
+            yield result
+
+
+def _weigh(discovered: _Weights, collected: _Weights, file: str) -> dict[str, float]:
+    """Return each required test's weight. As on Gradescope, one without a weight among others has none."""
+    declared = collected | {name: weight for name, weight in discovered.items() if weight is not None}
+    names = _required_tests([*discovered], [*collected], file)
+    weights = {name: max(declared.get(name) or 0, 0) for name in names}
+    return weights if any(weights.values()) else dict.fromkeys(names, 1)
 
 
 def _required_tests(discovered: list[str], collected: list[str], file: str) -> list[str]:
@@ -211,33 +379,44 @@ def _required_tests(discovered: list[str], collected: list[str], file: str) -> l
     return [*dict.fromkeys(collected + [name for name in discovered if name.partition("[")[0] in missing])]
 
 
-def _collected(run: RunResult) -> list[str]:
+def _collected(run: RunResult) -> _Weights:
     for event in reversed(run.events):
         if event.kind == "collected":
             with suppress(msgspec.MsgspecError):
-                return msgspec.json.decode(event.text, type=list[str])
-    return []
+                return msgspec.json.decode(event.text, type=_Weights)
+    return {}
 
 
-def _reported(run: RunResult) -> dict[str, tuple[CaseStatus, str]]:
-    results = {}
-    has_started = module_lacks_import = test_lacks_import = False
+def _reported(case: CodeTest, run: RunResult, weights: dict[str, float]) -> Iterator[CaseResult]:
+    at_import: list[RunEvent] = []
+    doubts = at_import
     for event in run.events:
         if event.kind == "started":
-            has_started, test_lacks_import = True, module_lacks_import
-        elif event.kind == "missing":
-            test_lacks_import = True
-            module_lacks_import |= not has_started
+            doubts = at_import.copy()
+        elif event.kind in ("unavailable", "different"):
+            doubts.append(event)
         elif event.kind == "result":
-            with suppress(msgspec.MsgspecError):
-                name, status, message = msgspec.json.decode(event.text, type=tuple[str, CaseStatus, str])
-                if test_lacks_import and status is not CaseStatus.PASSED:
-                    status = CaseStatus.UNSUPPORTED
-                results[name] = status, message
-    return results
+            try:
+                name, status, message, output, points = msgspec.json.decode(
+                    event.text, type=tuple[str, CaseStatus, str, str, float | None]
+                )
+                weight, credit = weights[name], 0.0
+            except (msgspec.MsgspecError, KeyError):
+                continue
+            if points is not None and weight:
+                credit = min(max(points / weight, 0), 1)
+                if credit < 1 and status is CaseStatus.PASSED:
+                    status = CaseStatus.FAILED
+                    message = _("Partial credit: {percent}%").format(percent=round(100 * credit))
+            if any(doubt.kind == "unavailable" or status is not CaseStatus.PASSED for doubt in doubts):
+                status, reason = _explain(RunResult(events=doubts))
+                message = f"{reason}\n{message}".strip()
+            yield CaseResult(case, name, status, message, output, partial_credit=credit)
 
 
 def _explain(run: RunResult) -> tuple[CaseStatus, str]:
-    outcome = RunOutcome.UNSUPPORTED if run.text("missing") else run.outcome
+    reasons, errors = run.text("unavailable", "different")[:1_000], run.text("stderr")[-4_000:]
+    outcome = RunOutcome.UNSUPPORTED if reasons else run.outcome
     summary = _("The test did not run.") if outcome is RunOutcome.OK else describe_outcome(outcome)
-    return _STATUSES.get(outcome, CaseStatus.ERROR), f"{summary}\n{run.text('stderr')[-4_000:]}".strip()
+    details = errors if reasons in errors else reasons + errors
+    return _STATUSES.get(outcome, CaseStatus.ERROR), f"{summary}\n{details}".strip()

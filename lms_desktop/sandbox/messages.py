@@ -5,7 +5,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, Struct
 
-RunMode = Literal["interactive", "script", "discover", "pytest"]
+RunMode = Literal["interactive", "script", "discover", "pytest", "child"]
 Coordinate = Annotated[float, Meta(ge=-1e7, le=1e7)]
 
 
@@ -41,13 +41,27 @@ class RunLimits(Struct, frozen=True):
 
 
 class StartRun(Struct, tag=True):
-    """Runs `script` in `folder`/work with `folder`/stdin as input, skipping the tests in `finished`."""
+    """Runs `script` in `folder`/work with `folder`/stdin as input, skipping the tests in `finished`.
+
+    `provided` names the instructor's files.
+    """
 
     folder: str
     mode: RunMode
     script: str
     finished: tuple[str, ...]
     limits: RunLimits
+    provided: tuple[str, ...]
+
+
+class SpawnChild(Struct):
+    """A program's request to run `python ARGUMENTS`. `stdin` holds bytes as Latin-1."""
+
+    arguments: list[str]
+    cwd: str
+    environment: dict[str, str]
+    merge_stderr: bool
+    stdin: str
 
 
 class PollRun(Struct, tag=True):
@@ -68,6 +82,7 @@ class RunUpdate(Struct):
 
     events: list[RunEvent]
     outcome: RunOutcome | None = None
+    fuel_used: int = 0
 
 
 class TurtleShape(Struct):

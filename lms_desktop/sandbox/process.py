@@ -65,6 +65,7 @@ class RunResult:
 
     outcome: RunOutcome = RunOutcome.ERROR
     events: list[RunEvent] = field(default_factory=list)
+    fuel_used: int = 0
 
     def text(self, *kinds: str) -> str:
         """Join the events of these kinds."""
@@ -94,7 +95,7 @@ class Sandbox:
             self._process.wait()  # until then it can still create files
             self._process = None
 
-    def run(
+    def run(  # noqa: PLR0913
         self,
         files: ProgramFiles,
         script: str,
@@ -102,10 +103,11 @@ class Sandbox:
         mode: RunMode = "script",
         stdin: str = "",
         finished: tuple[str, ...] = (),
+        provided: tuple[str, ...] = (),
         limits: RunLimits = TEST_LIMITS,
         on_events: Callable[[list[RunEvent]], object] = lambda _events: None,
     ) -> RunResult:
-        """Run `script` in a new interpreter, on a temporary copy of `files`.
+        """Run `script` in a new interpreter, on a temporary copy of `files`. See `StartRun`.
 
         Raises:
             SandboxUnavailableError: This computer cannot run programs.
@@ -113,21 +115,22 @@ class Sandbox:
         """
         process, result = self._start(), RunResult()
 
-        def receive(events: list[RunEvent]) -> None:
-            result.events += (event for event in events if event.kind != "drawing")
-            on_events(events)
+        def receive(update: RunUpdate) -> None:
+            result.events += (event for event in update.events if event.kind != "drawing")
+            result.fuel_used = update.fuel_used
+            on_events(update.events)
 
         try:
             with _scratch_folder(files, stdin) as folder:
                 try:
-                    start = StartRun(str(folder), mode, script, finished, limits)
+                    start = StartRun(str(folder), mode, script, finished, limits, provided)
                     result.outcome = self._supervise(process, start, receive)
                 except BaseException:
                     self.close()
                     raise
         except (OSError, ValueError, ResourceLimitError) as error:  # possibly the computer's fault
             result.outcome = RunOutcome.UNSUPPORTED
-            receive([RunEvent("stderr", str(error))])
+            receive(RunUpdate([RunEvent("stderr", str(error))]))
         return result
 
     def _start(self) -> LimitedProcess:
@@ -146,7 +149,7 @@ class Sandbox:
         return self._process
 
     def _supervise(
-        self, process: LimitedProcess, start: StartRun, receive: Callable[[list[RunEvent]], None]
+        self, process: LimitedProcess, start: StartRun, receive: Callable[[RunUpdate], None]
     ) -> RunOutcome:
         limits, deadline = start.limits, time.monotonic() + start.limits.wall_s
         initial_size, initial_count = _folder_usage(start.folder)
@@ -156,7 +159,7 @@ class Sandbox:
         while not self.stop.is_set():
             response = process.call(msgspec.msgpack.encode(request))
             update, request = msgspec.msgpack.decode(response, type=RunUpdate), PollRun()
-            receive(update.events)
+            receive(update)
             write_limit += len(response)
             size, count = _folder_usage(start.folder)
             is_full = size - initial_size > limits.disk or count - initial_count > limits.files

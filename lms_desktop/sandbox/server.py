@@ -8,17 +8,20 @@ import errno
 import os
 import threading
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 from queue import SimpleQueue
 
 import msgspec
+from msgspec.structs import replace
 from wasmtime import Store, WasiConfig
 from wasmtime.component import Component, Linker
 
+from lms_desktop.assessment.output_comparison import Comparison, sort_printed_sets
 from lms_desktop.resources import resource
 from lms_desktop.sandbox.engine import create_engine
-from lms_desktop.sandbox.messages import PollRun, RunEvent, RunOutcome, RunUpdate, StartRun
+from lms_desktop.sandbox.messages import PollRun, RunEvent, RunOutcome, RunUpdate, SpawnChild, StartRun
 from lms_desktop.system.pipe_server import serve_requests
 
 UPDATE_INTERVAL_S = 0.05
@@ -26,6 +29,9 @@ _STACK_BYTES = 16 << 20
 _STARTUP_FUEL = 10**10
 _MAX_REPORT_CHARS = 4 << 20
 _EVENT_OVERHEAD = 100
+_MIN_CHILD_OUTPUT = 1 << 20
+_MOUNTS = {"/work": "work", "/tmp": "tmp", "/autograder/submission": "work", "/autograder/source": "work"}
+"""Tests written for Gradescope use its absolute paths."""
 
 
 class _RunStoppedError(Exception):
@@ -35,12 +41,16 @@ class _RunStoppedError(Exception):
 class _GuestRun:
     """Collects the events of one run, within its limits."""
 
+    stdin_name = "stdin"
+
     def __init__(self, request: StartRun) -> None:
         self.request = request
         self.events: SimpleQueue[RunEvent] = SimpleQueue()
         self.lines: SimpleQueue[str] = SimpleQueue()
         self.outcome: RunOutcome | None = None
         self.overflow_outcome = RunOutcome.STACK_OVERFLOW
+        self.fuel_used = self.children = 0
+        self.arguments = msgspec.structs.asdict(request) | {"folder": "/work"}
         self.done = threading.Event()
         self._output_left = request.limits.output
         self._reports_left = _MAX_REPORT_CHARS
@@ -62,8 +72,11 @@ class _GuestRun:
     def call(self, kind: str, text: str) -> str:
         is_interactive = self.request.mode == "interactive"
         match kind:
-            case "source" if text in ("pytest_reporter", "turtle_canvas"):
-                return resource("sandbox", f"{text}.py").read_text("utf-8")
+            case "difference":
+                expected, actual = msgspec.json.decode(text, type=tuple[str, str])
+                if Comparison().matches(expected, actual):
+                    return "digits"
+                return "order" if sort_printed_sets(expected) == sort_printed_sets(actual) else ""
             case "read" if is_interactive:
                 self.events.put(RunEvent(kind, ""))
                 return self.lines.get()
@@ -75,7 +88,7 @@ class _GuestRun:
                 self.outcome = self.outcome or RunOutcome(text)
             case "drawing" if is_interactive and len(text) <= _MAX_REPORT_CHARS:
                 self.events.put(RunEvent(kind, text))
-            case "collected" | "started" | "result" | "missing":
+            case "collected" | "started" | "result" | "unavailable" | "different":
                 self._reports_left -= len(text) + _EVENT_OVERHEAD
                 if self._reports_left < 0:
                     self.outcome = RunOutcome.OUTPUT_LIMIT
@@ -84,6 +97,37 @@ class _GuestRun:
         if self.outcome:
             raise _RunStoppedError
         return ""
+
+
+class _ChildRun(_GuestRun):
+    """A program that another one started. It shares the folder, and its output goes to the parent."""
+
+    stdin_name = "child-stdin"
+
+    def __init__(self, parent: _GuestRun, spawn: SpawnChild) -> None:
+        super().__init__(replace(parent.request, mode="child"))
+        self.arguments |= {"child": replace(spawn, stdin=""), "seed": parent.children}
+        self.stdout, self.stderr, self.status = bytearray(), bytearray(), 1
+        self._parent, self._merge_stderr = parent, spawn.merge_stderr
+
+    def stream(self, kind: str) -> Callable[[bytes], int | None]:
+        output = self.stderr if kind == "stderr" and not self._merge_stderr else self.stdout
+
+        def write(data: bytes) -> int | None:
+            if len(output) + len(data) > max(self.request.limits.output, _MIN_CHILD_OUTPUT):
+                self.outcome = RunOutcome.OUTPUT_LIMIT
+                return -errno.EIO
+            output.extend(data)
+            return None
+
+        return write
+
+    def call(self, kind: str, text: str) -> str:
+        if kind in ("unavailable", "different"):
+            return self._parent.call(kind, text)
+        if kind == "exit":
+            self.status = int(text) % 256
+        return super().call(kind, text)
 
 
 class SandboxServer:
@@ -100,11 +144,11 @@ class SandboxServer:
         self._linker = Linker(self._engine)
         self._linker.add_wasip2()
         with self._linker.root() as root:
-            root.add_func("call", lambda _store, kind, text: self._run.call(kind, text))
-        with Store(self._engine) as store:
-            store.set_wasi(WasiConfig())
-            source = resource("sandbox", "runner.py").read_text("utf-8")
-            self._runner = self._call(store, "compile", _STARTUP_FUEL, source)
+            root.add_func("call", lambda _store, kind, text: self._on_call(kind, text))
+        self._child: _ChildRun | None = None
+        self._sources = {path.stem: path for path in resource("sandbox").glob("*.py")}
+        self._bytecode: dict[str, str] = {}
+        self._runner = self._compile("runner")
 
     def handle(self, message: bytes) -> bytes:
         """Answer a `StartRun` or `PollRun` with a `RunUpdate`. An empty message checks for readiness."""
@@ -118,7 +162,39 @@ class SandboxServer:
             self._run.lines.put(request.line)
         is_done = self._run.done.wait(UPDATE_INTERVAL_S)
         events = [self._run.events.get() for _event in range(self._run.events.qsize())]
-        return msgspec.msgpack.encode(RunUpdate(events, self._run.outcome if is_done else None))
+        outcome = self._run.outcome if is_done else None
+        return msgspec.msgpack.encode(RunUpdate(events, outcome, self._run.fuel_used))
+
+    def _on_call(self, kind: str, text: str) -> str:
+        if kind == "module" and text in self._bytecode:
+            return self._bytecode[text]
+        if kind in ("module", "spawn"):
+            with ThreadPoolExecutor(1) as thread:  # a second interpreter needs its own stack
+                return thread.submit(self._compile if kind == "module" else self._spawn, text).result()
+        return (self._child or self._run).call(kind, text)
+
+    def _compile(self, module: str) -> str:
+        source = self._sources[module].read_text("utf-8")
+        with Store(self._engine) as store:
+            store.set_wasi(WasiConfig())
+            self._bytecode[module] = self._call(store, "compile", _STARTUP_FUEL, source)
+        return self._bytecode[module]
+
+    def _spawn(self, request: str) -> str:
+        if self._child is not None:
+            return self._child.call("stop", RunOutcome.UNSUPPORTED)
+        parent, spawn = self._run, msgspec.json.decode(request, type=SpawnChild)
+        parent.children += 1
+        child = _ChildRun(parent, spawn)
+        Path(parent.request.folder, child.stdin_name).write_bytes(spawn.stdin.encode("latin-1"))
+        self._child = child
+        try:
+            self._execute(child)
+        finally:
+            self._child = None
+        parent.fuel_used += child.fuel_used
+        outputs = (output.decode("latin-1") for output in (child.stdout, child.stderr))
+        return msgspec.json.encode([child.outcome, child.status, *outputs]).decode()
 
     def _call(self, store: Store, name: str, fuel: int, *arguments: str) -> str:
         store.set_fuel(_STARTUP_FUEL)  # the cost of instantiating depends on the operating system
@@ -131,13 +207,13 @@ class SandboxServer:
         request, outcome = run.request, RunOutcome.ERROR
         with Store(self._engine) as store:
             wasi = WasiConfig()  # grants no network, environment or other folders
-            wasi.stdin_file = Path(request.folder, "stdin")
+            wasi.stdin_file = Path(request.folder, run.stdin_name)
             wasi.stdout_custom, wasi.stderr_custom = run.stream("stdout"), run.stream("stderr")
-            for name in ("work", "tmp"):
-                wasi.preopen_dir(str(Path(request.folder, name)), f"/{name}")
+            for mount, name in _MOUNTS.items():
+                wasi.preopen_dir(str(Path(request.folder, name)), mount)
             store.set_wasi(wasi)
             store.set_limits(memory_size=request.limits.memory)
-            arguments = msgspec.json.encode([request.mode, request.script, request.finished]).decode()
+            arguments = msgspec.json.encode(run.arguments).decode()
             try:
                 answer = self._call(store, "run", request.limits.fuel, self._runner, arguments)
                 with suppress(ValueError):
@@ -147,6 +223,7 @@ class SandboxServer:
                     outcome = RunOutcome.TIMEOUT
                 elif "stack exhausted" in str(trap):
                     outcome = run.overflow_outcome
+            run.fuel_used += request.limits.fuel - store.get_fuel()
         run.outcome = run.outcome or outcome
         run.done.set()
 

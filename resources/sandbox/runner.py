@@ -4,17 +4,20 @@ The program shares this interpreter, so nothing here is a security boundary.
 """
 
 import atexit
+import binascii
 import builtins
 import contextlib
-import difflib
 import dis
 import errno
 import getpass
 import importlib.util
 import io
 import json
+import marshal
 import os
 import random
+import runpy
+import subprocess
 import sys
 import time
 import traceback
@@ -24,17 +27,7 @@ from pathlib import Path
 
 from wit_world import call
 
-UNAVAILABLE = (
-    "PIL bs4 bz2 ctypes curses cv2 flask guizero lzma matplotlib msvcrt numpy pandas pgzrun pygame requests "
-    "scipy sklearn ssl sympy tkinter winsound "
-    "httpx keyboard lxml mpmath psutil tomli ujson urllib3"  # these look like misspelt standard modules
-)
-TEST_PACKAGES = (
-    "approvaltests assertpy check50 ddt faker freezegun gradescope_utils hamcrest hypothesis mock nbgrader "
-    "nose otter parameterized pexpect pycodestyle pyfakefs pylint pytest_check pytest_mock timeout_decorator"
-)
-UNAVAILABLE_FUNCTIONS = "SIGALRM alarm fork getlogin getuid kill popen setitimer startfile thread_time tzset"
-SYSTEM_MODULES = {"asyncio", "concurrent", "multiprocessing", "socket", "subprocess", "threading", "urllib"}
+DEVICES = ("/dev/stdin", "/dev/stdout", "/dev/stderr")
 MAX_SKIPPED_SLEEP_S = 600
 open_files = weakref.WeakSet()
 refresh_hooks = []
@@ -43,24 +36,31 @@ refresh_hooks = []
 def load(name):
     """Fetch another file of this folder from the host, and return it as a module."""
     module = types.ModuleType(name)
-    exec(compile(call("source", name), "<sandbox>", "exec"), vars(module))
+    exec(marshal.loads(binascii.a2b_base64(call("module", name))), vars(module))
     return module
 
 
+differences = load("differences")
+
+
 class ImportHook:
-    """Provides turtle, and reports an unavailable module even if the program catches the ImportError."""
+    """Provides turtle, mock and gradescope_utils, unless the program has its own."""
 
     def find_spec(self, name, path=None, target=None):
-        if name != "turtle" and name not in UNAVAILABLE.split():
+        if name not in ("turtle", "mock") and name.partition(".")[0] != "gradescope_utils":
             return None
-        if importlib.machinery.PathFinder.find_spec(name):
+        if importlib.machinery.PathFinder.find_spec(name, path):
             return None
         if name == "turtle":
             return importlib.util.spec_from_loader(name, load("turtle_canvas").Loader(refresh_hooks))
-        files = (frame.f_code.co_filename for frame, _line in traceback.walk_stack(sys._getframe(1)))
-        if next(file for file in files if "importlib" not in file).startswith("/work/"):
-            call("missing", name)
+        return importlib.util.spec_from_loader(name, self, is_package=True)
+
+    def create_module(self, spec):
         return None
+
+    def exec_module(self, module):
+        source = importlib.import_module("unittest.mock") if module.__name__ == "mock" else load("gradescope")
+        vars(module).update({name: value for name, value in vars(source).items() if name[0] != "_"})
 
 
 class Keyboard(io.RawIOBase):
@@ -152,6 +152,11 @@ def patch_open():
     real_open = reject_empty_path(open)
 
     def tracked_open(*args, **kwargs):
+        if args and args[0] in ("/dev/null", os.devnull):
+            real_open(os.devnull, "w").close()
+            args = (os.devnull, *args[1:])
+        elif args and args[0] in DEVICES:
+            args, kwargs = (DEVICES.index(args[0]), *args[1:]), {**kwargs, "closefd": False}
         file = real_open(*args, **kwargs)
         open_files.add(file)
         return file
@@ -171,13 +176,16 @@ def flush_files():
             file.flush()
 
 
-def set_up(script, interactive):
-    os.chdir(script.parent)
+def set_up(script, folder, interactive, seed):
+    os.chdir(folder)
     os.environ.update(HOME="/work", TMPDIR="/tmp", USER="student", NO_COLOR="1")
-    os.system = lambda command: 0  # programs clear the screen with it
+    child_process = load("child_process")
+    os.system, subprocess.Popen, sys.executable = child_process.system, child_process.Popen, "python3"
+    os.devnull = "/tmp/null"
+    sys.maxsize = 2**63 - 1  # programs use it as infinity
     os.stat = reject_empty_path(os.stat)
     os.get_terminal_size = lambda fd=1: os.terminal_size((80, 24))
-    sys.path[:], sys.argv, sys.dont_write_bytecode = [str(script.parent)], [script.name], True
+    sys.path[:], sys.argv, sys.dont_write_bytecode = [str(folder)], [script.name], True
     sys.meta_path.insert(0, ImportHook())
     keyboard = io.BufferedReader(Keyboard() if interactive else io.FileIO(0, closefd=False))
     sys.stdin = sys.__stdin__ = io.TextIOWrapper(keyboard, "utf-8")
@@ -185,7 +193,7 @@ def set_up(script, interactive):
     sys.stdout = sys.__stdout__ = os.fdopen(1, "w", 1, encoding="utf-8", closefd=False)
     sys.stderr = sys.__stderr__ = os.fdopen(2, "w", 1, "utf-8", "backslashreplace", closefd=False)
     builtins.exit = builtins.quit = os._exit = sys.exit
-    random.seed(None if interactive else 0)
+    random.seed(None if interactive else seed)
     sys.setrecursionlimit = set_recursion_limit
     atexit._clear()
     patch_input()
@@ -200,43 +208,21 @@ def unload_shadowed_modules():
             sys.modules.pop(file.stem, None)
 
 
-def is_missing_from_wasi(error):
-    """Return whether an error is about a function or data that a desktop Python has."""
-    if isinstance(error, AttributeError) and isinstance(error.obj, types.ModuleType):
-        module, name = error.obj.__name__, error.name
-    elif isinstance(error, ImportError):
-        module, name = error.name, error.name_from
-    else:
-        return type(error).__name__ == "ZoneInfoNotFoundError"
-    return module in ("os", "signal", "time") and name in UNAVAILABLE_FUNCTIONS.split()
+def convert_notebooks():
+    """Write a script next to each notebook that has none, so that it can be run and imported."""
+    for folder, _folders, names in os.walk("/work"):
+        for file in (Path(folder, name) for name in names if name.lower().endswith(".ipynb")):
+            builtins.display = print
+            if not file.with_suffix(".py").exists():
+                script = load("notebooks").to_script(file.read_bytes())
+                file.with_suffix(".py").write_text(script, "utf-8", "replace")
 
 
 def classify(error):
     """Return "memory", "unsupported" or "error" for an uncaught exception."""
-    files = [Path(frame.f_code.co_filename) for frame, _line in traceback.walk_tb(error.__traceback__)]
-    own_files = [file for file in files if file.is_relative_to("/work")]
     if isinstance(error, MemoryError) or (isinstance(error, OverflowError) and "index-sized" in str(error)):
         return "memory"
-    if isinstance(error, ModuleNotFoundError) and error.name:
-        known = [*sys.stdlib_module_names, *(file.stem for file in Path().iterdir())]
-        is_typo = difflib.get_close_matches(error.name.partition(".")[0], known, cutoff=0.8)
-        is_solution = own_files and own_files[-1].match("test_*.py")
-        is_unavailable = error.name in {
-            *UNAVAILABLE.split(),
-            *TEST_PACKAGES.split(),
-            *sys.stdlib_module_names,
-        }
-        is_unsupported = is_unavailable or not (is_typo or is_solution)
-    elif is_missing_from_wasi(error):
-        is_unsupported = True
-    elif isinstance(error, OverflowError):
-        is_unsupported = "C ssize_t" in str(error)  # lengths have 32 bits
-    else:
-        libraries = {part for file in files if file not in own_files for part in file.with_suffix("").parts}
-        is_unsupported = getattr(error, "errno", 0) in (errno.ENOTSUP, errno.ENOSYS) or (
-            isinstance(error, OSError | RuntimeError | AttributeError) and libraries & SYSTEM_MODULES
-        )
-    return "unsupported" if is_unsupported else "error"
+    return "unsupported" if differences.is_unavailable(error) else "error"
 
 
 def format_error(error):
@@ -261,12 +247,16 @@ def is_pause(error):
     return following[0] == "POP_TOP" or (following[0] in ("STORE_NAME", "STORE_FAST") and is_last_statement)
 
 
-def run_script(script):
+def run_as_main(source, file):
     unload_shadowed_modules()
     module = sys.modules["__main__"] = types.ModuleType("__main__")
-    module.__file__ = str(script)
+    module.__file__ = str(file)
+    exec(compile(source, file, "exec"), vars(module))
+
+
+def run_script(script):
     try:
-        exec(compile(script.read_bytes(), script, "exec"), vars(module))
+        run_as_main(script.read_bytes(), script)
     except SystemExit as stop:
         if stop.code:
             print(f"SystemExit: {stop.code}", file=sys.__stderr__)
@@ -282,15 +272,58 @@ def run_script(script):
     return "ok"
 
 
-def main(request):
-    mode, name, finished = json.loads(request)
-    script = Path("/work", name)
-    set_up(script, mode == "interactive")
+def run_child(child):
+    """Do what `python ARGUMENTS` does, and report the exit status."""
+    os.environ.clear()
+    os.environ.update(child["environment"])
+    sys.path += filter(None, os.environ.get("PYTHONPATH", "").split(":"))
+    sys.argv, status = child["arguments"], 0
+    differences.failure_can_pass = True
     try:
-        if mode in ("interactive", "script"):
-            return run_script(script)
-        runner = types.SimpleNamespace(**globals())
-        return load("pytest_reporter").run(runner, script, mode == "discover", set(finished))
+        os.chdir(child["cwd"])
+        sys.path[0], script = child["cwd"], Path(sys.argv[0]).resolve()
+        if sys.argv[0] == "-c":
+            run_as_main(sys.argv.pop(1), "<string>")
+        elif sys.argv[0] == "-m":
+            if not importlib.util.find_spec(sys.argv[1]):
+                differences.report("unavailable", f"python -m {sys.argv[1]}")
+            runpy._run_module_as_main(sys.argv.pop(1))
+        elif script.exists():
+            script = script / "__main__.py" if script.is_dir() else script
+            sys.path[0] = str(script.parent)
+            run_as_main(script.read_bytes(), script)
+        else:
+            print(f"python3: can't open file '{script}': No such file or directory", file=sys.stderr)
+            status = 2
+    except SystemExit as stop:
+        status = 0 if stop.code is None else stop.code
+        if not isinstance(status, int):
+            print(status, file=sys.stderr)
+            status = 1
+    except BaseException as error:
+        sys.stderr.write(format_error(error))
+        return classify(error)
+    atexit._run_exitfuncs()
+    call("exit", str(int(status)))
+    return "ok"
+
+
+def main(text):
+    request = json.loads(text)
+    mode, script = request["mode"], Path("/work", request["script"])
+    is_script = mode in ("interactive", "script")
+    set_up(script, script.parent if is_script else "/work", mode == "interactive", request.get("seed", 0))
+    convert_notebooks()
+    differences.install(request["provided"])
+    try:
+        if mode == "child":
+            return run_child(request["child"])
+        if not is_script:
+            return load("pytest_reporter").run(types.SimpleNamespace(**globals()), script, request)
+        if script.suffix.lower() == ".sql":
+            setup = sys.stdin.read() if mode == "script" else ""
+            return load("queries").run(script, differences.provided, setup)
+        return run_script(script.with_suffix(".py") if script.suffix.lower() == ".ipynb" else script)
     finally:
         flush_files()
         refresh()

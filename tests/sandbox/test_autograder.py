@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.assessment.code_tests import CaseKind, CodeTest
+from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
 from lms_desktop.cli.main import main
 from lms_desktop.sandbox.autograder import Autograder, score
 from lms_desktop.sandbox.messages import RunLimits
@@ -29,10 +29,14 @@ class Cases(unittest.TestCase):
 NAMES = [f"test_a.py::{name}" for name in ("test_double[1]", "test_double[2]", "Cases::test_more")]
 
 
+def make_autograder(sandbox: Sandbox, cases: list[CodeTest], limits: RunLimits | None = None) -> Autograder:
+    return Autograder(sandbox, CodeTestSuite(tuple(cases)), limits=limits)
+
+
 @pytest.mark.smoke
 def test_unit_tests_each_get_a_result(sandbox: Sandbox, subtests: pytest.Subtests) -> None:
     case = CodeTest(CaseKind.UNIT, "test_a.py", UNIT_TESTS, points=300)
-    autograder = Autograder(sandbox, [case], limits=RunLimits(fuel=2 * 10**9))
+    autograder = make_autograder(sandbox, [case], limits=RunLimits(fuel=2 * 10**9))
     for source, statuses, points in (
         ("def double(n): return n != 3 and 2 * n", "passed passed failed", 200),
         ("def double(n):\n while n == 2: pass\n return 2 * n", "passed timeout passed", 200),
@@ -58,7 +62,7 @@ def test_unit_tests_can_mock_input_and_read_unclosed_files(sandbox: Sandbox) -> 
         "from unittest.mock import patch\nwith patch('builtins.input', lambda: 'x'): import main\n"
         "assert main.f.name == 'log'\ndef test_log(): assert open('log').read() == 'x'"
     )
-    autograder = Autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)])
+    autograder = make_autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)])
     [result] = autograder.grade({"main.py": b"f = open('log', 'w'); f.write(input())"})
     assert result.passed, result.message
     assert [(r.name, r.status) for r in autograder.grade({})] == [("test_a.py::test_log", "error")]
@@ -72,7 +76,7 @@ def test_a_visible_case_sees_no_answers_or_hidden_files(sandbox: Sandbox) -> Non
         CodeTest(CaseKind.SOLUTION, "model.py"),
     ]
     files = {"project/main.py": b"import os; print(*sorted(os.listdir()))"}
-    assert score(Autograder(sandbox, cases).grade(files), 100) == 100
+    assert score(make_autograder(sandbox, cases).grade(files), 100) == 100
 
 
 @pytest.mark.parametrize(
@@ -84,7 +88,7 @@ def test_unit_tests_find_their_module_in_a_folder(
 ) -> None:
     source = f"import random\nfrom {module} import DONE\ndef test_a(): assert DONE"
     files = {"leap/leap.py": b"DONE = True", **dict.fromkeys(other_files, b"")}
-    [result] = Autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)]).grade(files)
+    [result] = make_autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)]).grade(files)
     assert result.passed, result.message
 
 
@@ -116,7 +120,7 @@ def test_unit_tests_can_capture_descriptors_and_logs(sandbox: Sandbox) -> None:
         "def test_output(capfd, caplog):\n import main\n"
         " assert (capfd.readouterr().out, caplog.messages) == ('a', ['b'])"
     )
-    autograder = Autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)])
+    autograder = make_autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)])
     [result] = autograder.grade({"main.py": b"import logging; print(end='a'); logging.error('b')"})
     assert result.passed, result.message
 
@@ -124,9 +128,12 @@ def test_unit_tests_can_capture_descriptors_and_logs(sandbox: Sandbox) -> None:
 def test_stray_copies_are_not_graded_in_place_of_the_work(sandbox: Sandbox) -> None:
     unit = CodeTest(CaseKind.UNIT, "test_a.py", "import shapes\ndef test_n(): assert shapes.n")
     files = {"shapes.py": b"n = 1", "old/main.py": b"", "old/shapes.py": b"n = 0"}
-    assert score(Autograder(sandbox, [unit]).grade(files), 100) == 100
+    assert score(make_autograder(sandbox, [unit]).grade(files), 100) == 100
     files = {"app/main.py": b"import shapes", "app/shapes.py": b"print(1)", "shapes.py": b""}
-    assert score(Autograder(sandbox, [CodeTest(CaseKind.OUTPUT, "a", expected="1")]).grade(files), 100) == 100
+    assert (
+        score(make_autograder(sandbox, [CodeTest(CaseKind.OUTPUT, "a", expected="1")]).grade(files), 100)
+        == 100
+    )
 
 
 def test_command_line_warns_of_stray_files_among_the_tests(
@@ -159,7 +166,7 @@ def test_command_line_never_grades_a_model_solution(tmp_path: Path) -> None:
 
 
 def test_a_final_pause_is_not_an_error(sandbox: Sandbox) -> None:
-    autograder = Autograder(sandbox, [CodeTest(CaseKind.OUTPUT, "a", "1", "1")])
+    autograder = make_autograder(sandbox, [CodeTest(CaseKind.OUTPUT, "a", "1", "1")])
     for source, status in {
         "print(input()); input('Press Enter'); exit()": "passed",
         "def main(): print(input()); key = input('Press Enter')\nmain()": "passed",
@@ -173,13 +180,13 @@ def test_a_final_pause_is_not_an_error(sandbox: Sandbox) -> None:
 
 def test_a_failure_shows_the_prompts_if_the_expected_output_has_them(sandbox: Sandbox) -> None:
     cases = [CodeTest(CaseKind.OUTPUT, expected, "1", expected) for expected in ("2", "Number? 2")]
-    results = Autograder(sandbox, cases).grade({"main.py": b"print(input('Number? '))"})
+    results = make_autograder(sandbox, cases).grade({"main.py": b"print(input('Number? '))"})
     assert [result.output for result in results] == ["1\n", "Number? 1\n"]
 
 
 def test_tests_that_need_a_testing_package_do_not_score_zero(sandbox: Sandbox) -> None:
-    source = "from gradescope_utils.autograder_utils import decorators\nimport main\ndef test_a(): pass"
-    results = Autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)]).grade({"main.py": b""})
+    source = "from hypothesis import given\nimport main\ndef test_a(): pass"
+    results = make_autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)]).grade({"main.py": b""})
     assert [result.status for result in results] == ["unsupported"]
 
 
@@ -192,11 +199,11 @@ def test_an_unknown_package_in_the_tests_is_not_blamed_on_the_student(
 ) -> None:
     source = "import helper\nimport main\nfrom networkx.classes import Graph\ndef test_a(): pass"
     cases = [CodeTest(CaseKind.UNIT, "test_a.py", source), CodeTest(CaseKind.SUPPORT, "helper.py")]
-    results = Autograder(sandbox, cases).grade({"helper.py": b""} | files)
+    results = make_autograder(sandbox, cases).grade({"helper.py": b""} | files)
     assert [result.status for result in results] == [status]
 
 
 def test_an_unknown_package_inside_one_test_affects_only_that_test(sandbox: Sandbox) -> None:
     source = "import main\ndef test_a():\n import networkx\ndef test_b(): pass\ndef test_c(): assert False"
-    results = Autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)]).grade({"main.py": b""})
+    results = make_autograder(sandbox, [CodeTest(CaseKind.UNIT, "test_a.py", source)]).grade({"main.py": b""})
     assert [result.status for result in results] == ["unsupported", "passed", "failed"]

@@ -1,5 +1,6 @@
 """A small class for `lms-desktop autograde`, from source and from the installers."""
 
+from collections.abc import Mapping
 from pathlib import Path
 
 _PROGRAM = "def double(n): return {}\nif __name__ == '__main__': print(double(int(input('Number? '))))"
@@ -22,6 +23,10 @@ def write_class(folder: Path) -> None:
         "tests/test_main.py": "from main import double\ndef test_double(): assert double(3) == 6",
         **{f"submissions/{name}/main.py": source for name, (source, _) in _SUBMISSIONS.items()},
     }
+    write_files(folder, files)
+
+
+def write_files(folder: Path, files: Mapping[str, str | bytes]) -> None:
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_bytes(text.encode())
+        (folder / name).write_bytes(text.encode() if isinstance(text, str) else text)

@@ -14,9 +14,9 @@ from lms_desktop.client.programming.running import ProgramRunner, read_stored_pr
 from lms_desktop.client.programming.suites import CRITERION_IDS
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.sandbox.autograder import CaseResult, CaseStatus, score
+from lms_desktop.sandbox.autograder import CaseResult, CaseStatus, score, score_range
 
-_COMMENT_CHARS = 40
+_COMMENT_CHARS = 60
 """Comments are padded, because nodes can see their length."""
 
 
@@ -93,8 +93,8 @@ async def _save(session: Session, line: AutogradeLine, rubric: Rubric, overwrite
             not chosen.automatic and chosen.score(criterion) is not None for chosen in selections
         ):
             is_edited |= existing != {points}
-        elif points is not None or not is_graded:
-            has_conflict |= is_graded and existing != {points}
+        else:
+            has_conflict |= is_graded and existing != {points} - {None}
             scores[criterion.id] = points, format_pass_count(results).ljust(_COMMENT_CHARS)
     if scores and has_conflict and not overwrite:
         return AutogradeState.KEPT
@@ -102,7 +102,7 @@ async def _save(session: Session, line: AutogradeLine, rubric: Rubric, overwrite
         await save_criterion_scores(session, assignment=assignment, row=row, rubric=rubric, scores=scores)
     if is_edited:
         return AutogradeState.EDITED
-    return AutogradeState.MANUAL if total_points(line.results, rubric) is None else AutogradeState.SAVED
+    return AutogradeState.SAVED if len(points_range(line.results, rubric)) == 1 else AutogradeState.MANUAL
 
 
 def _has_manual_grading(grade: GradeContent) -> bool:
@@ -119,15 +119,20 @@ def _by_criterion(results: Sequence[CaseResult], rubric: Rubric) -> dict[Criteri
     }
 
 
-def total_points(results: Sequence[CaseResult], rubric: Rubric) -> int | None:
-    """Return the hundredths of a point that results earn in a rubric, or None if a person must grade."""
-    points = [score(group, criterion.points) for criterion, group in _by_criterion(results, rubric).items()]
-    return None if not points or None in points else sum(filter(None, points))
+def points_range(results: Sequence[CaseResult], rubric: Rubric) -> tuple[int, ...]:
+    """Return the hundredths of a point that results earn in a rubric.
+
+    That is one value, the lowest and highest if staff must decide, or none if no criterion applies.
+    """
+    groups = _by_criterion(results, rubric).items()
+    ranges = (score_range(group, criterion.points) for criterion, group in groups)
+    return tuple(sorted({sum(bounds) for bounds in zip(*ranges, strict=True)}))
 
 
 def format_pass_count(results: Sequence[CaseResult]) -> str:
     """Return a localised summary such as "3 of 4 tests passed"."""
-    if any(result.status is CaseStatus.UNSUPPORTED for result in results):
-        return _("Could not be tested automatically")
     text = ngettext("{passed} of {total} test passed", "{passed} of {total} tests passed", len(results))
-    return text.format(passed=sum(result.passed for result in results), total=len(results))
+    if unsupported := sum(result.status is CaseStatus.UNSUPPORTED for result in results):
+        text = _("{passed} of {total} passed, {unsupported} for staff to check")
+    passed = sum(result.passed for result in results)
+    return text.format(passed=passed, total=len(results), unsupported=unsupported)

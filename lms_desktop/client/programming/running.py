@@ -1,17 +1,21 @@
 """Uses the sandbox from the app's event loop."""
 
 import asyncio
+import posixpath
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Self, TypeVar
 
-from lms_desktop.assessment.code_tests import CodeTestSuite
+from msgspec.structs import astuple
+
+from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite, is_program
 from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.i18n import _
-from lms_desktop.sandbox.autograder import Autograder, CaseResult
+from lms_desktop.sandbox.autograder import Autograder, CaseResult, calibrate, run_limits
 from lms_desktop.sandbox.folders import check_program_size
-from lms_desktop.sandbox.messages import RunEvent, RunOutcome
+from lms_desktop.sandbox.layout import overlay
+from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunOutcome
 from lms_desktop.sandbox.process import INTERACTIVE_LIMITS, ProgramFiles, Sandbox
 
 T = TypeVar("T")
@@ -27,9 +31,7 @@ class ProgramRunner:
         self._loop = asyncio.get_running_loop()
         self._thread = ThreadPoolExecutor(1, "sandbox")
         self._sandbox: Sandbox = Sandbox(self._on_loop(on_preparing))
-        self._autograder = Autograder(
-            self._sandbox, suite.cases, script=suite.script, ignore_prompts=suite.ignore_prompts
-        )
+        self._suite, self._autograder = suite, Autograder(self._sandbox, suite)
 
     def __enter__(self) -> Self:
         return self
@@ -43,14 +45,27 @@ class ProgramRunner:
         """Run the suite's tests."""
         return await self._call(lambda: self._autograder.grade(files))
 
+    async def calibrate(self, on_progress: Callable[[str], object]) -> tuple[CodeTestSuite, list[str]]:
+        """Run the model solution. See `sandbox.autograder.calibrate`."""
+        return await self._call(lambda: calibrate(self._sandbox, self._suite, self._on_loop(on_progress)))
+
     async def run(
         self, files: ProgramFiles, script: str, on_events: Callable[[list[RunEvent]], object]
     ) -> RunOutcome:
-        """Run a program interactively. Answer each "read" event with `send`."""
+        """Run a program with the visible support files. Answer each "read" event with `send`."""
         notify = self._on_loop(on_events)
+        support = self._suite.for_students().files(CaseKind.SUPPORT)
+        provided = {posixpath.join(posixpath.dirname(script), name): data for name, data in support.items()}
+        provided.pop(script, None)
+        limits = RunLimits(*map(max, astuple(INTERACTIVE_LIMITS), astuple(run_limits(self._suite))))
         result = await self._call(
             lambda: self._sandbox.run(
-                files, script, mode="interactive", limits=INTERACTIVE_LIMITS, on_events=notify
+                overlay(files, provided),
+                script,
+                mode="interactive",
+                provided=tuple(provided),
+                limits=limits,
+                on_events=notify,
             )
         )
         return result.outcome
@@ -71,25 +86,28 @@ class ProgramRunner:
         return lambda value: self._loop.call_soon_threadsafe(deliver, value)
 
 
-def is_python(name: str) -> bool:
-    """Return whether a file name is that of a Python program."""
-    return name.lower().endswith(".py")
-
-
 def choose_script(files: ProgramFiles, preferred: str) -> str:
-    """Return the outermost Python file named `preferred`, or else the likeliest other program."""
+    """Return the outermost file named `preferred`, or else the likeliest other program."""
 
-    def rank(path: str) -> tuple[bool, bool, int, str]:
+    def rank(path: str) -> tuple[bool, bool, bool, int, str]:
         name = path.rpartition("/")[2]
-        return name != preferred, name.startswith(("test_", "__init__")), path.count("/"), path
+        return (
+            name != preferred,
+            name.startswith(("test_", "__init__")),
+            not name.endswith(".py"),
+            path.count("/"),
+            path,
+        )
 
-    return min(filter(is_python, files), key=rank)
+    return min(filter(is_program, files), key=rank)
 
 
 def check_program(sizes: dict[str, int]) -> None:
     """Raise `InvalidInputError` unless files with these names and sizes in bytes can be run."""
-    if not any(map(is_python, sizes)):
-        raise InvalidInputError(_("There is no Python file to run."), hint=_("Its name must end in .py."))
+    if not any(map(is_program, sizes)):
+        raise InvalidInputError(
+            _("There is no program to run."), hint=_("Its name must end in .py, .ipynb or .sql.")
+        )
     with as_input_error():
         check_program_size(sum(sizes.values()))
 

@@ -1,47 +1,51 @@
 """Saves and loads an assignment's tests, and keeps their rubric criteria up to date."""
 
-import re
-
 from msgspec.structs import replace
 
-from lms_desktop.assessment.code_tests import MAX_SUITE_BYTES, MAX_TESTS, CaseKind, CodeTestSuite
+from lms_desktop.assessment.code_tests import (
+    MAX_SUITE_BYTES,
+    MAX_TESTS,
+    CaseKind,
+    CodeTestSuite,
+    is_program,
+    is_safe_path,
+)
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.grading.grades import GradingRoster
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubrics import check_rubric, save_rubric
 from lms_desktop.client.records import load_record, read_blob, save_record, upload_blob
 from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.i18n import _
+from lms_desktop.sandbox.folders import suite_size_error
 from lms_desktop.school.courses.assignments import Assignment, GradingType
 from lms_desktop.school.programming.code_tests import StaffCodeTests, VisibleCodeTests
 from lms_desktop.wire import decode, encode
 
 CRITERION_IDS = {False: 0x7E570001, True: 0x7E570002}
 """The rubric criteria of the tests, by `CodeTest.hidden`."""
-_FILE_NAME = re.compile(r"\w[\w .-]*")
 
 
 def check_suite(suite: CodeTestSuite) -> None:
     """Raise `InvalidInputError` if a suite cannot be run or stored."""
     if len(suite.cases) > MAX_TESTS or len(encode(suite)) > MAX_SUITE_BYTES:
-        hint = _("Use at most {count} tests and {size} kB.")
-        raise InvalidInputError(
-            _("The tests are too large."), hint=hint.format(count=MAX_TESTS, size=MAX_SUITE_BYTES // 1000)
-        )
-    if not (_FILE_NAME.fullmatch(suite.script) and suite.script.endswith(".py")):
+        with as_input_error():
+            raise suite_size_error()
+    scripts = {suite.script, *(case.script for case in suite.cases if case.script)}
+    if not all(is_safe_path(script) and is_program(script) for script in scripts):
         raise InvalidInputError(_("Enter the name of the program's file, such as main.py."))
     names: set[str] = set()
     for case in suite.cases:
         if not case.name or case.name in names:
             raise InvalidInputError(_("Give each test and file a name of its own."), location=case.name)
         names.add(case.name)
-        if case.kind is CaseKind.UNIT and not re.fullmatch(r"test_[\w-]*\.py", case.name):
+        if case.kind is CaseKind.UNIT and not (case.name.endswith(".py") or ">>>" in case.source):
             raise InvalidInputError(_("Name unit test files like test_main.py."), location=case.name)
-        if case.kind is not CaseKind.OUTPUT and not _FILE_NAME.fullmatch(case.name):
+        if case.kind is not CaseKind.OUTPUT and not is_safe_path(case.name):
             raise InvalidInputError(_("“{name}” is not a valid file name.").format(name=case.name))
-        if case.kind is CaseKind.SUPPORT and case.name == suite.script:
-            message = _("This support file would replace the students' programs. Rename it.")
+        if case.kind in (CaseKind.SUPPORT, CaseKind.UNIT) and case.name in scripts:
+            message = _("This file would replace the students' programs. Rename it.")
             raise InvalidInputError(message, location=case.name)
 
 

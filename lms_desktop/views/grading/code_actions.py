@@ -5,10 +5,10 @@ from functools import partial
 
 from PySide6.QtWidgets import QMenu
 
-from lms_desktop.assessment.code_tests import CodeTestSuite
+from lms_desktop.assessment.code_tests import CodeTestSuite, is_program
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grades import GradingRoster
-from lms_desktop.client.programming.running import is_python, read_stored_program
+from lms_desktop.client.programming.running import read_stored_program
 from lms_desktop.client.programming.suites import load_suite
 from lms_desktop.i18n import _
 from lms_desktop.views.programming.autograde_dialog import AutogradeDialog
@@ -49,7 +49,9 @@ class CodeActions:
 
     def _on_file_changed(self) -> None:
         stored = self._viewer.stored_files
-        self._run_button.setVisible(stored is not None and any(is_python(file.name) for file in stored.files))
+        self._run_button.setVisible(
+            stored is not None and any(is_program(file.name) for file in stored.files)
+        )
 
     async def _load_suite(self) -> CodeTestSuite:
         row = self._roster.row

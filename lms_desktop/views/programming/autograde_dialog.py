@@ -42,8 +42,10 @@ class AutogradeDialog(Dialog):
             Column(_("Result"), lambda line: line.problem or drafts.format_pass_count(line.results)),
             Column(
                 _("Points"),
-                lambda line: format_points(drafts.total_points(line.results, self._rubric)),
-                width=80,
+                lambda line: "\N{EN DASH}".join(
+                    map(format_points, drafts.points_range(line.results, self._rubric))
+                ),
+                width=110,
             ),
             Column(
                 _("Status"),
@@ -107,6 +109,8 @@ class AutogradeDialog(Dialog):
         states = [line.state for line in self._lines]
         saved = states.count(AutogradeState.SAVED)
         text = _("Submissions scored: {saved} of {total}. New scores are drafts until you release them.")
+        if AutogradeState.MANUAL in states:
+            text += " " + _("“Grade manually” has no grade yet: check the work and fill in its rubric.")
         tone = "success" if states and saved == len(states) else "warning"
         self._status.set_message(text.format(saved=saved, total=len(states)), tone)
         self._replace.setVisible(AutogradeState.KEPT in states)

@@ -3,9 +3,9 @@
 from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.assessment.code_tests import CodeTestSuite
+from lms_desktop.assessment.code_tests import CodeTestSuite, is_program
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.programming.running import check_program, choose_script, is_python
+from lms_desktop.client.programming.running import check_program, choose_script
 from lms_desktop.client.programming.suites import load_suite
 from lms_desktop.client.programming.tutor import draft_question
 from lms_desktop.i18n import _
@@ -33,7 +33,7 @@ class CodeButtons(QWidget):
 
     def set_file_names(self, names: list[str]) -> None:
         """Offer Run if any of these files is a Python program."""
-        self._run_button.setVisible(any(map(is_python, names)))
+        self._run_button.setVisible(any(map(is_program, names)))
 
     def refresh(self) -> None:
         """Load the tests in the background, and offer Run tests if there are any."""

@@ -7,7 +7,8 @@ from PySide6.QtCore import Signal
 from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
 
-from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite, normalize_output
+from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite
+from lms_desktop.assessment.output_comparison import normalize_output
 from lms_desktop.client.programming.drafts import format_pass_count
 from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.i18n import N_, _
@@ -31,6 +32,8 @@ _LABELS = {
 _TONES = {CaseStatus.PASSED: "success", CaseStatus.UNSUPPORTED: "warning"}
 _DIFF_LINES = 300
 _CONTEXT_LINES = 5
+_MAX_INPUT_CHARS = 20_000
+_MAX_LINE_CHARS = 2_000
 
 
 class CaseResultsView(QWidget):
@@ -85,16 +88,22 @@ class CaseResultsView(QWidget):
         if result is not None:
             self._message.write(result.message or _(_LABELS[result.status]))
             if not is_unit:
-                self._input.write(result.case.text)
-                expected = normalize_output(result.case.expected)
-                self._show_diff(expected, expected if result.passed else normalize_output(result.output))
+                self._input.write(result.case.text[:_MAX_INPUT_CHARS])
+                expected, actual = map(normalize_output, (result.case.expected, result.output))
+                if result.case.any_order:
+                    expected, actual = sorted(expected), sorted(actual)
+                self._show_diff(expected, actual, result.passed)
         for view in self._views:
             view.moveCursor(QTextCursor.MoveOperation.Start)
 
-    def _show_diff(self, expected: list[str], actual: list[str]) -> None:
+    def _show_diff(self, expected: list[str], actual: list[str], passed: bool) -> None:
         """Mark the lines that differ, starting shortly before the first one."""
         pairs = enumerate(zip([*expected, None], [*actual, None], strict=False))
-        start = max(next((index for index, (left, right) in pairs if left != right), 0) - _CONTEXT_LINES, 0)
+        start = max(
+            next((index for index, (left, right) in pairs if left != right and not passed), 0)
+            - _CONTEXT_LINES,
+            0,
+        )
         end = start + _DIFF_LINES
         expected, actual = (
             ["…"] * bool(start) + lines[start:end] + ["…"] * (len(lines) > end)
@@ -105,8 +114,10 @@ class CaseResultsView(QWidget):
                 (self._expected, expected[left:left_end], "success_soft"),
                 (self._actual, actual[right:right_end], "danger_soft"),
             ):
-                mark, background = (" ", "") if tag == "equal" else ("≠", tone)
-                view.write("".join(f"{mark} {line}\n" for line in lines), background=background)
+                mark, background = (" ", "") if passed or tag == "equal" else ("≠", tone)
+                view.write(
+                    "".join(f"{mark} {line[:_MAX_LINE_CHARS]}\n" for line in lines), background=background
+                )
 
 
 class RunTestsDialog(Dialog):

@@ -1,6 +1,5 @@
 """Runs a program next to its source, with interactive input and turtle graphics."""
 
-import posixpath
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from itertools import groupby
@@ -10,8 +9,8 @@ from PySide6.QtCore import Qt, QTimer
 from PySide6.QtGui import QKeyEvent, QTextCursor
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite
-from lms_desktop.client.programming.running import ProgramRunner, choose_script, is_python
+from lms_desktop.assessment.code_tests import CodeTestSuite, is_program
+from lms_desktop.client.programming.running import ProgramRunner, choose_script
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.messages import RunEvent, RunOutcome, TurtleDrawing
 from lms_desktop.sandbox.process import ProgramFiles, describe_outcome
@@ -87,7 +86,7 @@ class RunDialog(Dialog):
 
     async def _execute(self) -> None:
         self._output.files = self._files = await self._read()
-        names = sorted(filter(is_python, self._files))
+        names = sorted(filter(is_program, self._files))
         script = self._scripts.currentText()
         if script not in names:
             script = choose_script(self._files, self._suite.script)
@@ -95,10 +94,8 @@ class RunDialog(Dialog):
         self._scripts.addItems(names)
         self._scripts.setCurrentText(script)
         self._open_source(script)
-        support, folder = self._suite.for_students().files(CaseKind.SUPPORT), posixpath.dirname(script)
-        files = {**self._files, **{posixpath.join(folder, name): data for name, data in support.items()}}
         with ProgramRunner(self._suite, self._status.set_message) as self._runner:
-            outcome = await self._runner.run(files, script, self._on_events)
+            outcome = await self._runner.run(self._files, script, self._on_events)
         self._show_state(describe_outcome(outcome), _TONES.get(outcome, "danger"))
         if self._output.frames:
             self._open_source(*self._output.frames[-1])

@@ -1,32 +1,63 @@
 """The dialog in which instructors write an assignment's tests and validate them."""
 
 import asyncio
+import hashlib
 from collections.abc import Sequence
 from functools import partial
 from itertools import count
 from pathlib import Path
+from textwrap import shorten
 
 import msgspec
 from msgspec.structs import replace
 from PySide6.QtCore import Signal
-from PySide6.QtWidgets import QCheckBox, QDoubleSpinBox, QLabel, QPlainTextEdit, QWidget
+from PySide6.QtWidgets import QDoubleSpinBox, QLabel, QPlainTextEdit, QTabWidget, QWidget
+from shiboken6 import isValid
 
-from lms_desktop.assessment.code_tests import UNIT_TEST_TEMPLATE, CaseKind, CodeTest, CodeTestSuite
+from lms_desktop.assessment.code_tests import (
+    MAX_PATH_LENGTH,
+    UNIT_TEST_TEMPLATE,
+    CaseKind,
+    CodeTest,
+    CodeTestSuite,
+    is_query,
+)
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.grading.grades import save_rescored_drafts
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
+from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.client.programming.suites import check_suite, load_suite, save_suite
+from lms_desktop.formats.import_report import ImportRow, ImportStatus
 from lms_desktop.i18n import N_, _
+from lms_desktop.sandbox.autograder import describe_model_failures
 from lms_desktop.sandbox.folders import read_tests
 from lms_desktop.sandbox.process import ProgramFiles
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
 from lms_desktop.views.programming.console import use_code_font
 from lms_desktop.views.programming.results import RunTestsDialog
+from lms_desktop.views.programming.suite_options import SuiteOptions, check_box
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.widgets.common import button, hbox, label, menu_button, named, vbox, wrap_layout
-from lms_desktop.views.widgets.dialogs import Dialog, choose_files, form_field, line_edit, text_edit
+from lms_desktop.views.widgets.common import (
+    Banner,
+    button,
+    hbox,
+    label,
+    menu_button,
+    named,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import (
+    Dialog,
+    choose_files,
+    choose_folder,
+    form_field,
+    line_edit,
+    text_edit,
+)
+from lms_desktop.views.widgets.import_preview import ImportPreview
 from lms_desktop.views.widgets.tables import Column, Table
 
 _KINDS = {
@@ -35,6 +66,9 @@ _KINDS = {
     CaseKind.SUPPORT: N_("Support file"),
     CaseKind.SOLUTION: N_("Model solution"),
 }
+_MAX_EDITED_CHARS = 100_000
+_MAX_AUTOSAVED_BYTES = 500_000
+_Contents = tuple[str, str, bytes]
 
 
 class CaseListEditor(QWidget):
@@ -47,10 +81,14 @@ class CaseListEditor(QWidget):
         self.setObjectName("suite.cases")
         self.cases = list(cases)
         self._index: int | None = None
+        self._digests: dict[_Contents, str] = {}
+        self._autosaved_bytes = 0
+        self.register_files(cases)
+        self.notice = Banner()
         columns: list[Column[tuple[int, CodeTest]]] = [
-            Column(_("Name"), lambda row: row[1].name),
-            Column(_("Type"), lambda row: _(_KINDS[row[1].kind]), width=125, muted=True),
-            Column(_("Visibility"), lambda row: _("Hidden") if row[1].hidden else _("Visible"), width=85),
+            Column(_("Name"), lambda row: row[1].name, tip=lambda row: row[1].name),
+            Column(_("Type"), lambda row: _type(row[1]), width=125, muted=True),
+            Column(_("Visibility"), lambda row: _visibility(row[1]), width=85),
             Column(_("Points"), lambda row: format_points(row[1].points or None), width=70, right=True),
         ]
         self._table = Table(
@@ -59,41 +97,71 @@ class CaseListEditor(QWidget):
         self._table.row_selected.connect(self._show)
         self._table.setFixedWidth(460)
         self._remove = button(_("Remove"), "suite.remove", on_click=self._remove_selected)
-        self._name = line_edit("suite.name", _("Name"), "", 100)
+        self._name = line_edit("suite.name", _("Name"), "", MAX_PATH_LENGTH)
+        self._script = line_edit("suite.case_script", _("File to run"), "", MAX_PATH_LENGTH)
+        self._script.setPlaceholderText(_("As in Options"))
+        self._any_order = check_box("suite.any_order", _("Lines in any order"))
         self._points = named(QDoubleSpinBox(maximum=1_000), "suite.points", _("Points"))
-        self._hidden = named(QCheckBox(_("Hidden from students")), "suite.hidden", _("Hidden from students"))
-        caption = _("Students write this file themselves")
-        self._solution = named(QCheckBox(caption), "suite.solution", caption)
+        self._hidden = check_box("suite.hidden", _("Hidden from students"))
+        self._solution = check_box("suite.solution", _("Students write this file themselves"))
         self._solution.clicked.connect(self._set_solution)
         self._text = text_edit("suite.text", _("Input"), "", 240)
         self._expected = text_edit("suite.expected", _("Expected output"), "", 240)
         for edit in (self._text, self._expected):
             use_code_font(edit)
             edit.textChanged.connect(self._on_edit)
-        for signal in (self._name.textChanged, self._points.valueChanged, self._hidden.toggled):
+        for signal in (
+            self._name.textChanged,
+            self._points.valueChanged,
+            self._hidden.toggled,
+            self._script.textChanged,
+            self._any_order.toggled,
+        ):
             signal.connect(self._on_edit)
-        name, points, text, expected = (
+        name, script, points, text, expected = (
             form_field(field.accessibleName(), field)
-            for field in (self._name, self._points, self._text, self._expected)
+            for field in (self._name, self._script, self._points, self._text, self._expected)
         )
         self._form = wrap_layout(
             vbox(
-                hbox(name, points, stretch=0),
+                hbox(name, script, points, stretch=0),
                 hbox(text, expected),
-                hbox(self._hidden, self._solution, None),
+                hbox(self._hidden, self._solution, self._any_order, None),
                 stretch=1,
             )
         )
         left = wrap_layout(vbox(self._table, hbox(add_button, self._remove, None)))
-        self.setLayout(hbox(left, self._form, gap=16, stretch=1))
+        self.setLayout(hbox(left, self._form, gap=16, stretch=1, margins=(0, 12, 0, 0)))
         self.setMinimumHeight(420)
         self.set_cases(cases, 0)
 
+    def register_files(self, cases: Sequence[CodeTest]) -> None:
+        """Note contents that were loaded and not typed. Beyond a size, drafts hold only their digests."""
+        for contents in sorted(map(_contents, cases), key=lambda contents: sum(map(len, contents))):
+            encoded = msgspec.json.encode(contents)
+            if self._autosaved_bytes + len(encoded) <= _MAX_AUTOSAVED_BYTES:
+                self._autosaved_bytes += len(encoded)
+            elif any(contents):
+                self._digests[contents] = hashlib.sha256(encoded).hexdigest()
+
     def draft_text(self) -> str:
-        return msgspec.json.encode(self.cases).decode()
+        pairs = ((case, self._digests.get(_contents(case), "")) for case in self.cases)
+        entries = [(_with_contents(case, ("", "", b"")) if key else case, key) for case, key in pairs]
+        return msgspec.json.encode(entries).decode()
 
     def restore_draft(self, text: str) -> None:
-        self.set_cases(msgspec.json.decode(text, type=list[CodeTest]), 0)
+        known = {digest: contents for contents, digest in self._digests.items()}
+        saved = {case.name: _contents(case) for case in self.cases}
+        cases, absent = [], []
+        for case, digest in msgspec.json.decode(text, type=list[tuple[CodeTest, str]]):
+            if digest and digest not in known:
+                absent.append(case.name)
+            if contents := known.get(digest, saved.get(case.name)) if digest else _contents(case):
+                cases.append(_with_contents(case, contents))
+        if absent:
+            message = _("These files were too large for the draft. Add them again: {names}")
+            self.notice.set_message(message.format(names=shorten(", ".join(absent), 300)), "warning")
+        self.set_cases(cases, 0)
 
     def set_cases(self, cases: Sequence[CodeTest], selected: int) -> None:
         """Replace the list and select an index."""
@@ -104,8 +172,9 @@ class CaseListEditor(QWidget):
         self.draft_changed.emit()
 
     def append(self, case: CodeTest) -> None:
-        """Add a case and start editing it. Unit tests replace the initial blank test."""
-        kept = [other for other in self.cases if case.kind is not CaseKind.UNIT or other != _placeholder()]
+        """Add a case and start editing it. Unit tests and queries replace the initial blank test."""
+        replaces = case.kind is CaseKind.UNIT or case.script
+        kept = [other for other in self.cases if not replaces or other != _placeholder()]
         self.set_cases([*kept, case], len(kept))
         self._text.setFocus()
 
@@ -129,23 +198,43 @@ class CaseListEditor(QWidget):
         self._hidden.setEnabled(case.kind is not CaseKind.SOLUTION)
         self._solution.setChecked(case.kind is CaseKind.SOLUTION)
         self._solution.setVisible(not case.is_scored)
-        self._text.setPlainText(case.text)
-        self._text.setAccessibleName(_("Input") if case.kind is CaseKind.OUTPUT else _("File contents"))
-        self._text.parentWidget().findChild(QLabel).setText(self._text.accessibleName())
-        self._expected.setPlainText(case.expected)
-        self._expected.parentWidget().setVisible(case.kind is CaseKind.OUTPUT)
+        self._script.setText(case.script)
+        self._any_order.setChecked(case.any_order)
+        for edit, text in ((self._text, case.text), (self._expected, case.expected)):
+            edit.setReadOnly(bool(case.data) or len(text) > _MAX_EDITED_CHARS)
+            notice = _("This is too large to edit here, or is not UTF-8 text. It is used unchanged.")
+            edit.setPlainText(notice if edit.isReadOnly() else text)
+        for field in (self._expected.parentWidget(), self._script.parentWidget(), self._any_order):
+            field.setVisible(case.kind is CaseKind.OUTPUT)
+        self._label_fields(case)
         self._index = index
+
+    def _label_fields(self, case: CodeTest) -> None:
+        title, hint = _("Input") if case.kind is CaseKind.OUTPUT else _("File contents"), ""
+        if is_query(case.script):
+            title = _("SQL to run first")
+            hint = _("One row per line, such as Rex|3. Leave it empty to use the model solution's rows.")
+        self._text.setAccessibleName(title)
+        self._text.parentWidget().findChild(QLabel).setText(title)
+        self._expected.setPlaceholderText(hint)
 
     def _on_edit(self, *_value: object) -> None:
         if self._index is not None:
-            self.cases[self._index] = case = CodeTest(
-                self.cases[self._index].kind,
-                self._name.text().strip(),
-                _exact_text(self._text),
-                _exact_text(self._expected),
-                round(self._points.value() * 100),
-                self._hidden.isChecked(),
+            # Only typing replaces a text, because the fields change its line endings.
+            edits = {"text": self._text, "expected": self._expected}
+            typed = {
+                key: edit for key, edit in edits.items() if edit is self.sender() and not edit.isReadOnly()
+            }
+            self.cases[self._index] = case = replace(
+                self.cases[self._index],
+                name=self._name.text().strip(),
+                points=round(self._points.value() * 100),
+                hidden=self._hidden.isChecked(),
+                script=self._script.text().strip(),
+                any_order=self._any_order.isChecked(),
+                **{key: _exact_text(edit) for key, edit in typed.items()},
             )
+            self._label_fields(case)
             self._table.update_rows([(self._index, case)])
             self.draft_changed.emit()
 
@@ -158,36 +247,35 @@ class SuiteDialog(Dialog):
         super().__init__(page, "suite", title, _("Save"), page.messages, risk="visible", width=1100)
         self._page, self._row, self._base = page, row, suite
         self._has_points = row.content.grading is GradingType.POINTS
-        self._script = line_edit("suite.script", _("File to run"), suite.script, 100)
-        text = _("Ignore input() prompts when comparing output")
-        self._prompts = named(QCheckBox(text), "suite.prompts", text)
-        self._prompts.setChecked(suite.ignore_prompts)
+        self._options, self._status = SuiteOptions(suite), Banner()
         entries = [
             (kind.name.lower(), "plus", _(name), partial(self._add, kind)) for kind, name in _KINDS.items()
         ]
+        entries.insert(2, ("query", "plus", _("SQL query"), partial(self._add, CaseKind.OUTPUT, "query.sql")))
         entries.append(("files", "upload", _("From files ..."), partial(self._choose_files)))
+        entries.append(("folder", "upload", _("From a folder ..."), partial(self._choose_folder)))
         self._editor = CaseListEditor(
             suite.cases or [_placeholder()], menu_button("suite.add", _("&Add"), entries)
         )
         self._total = label("", "muted", wrap=True)
         self._editor.draft_changed.connect(self._show_total)
         self._show_total()
-        settings = hbox(label(_("File to run"), "strong"), self._script, 16, self._prompts, None)
-        self.add(settings, self._editor, self._total)
+        self._tabs = named(QTabWidget(), "suite.tabs", _("Python tests"))
+        self._tabs.addTab(self._editor, _("Tests and files"))
+        self._tabs.addTab(self._options, _("Options"))
+        self.add(self._editor.notice, self._tabs, self._total)
+        self.add_status(self._status)
         validate = button(_("&Validate"), "suite.validate", icon_name="check-circle")
-        validate.clicked.connect(lambda: self.tasks.start(self._validate(), on_error=self.show_error))
+        validate.clicked.connect(
+            lambda: self.tasks.start(self._validate(), busy=validate, on_error=self.show_error)
+        )
         self.footer.insertWidget(self.footer.indexOf(self.cancel_button), validate)
         self.on_submit = self._save
         FormAutosave(self, page.context, str(_address(row)["assignment"]))
 
     def _suite(self) -> CodeTestSuite:
         cases = (case if self._has_points else replace(case, points=0) for case in self._editor.cases)
-        return replace(
-            self._base,
-            cases=tuple(cases),
-            script=self._script.text().strip(),
-            ignore_prompts=self._prompts.isChecked(),
-        )
+        return self._options.apply(replace(self._base, cases=tuple(cases)))
 
     def _show_total(self) -> None:
         text = _("Points are scaled so that the tests and any other rubric criteria add up to {points}.")
@@ -195,13 +283,15 @@ class SuiteDialog(Dialog):
             text = _("This assignment is not graded with points, so its tests give only feedback.")
         text = text.format(points=format_points_with_unit(self._row.content.points))
         if names := [case.name for case in self._editor.cases if case.kind is CaseKind.SOLUTION]:
-            text += " " + _("Students must submit: {names}").format(names=", ".join(names))
+            text += " " + _("Students must submit: {names}").format(names=shorten(", ".join(names), 300))
         self._total.setText(text)
 
-    def _add(self, kind: CaseKind) -> None:
-        script, names = self._suite().script, {case.name for case in self._editor.cases}
+    def _add(self, kind: CaseKind, query: str = "") -> None:
+        names = {case.name for case in self._editor.cases}
+        unsolved = (case.script for case in self._editor.cases if case.script and case.script not in names)
+        script = next(unsolved, self._options.script)
         case = {
-            CaseKind.OUTPUT: CodeTest(kind, _("Test {number}")),
+            CaseKind.OUTPUT: CodeTest(kind, _("Test {number}"), script=query, any_order=bool(query)),
             CaseKind.UNIT: CodeTest(
                 kind, "test_{number}.py", UNIT_TEST_TEMPLATE.format(module=Path(script).stem)
             ),
@@ -214,30 +304,73 @@ class SuiteDialog(Dialog):
         self._editor.append(replace(case, name=next(name for name in candidates if name not in names)))
 
     def _choose_files(self) -> None:
-        choose_files(
-            self,
-            _("Add tests"),
-            _("Tests (*.py *.in *.out)"),
-            lambda paths: self.tasks.start(self._import(paths), on_error=self.show_error),
-        )
+        choose_files(self, _("Add tests"), _("All files (*)"), self._start_import)
+
+    def _choose_folder(self) -> None:
+        choose_folder(self, _("Add tests"), lambda folder: self._start_import([folder]))
+
+    def _start_import(self, paths: Sequence[Path]) -> None:
+        self.error_banner.set_message("")
+        self.tasks.start(self._import(paths), busy=self._tabs, on_error=self.show_error)
 
     async def _import(self, paths: Sequence[Path]) -> None:
-        """Add files. One with a known name replaces that entry's text, and keeps its settings."""
+        """Preview files, then add them. One with a known name replaces only that entry's contents."""
         with as_input_error():
-            imported = await asyncio.to_thread(read_tests, paths)
-        check_suite(CodeTestSuite(tuple(replace(case, kind=CaseKind.OUTPUT) for case in imported)))
+            imported = await asyncio.to_thread(read_tests, paths, self._options.script)
         cases = [case for case in self._editor.cases if case != _placeholder()]
-        indexes = {case.name: index for index, case in enumerate(cases)}
-        for case in map(_classify_import, imported):
-            if (index := indexes.get(case.name)) is not None:
-                cases[index] = replace(cases[index], text=case.text, expected=case.expected)
-            else:
+        indexes, first = {case.name: index for index, case in enumerate(cases)}, len(cases)
+        rows = [
+            ImportRow((name, "", ""), ImportStatus.SKIPPED, (why,)) for name, why in imported.skipped.items()
+        ]
+        for case in imported.cases:
+            if (index := indexes.get(case.name)) is None:
                 cases.append(case)
-        self._editor.set_cases(cases, len(cases))
+                rows.append(_preview_row(case, imported.notes.get(case.name, "")))
+            elif _contents(cases[index]) == _contents(case):
+                rows.append(_preview_row(cases[index], "")._replace(status=ImportStatus.UNCHANGED))
+            else:
+                cases[index] = _with_contents(cases[index], _contents(case))
+                rows.append(_preview_row(cases[index], _("It replaces the contents of the existing entry.")))
+        if not rows:
+            raise InvalidInputError(_("There are no tests."), location=paths[0].name)
+
+        def add() -> None:
+            self._editor.register_files(imported.cases)
+            self._editor.set_cases(cases, first)
+            self._editor.notice.set_message("")
+            if imported.comparison:
+                self._options.set_comparison(imported.comparison)
+
+        if len(rows) == len(imported.cases) == 1:  # the form shows it
+            add()
+            self._editor.notice.set_message(" ".join(rows[0].notes))
+            return
+        dialog = Dialog(self, "suite_import", _("Add tests"), _("Import"), self.messages, width=1000)
+        preview = ImportPreview("suite_import.preview", (_("Name"), _("Type"), _("Visibility")))
+        preview.set_rows(rows)
+        dialog.add(preview)
+        dialog.submit_button.setEnabled(bool(imported.cases))
+        dialog.accepted.connect(add)
+        dialog.open()
+
+    async def _calibrate(self) -> tuple[CodeTestSuite, list[str]]:
+        """Check the form and run the model solution. See `sandbox.autograder.calibrate`."""
+        typed = self._suite()
+        check_suite(typed)
+        self.error_banner.set_message("")
+        self._tabs.setEnabled(False)
+        try:
+            with ProgramRunner(typed, self._status.set_message) as runner:
+                suite, failures = await runner.calibrate(self._status.set_message)
+        finally:
+            if isValid(self):
+                self._tabs.setEnabled(True)
+                self._status.set_message("")
+        self._options.show_limits(suite.model_limits)
+        return suite, failures
 
     async def _validate(self) -> None:
-        suite = self._suite()
-        check_suite(suite)
+        suite, _failures = await self._calibrate()
         if not (suite.has_tests and suite.files(CaseKind.SOLUTION)):
             raise InvalidInputError(_("Add a model solution and at least one test first."))
 
@@ -247,7 +380,8 @@ class SuiteDialog(Dialog):
         RunTestsDialog(self, self.messages, read_solution, suite).open()
 
     async def _save(self) -> None:
-        row, session, suite = self._row, self._page.session, self._suite()
+        row, session = self._row, self._page.session
+        suite, failures = await self._calibrate()
         seen, self._base = self._base, await load_suite(session, **_address(row))
         if self._base not in (seen, suite):
             raise InvalidInputError(
@@ -259,6 +393,8 @@ class SuiteDialog(Dialog):
             roster = await save_rescored_drafts(session, assignment=row.assignment)
             if suite.has_tests and any(student.saved_grade for student in roster.rows):
                 hint = _("Autograde to update the existing grades.")
+        if failures:
+            hint = describe_model_failures(failures)
         text = _("Tests saved, waiting to sync") if result.is_pending else _("Tests saved")
         self.messages.success(text, hint=hint)
 
@@ -268,12 +404,26 @@ def _exact_text(edit: QPlainTextEdit) -> str:
     return edit.document().toRawText().replace("\u2029", "\n").replace("\u2028", "\n")
 
 
-def _classify_import(case: CodeTest) -> CodeTest:
-    if case.kind is not CaseKind.SUPPORT or not case.name.endswith(".py") or case.name == "conftest.py":
-        return case
-    if case.name.endswith("_test.py"):
-        return CodeTest(CaseKind.UNIT, f"test_{case.name.removesuffix('_test.py')}.py", case.text)
-    return replace(case, kind=CaseKind.SOLUTION, hidden=True)  # never publish it by mistake
+def _contents(case: CodeTest) -> _Contents:
+    return case.text, case.expected, case.data
+
+
+def _with_contents(case: CodeTest, contents: _Contents) -> CodeTest:
+    text, expected, data = contents
+    return replace(case, text=text, expected=expected, data=data)
+
+
+def _type(case: CodeTest) -> str:
+    return _("SQL query") if is_query(case.script) else _(_KINDS[case.kind])
+
+
+def _visibility(case: CodeTest) -> str:
+    return _("Hidden") if case.hidden else _("Visible")
+
+
+def _preview_row(case: CodeTest, note: str) -> ImportRow:
+    cells = case.name, _type(case), _visibility(case)
+    return ImportRow(cells, ImportStatus.CHANGED, (note,)) if note else ImportRow(cells, ImportStatus.READY)
 
 
 def _placeholder() -> CodeTest:

@@ -6,7 +6,7 @@ from PySide6.QtCore import Qt, QUrl
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QScrollArea
 
-from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
+from lms_desktop.assessment.code_tests import MAX_SUITE_BYTES, CaseKind, CodeTest, CodeTestSuite
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, drafts
@@ -36,6 +36,7 @@ from lms_desktop.school.programming.code_tests import StaffCodeTests, VisibleCod
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import has_blob
 from tests.support.polling import eventually
+from tests.support.programs import write_files
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.grading.test_grading_page import GradingScenario, grader, intervals, scenario, school
@@ -134,7 +135,7 @@ def test_tests_of_a_draft_are_published_with_it(grader: Actor, scenario, grading
         CodeTest(CaseKind.UNIT, "main.py"),
         CodeTest(CaseKind.SUPPORT, "main.py"),
         CodeTest(CaseKind.SUPPORT, "../data"),
-        CodeTest(CaseKind.OUTPUT, "large", "x" * 600_000),
+        CodeTest(CaseKind.OUTPUT, "large", "x" * MAX_SUITE_BYTES),
     ],
 )
 def test_unusable_tests_are_rejected(case: CodeTest) -> None:
@@ -342,7 +343,7 @@ def test_editor_keeps_imports_intact_and_notices_a_colleagues_save(grader, scena
     grader.choose_menu_item("grading.more", "grading.more.tests")
     grader.choose_menu_item("suite.add", "suite.add.unit")
     assert [case.name for case in grader.find("suite.cases").cases] == ["test_1.py"]
-    for name in ("1_test.py", "data.py"):
+    for name in ("test_1.py", "data.py"):
         (tmp_path / name).write_text(source, "utf-8")
         grader.choose_menu_item("suite.add", "suite.add.files")
         grader.choose_file(tmp_path / name)
@@ -363,3 +364,75 @@ def test_editor_keeps_imports_intact_and_notices_a_colleagues_save(grader, scena
 def test_run_prefers_the_program_to_backups_and_tests() -> None:
     assert choose_script({"backup/main.py": b"", "a.py": b"", "main.py": b""}, "main.py") == "main.py"
     assert choose_script({"test_words.py": b"", "words.py": b""}, "main.py") == "words.py"
+
+
+def test_a_folder_is_previewed_and_saved_byte_for_byte(grader: Actor, scenario, tmp_path) -> None:
+    where = {"course": scenario.classroom.course, "assignment": scenario.classroom.assignment}
+    support = {"data/a.csv": b"a\r\nb\r\n", "data/large.bin": bytes(range(256)) * 20_000}
+    write_files(
+        tmp_path / "course", {**support, "1.ans": "YES 1.0", "2.in": "", "main.py": "print('yes 1.04')"}
+    )
+
+    def import_folder() -> None:
+        grader.choose_menu_item("suite.add", "suite.add.folder")
+        grader.choose_file(tmp_path / "course")
+        grader.press("suite_import.ok")
+
+    grader.choose_menu_item("grading.more", "grading.more.tests")
+    import_folder()
+    grader.dialog("suite").close()
+    grader.choose_menu_item("grading.more", "grading.more.tests")
+    grader.wait_for_text("Add them again: data/large.bin")
+    import_folder()
+    for row in (2, 3):
+        grader.find("suite.list").selectRow(row)
+        grader.find("suite.hidden").click()
+    grader.find("suite.tabs").setCurrentIndex(1)
+    grader.find("suite.ignore_case").click()
+    grader.type("suite.tolerance", "a little")
+    grader.press("suite.validate")
+    grader.wait_for_text("Enter a tolerance")
+    grader.type("suite.tolerance", "0,05")
+    grader.press("suite.validate")
+    grader.wait_for_text("1 of 1 test passed")
+    grader.press("tests.cancel")
+    grader.press("suite.ok")
+    grader.wait_until_closed("suite")
+    suite = grader.run(load_suite(grader.page.session, **where))
+    assert (len(suite.cases), suite.files(CaseKind.SUPPORT)) == (4, support)
+    visible = grader.run(load_suite(scenario.classroom.students[0], **where))
+    assert (len(visible.cases), visible.comparison.tolerance) == (1, 0.05)
+
+
+def test_a_query_gets_its_rows_from_the_model_solution(grader: Actor, scenario, tmp_path) -> None:
+    room = scenario.classroom
+    write_files(tmp_path, {"answer.sql": "select n + n from t"})
+    grader.run(submit_file(room.students[0], room.assignment, tmp_path / "answer.sql"))
+    grader.choose_menu_item("grading.more", "grading.more.tests")
+    grader.choose_menu_item("suite.add", "suite.add.query")
+    grader.type("suite.text", "create table t(n); insert into t values (21)")
+    grader.choose_menu_item("suite.add", "suite.add.solution")
+    grader.press("suite.ok")
+    grader.wait_for_text("gives no expected rows")
+    grader.type("suite.text", "select 2 * n from t")
+    grader.press("suite.ok")
+    grader.wait_until_closed("suite")
+    roster = grader.run(load_grading_roster(room.instructor, assignment=room.assignment))
+    assert autograde(grader, room.assignment)[0] == roster.row.content.points
+
+
+def test_an_unsupported_test_does_not_inherit_an_earlier_score(grader: Actor, assignment: int) -> None:
+    session = grader.page.session
+    roster = grader.run(load_grading_roster(session, assignment=assignment))
+    row = [row for row in roster.rows if row.versions][2]
+    full = {criterion.id: (criterion.points, "") for criterion in roster.rubric.criteria}
+    grader.run(
+        save_criterion_scores(session, assignment=assignment, row=row, rubric=roster.rubric, scores=full)
+    )
+    autograde(grader, assignment)
+    grader.press("autograde.replace")
+    grader.wait_for_text("has no grade yet")
+    cells = [grader.find("autograde.students").rows.index(2, column).data() for column in (1, 2)]
+    assert cells == ["0 of 5 passed, 5 for staff to check", "0\N{EN DASH}10"]
+    (row,) = grader.run(load_grading_roster(session, assignment=assignment, students=[row.student])).rows
+    assert row.latest_grade.points is None

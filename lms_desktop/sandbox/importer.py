@@ -1,0 +1,366 @@
+"""Recognises existing tests by their content, and says what becomes of every file. Nothing is executed."""
+
+import ast
+import json
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import PurePosixPath
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.code_tests import CaseKind, CodeTest, is_program, is_query
+from lms_desktop.assessment.output_comparison import Comparison
+from lms_desktop.documents.text.encoding import decode_text
+from lms_desktop.i18n import _
+from lms_desktop.sandbox.layout import absent_modules, find_script, imported_modules, referenced_paths
+
+
+def _words(pattern: str) -> re.Pattern[str]:
+    return re.compile(rf"(?i)(?<![a-z])({pattern})(?![a-z])")
+
+
+_TEST_NAME = _words(r"(unit|doc)?test(s|er|ing)?|checks?|specs?|(auto)?grader|fixtures?|conftest")
+_HELPER_NAME = _words(r"utils?|common|support|data|constants|reference")
+_SOLUTION_NAME = _words(r"solutions?|soln?|reference|exemplar|accepted")
+_HIDDEN_NAME = _words(r"hidden|secret|private")
+_TEST_FUNCTION = re.compile(r"(?m)^[ \t]*(?:async +)?def +test")
+_TEST_FRAMEWORK = re.compile(r"(?m)^[ \t]*(?:from|import) .*\b(unittest|pytest|doctest)\b")
+_EXAMPLE = re.compile(r"(?m)^[ \t\"']*>>> ")
+_WEIGHT = re.compile(r"(?m)^[ \t]*@(?:\w+\.)*(?:weight|partial_credit)\((?:\w+ *=)?(.*?)\)")
+_ANSWER_SUFFIXES = (".out", ".ans")
+_LOAD_MODULE = "globals().update(vars(__import__({!r})))"
+_DOCTEST_HEADER = ">>> import contextlib\n>>> with contextlib.redirect_stdout(None):\n...     {}\n"
+_MAX_PARSED_CHARS = 1 << 20
+
+
+@dataclass(slots=True)
+class ImportedTests:
+    """The cases made from some files.
+
+    Attributes:
+        notes: What to check or what has changed, by the name of a case.
+        skipped: The reason, by file name.
+        ambiguous: Modules that could be a helper or a model solution. Their kind is a guess.
+        comparison: Set if the files say how to compare output.
+    """
+
+    cases: list[CodeTest] = field(default_factory=list)
+    notes: dict[str, str] = field(default_factory=dict)
+    skipped: dict[str, str] = field(default_factory=dict)
+    ambiguous: set[str] = field(default_factory=set)
+    comparison: Comparison | None = None
+
+
+def recognize_tests(files: Mapping[str, bytes], script: str = "main.py") -> ImportedTests:
+    """Sort files, by relative POSIX path, into tests, support files and the model solution."""
+    return _Importer(files, script).run()
+
+
+class _Importer:
+    """Each step takes the files that it recognises out of `_texts`."""
+
+    def __init__(self, files: Mapping[str, bytes], script: str) -> None:
+        self._files, self._script = files, script
+        self._texts = {name: decode_text(files[name]) or "" for name in sorted(files, key=_natural_order)}
+        self._references = {
+            name: referenced_paths(text) for name, text in self._texts.items() if name.endswith(".py")
+        }
+        self._result = ImportedTests()
+        self._test_source = ""
+
+    def run(self) -> ImportedTests:
+        self._take_kattis_package()
+        self._take_test_files()
+        self._take_pairs()
+        self._take_queries()
+        self._take_embedded_tests()
+        self._take_modules()
+        self._take_data()
+        self._hide_dependents()
+        return self._result
+
+    def _take(self, name: str, kind: CaseKind, note: str = "", /, **fields: object) -> None:
+        text, data = self._texts.pop(name), self._files[name]
+        hidden = kind is CaseKind.SOLUTION or _is_hidden(name) or bool(_SOLUTION_NAME.search(name))
+        case = CodeTest(kind, name, data=data, points=0, hidden=hidden)
+        with suppress(UnicodeError):
+            case = replace(case, text=data.decode(), data=b"") if text else case
+        self._add(replace(case, **fields), note)
+
+    def _add(self, case: CodeTest, note: str = "") -> None:
+        self._result.cases.append(case)
+        if note:
+            self._result.notes[case.name] = note
+
+    def _skip(self, name: str, reason: str) -> None:
+        del self._texts[name]
+        self._result.skipped[name] = reason
+
+    def _is_imported(self, name: str) -> bool:
+        tails = {name.split("/", depth)[-1] for depth in range(name.count("/") + 1)}
+        return any(other != name and tails & paths for other, paths in self._references.items())
+
+    def _take_kattis_package(self) -> None:
+        """See https://www.kattis.com/problem-package-format/."""
+        if "problem.yaml" not in self._texts:
+            return
+        settings = re.sub(r"#.*", "", self._texts["problem.yaml"])
+        tolerances = dict(re.findall(r"float_(\w*)tolerance\W+?(\d*\.?\d+(?:[eE]-\d+)?)", settings))
+        has_validator = any(name.startswith("output_validator") for name in self._texts)
+        self._result.comparison = Comparison(
+            ignore_case="case_sensitive" not in settings,
+            ignore_spacing="space_change_sensitive" not in settings,
+            tolerance=float(tolerances.get("absolute_") or tolerances.get("") or 0),
+            relative_tolerance=float(tolerances.get("relative_") or tolerances.get("") or 0),
+            review_differences=has_validator,
+        )
+        accepted = [name for name in self._texts if re.fullmatch(r"submissions/accepted/[^/]*\.py", name)]
+        if accepted:
+            model = min(accepted, key=lambda name: "python2" in self._texts[name])
+            self._take(model, CaseKind.SOLUTION, _copied_from(model), name=self._script)
+        for name in list(self._texts):
+            if "interactive" in settings:
+                self._skip(name, _("Interactive problems are not supported."))
+            elif name.startswith("output_validator"):
+                self._skip(name, _("Output validators do not run here. Staff decide on output that differs."))
+            elif name == "problem.yaml":
+                self._skip(name, _("Only its comparison options are used."))
+            elif not re.fullmatch(r"data/(sample|secret)/.*\.(in|ans)", name):
+                self._skip(name, _("The tests do not use it."))
+
+    def _is_test(self, name: str, text: str) -> bool:
+        path = PurePosixPath(name)
+        is_named = bool(_TEST_NAME.search(path.stem) or re.search(r"(?i)^test|tests?$", path.stem))
+        if path.suffix in (".txt", ".rst", ".md", ".doctest", ".test"):
+            imports = path.stem.lower() != "readme" and re.search(r">>> (from|import) ", text)
+            return bool(imports or (path.suffix == ".doctest" and _EXAMPLE.search(text)))
+        if path.suffix != ".py" or path.name in ("conftest.py", "__init__.py", "__main__.py", self._script):
+            return False
+        if _SOLUTION_NAME.search(name) and not is_named:
+            return False
+        code = re.sub(r'(?s)""".*?"""', "", text)
+        has_tests = _TEST_FUNCTION.search(code) or "def load_tests" in code
+        is_conventional = re.search(r"^test_|_test$", path.stem)
+        if self._is_imported(name):
+            return bool(has_tests and (is_conventional or (is_named and "TestCase" in code)))
+        # A model solution that checks only itself would pass for every student.
+        uses_others = imported_modules(text) or re.search(
+            r"subprocess|runpy|TestCase|importlib|exec\(|\.py['\"]", code
+        )
+        checks = re.search(r"\bassert|TestCase|doctest|raise |exit\(", code) or _EXAMPLE.search(text)
+        if is_named or (uses_others and _TEST_NAME.search(name)):
+            return bool(has_tests or "assert " in code or (uses_others and (checks or is_conventional)))
+        only_examples = _EXAMPLE.search(text) and "def " not in code
+        top_level = re.sub(r"(?m)^(def (?!main|check|run)|class ).*\n(([ \t)].*)?(\n|$))*", "", code)
+        has_asserts = re.search(r"(?m)^[ \t]*assert\b|testmod\((?!verbose)\w|testfile\(", top_level)
+        return bool(uses_others and (has_tests or has_asserts or only_examples))
+
+    def _take_test_files(self) -> None:
+        for name, text in list(self._texts.items()):
+            if not name.endswith(".py"):
+                continue
+            if re.search(r"(?m)^(test = \{|import check50)", text):
+                self._skip(name, _("OK, Otter and check50 tests are not supported. Rewrite them for pytest."))
+            elif re.search(r"\.discover\(|pytest\.main\(", text) and not (
+                _TEST_FUNCTION.search(text) or self._is_imported(name)
+            ):
+                self._skip(name, _("It only starts the tests, which is not needed here."))
+        tests = {name: text for name, text in self._texts.items() if self._is_test(name, text)}
+        self._test_source = "\n".join(tests.values())
+        is_weighted = _WEIGHT.search(self._test_source)
+        for name, text in tests.items():
+            if not name.endswith(".py") and re.search(rf"{re.escape(name)}['\"]", self._test_source):
+                continue  # another test runs it
+            notes, points = [], 100 * max(len(_TEST_FUNCTION.findall(text)), 1)
+            if is_weighted:
+                try:
+                    points = max(round(100 * sum(map(float, _WEIGHT.findall(text)))), 0)
+                except (ValueError, OverflowError):
+                    notes.append(_("Its weights are computed. Enter their sum as its points."))
+            hides_tests = re.search(r"visibility\(.(hidden|after)", text)
+            if hides_tests:
+                notes.append(_("It has hidden tests, so the whole file is hidden."))
+            hidden = bool(hides_tests) or _is_hidden(name)
+            self._take(name, CaseKind.UNIT, " ".join(notes), points=points, hidden=hidden)
+
+    def _take_pairs(self) -> None:
+        if re.search(r"\.(in|out|ans)['\"]", self._test_source):
+            return  # the unit tests read them
+        for name in list(self._texts):
+            stem, suffix = name.removesuffix(PurePosixPath(name).suffix), PurePosixPath(name).suffix
+            twin = re.sub(r"expected([_-]?output)?|output", "input", name)
+            twin = re.sub(r"(?<![a-z])out(?![a-z])", "in", twin)
+            is_twin = twin != name and twin in self._texts and not (self._test_source or is_program(name))
+            if name not in self._texts or not (suffix in _ANSWER_SUFFIXES or is_twin):
+                continue
+            if any(case.name == stem for case in self._result.cases):
+                self._skip(name, _("Another file has this test's expected output."))
+                continue
+            source = twin if is_twin else f"{stem}.in"
+            if any(self._files.get(part) and not self._texts.get(part) for part in (name, source)):
+                self._skip(name, _("Input and expected output must be text."))
+                continue
+            stdin, expected = self._texts.pop(source, ""), self._texts.pop(name)
+            self._add(CodeTest(CaseKind.OUTPUT, stem, stdin, expected, hidden=_is_hidden(name)))
+        for name in [name for name in self._texts if name.endswith(".in")]:
+            reason = _("Its expected output is missing. Add {name}.out or {name}.ans.")
+            self._skip(name, reason.format(name=name.removesuffix(".in")))
+
+    def _take_queries(self) -> None:
+        cases = self._result.cases
+        queries = {
+            name: code
+            for name, text in self._texts.items()
+            if is_query(name)
+            and re.search(
+                r"(^|;)\s*(select|with)\b", code := re.sub(r"(?s)--[^\n]*|/\*.*?\*/", "", text.lower())
+            )
+            and "create table" not in code
+        }
+        for name, code in queries.items():
+            path = PurePosixPath(name)
+            self._take(name, CaseKind.SOLUTION)
+            if ".sql" in self._test_source:
+                continue
+            pairs = [index for index, case in enumerate(cases) if case.kind is CaseKind.OUTPUT]
+            own = [i for i in pairs if len(queries) == 1 or PurePosixPath(cases[i].name).name == path.stem]
+            if not own:
+                own = [len(cases)]
+                note = _("The model solution supplies the expected rows.")
+                self._add(CodeTest(CaseKind.OUTPUT, str(path.with_suffix(""))), note)
+            orders = (code[: match.start()] for match in re.finditer(r"order\s+by", code))
+            is_ordered = any(before.count("(") == before.count(")") for before in orders)
+            for index in own:
+                cases[index] = replace(cases[index], script=path.name, any_order=not is_ordered)
+
+    def _take_embedded_tests(self) -> None:
+        """Copy tests out of a model solution, so that students neither see it nor can delete them."""
+        for name, text in list(self._texts.items()):
+            is_module = name.endswith(".py") and _EXAMPLE.search(text) and not self._is_imported(name)
+            is_module = is_module and not (_SOLUTION_NAME.search(name) and self._test_source)
+            if not (is_module or name.endswith(".ipynb")):
+                continue
+            try:
+                cases = [*(_docstring_tests if is_module else _notebook_tests)(name, text)]
+            except (
+                SyntaxError,
+                ValueError,
+                LookupError,
+                TypeError,
+                AttributeError,
+                RecursionError,
+                MemoryError,
+            ):
+                self._skip(name, _("It is damaged, so its tests cannot be read."))
+                continue
+            for case in {case.name: case for case in cases}.values():
+                self._add(case, _copied_from(name))
+                self._test_source += f"\n{case.text}"
+            if cases or not is_module:
+                self._take(name, CaseKind.SOLUTION)
+
+    def _take_modules(self) -> None:
+        modules = {name: text for name, text in self._texts.items() if name.endswith(".py")}
+        absent = absent_modules(self._test_source, self._files)
+        frameworks = {name.partition("/")[0] for name in modules if _TEST_FRAMEWORK.search(modules[name])}
+        used = {module.partition(".")[0] for module in imported_modules(self._test_source)}
+        has_other_subject = absent or self._script in modules
+        models = [name for name in modules if _SOLUTION_NAME.search(name) and not self._is_imported(name)]
+        solved = {
+            PurePosixPath(name).name for name in modules if _SOLUTION_NAME.search(name.rpartition("/")[0])
+        }
+        for name, text in modules.items():
+            path = PurePosixPath(name)
+            if path.name in solved - {"__init__.py"}:
+                if _SOLUTION_NAME.search(str(path.parent)):
+                    self._take(name, CaseKind.SOLUTION)
+                else:
+                    self._skip(name, _("Another version of this file is the model solution."))
+            elif name in models[:1] and len(absent) == 1:
+                self._take(name, CaseKind.SOLUTION, _copied_from(name), name=min(absent))
+            elif path.name == self._script or name in models:
+                self._take(name, CaseKind.SOLUTION)
+            elif path.name == "conftest.py" or (path.name == "__init__.py" and not text.strip()):
+                self._take(name, CaseKind.SUPPORT)
+            elif path.name.startswith("test") or (
+                _TEST_NAME.search(str(path.parent)) and (has_other_subject or used != {path.stem})
+            ):
+                note = "" if self._is_imported(name) else _("No tests were found in it.")
+                self._take(name, CaseKind.SUPPORT, note)
+            else:
+                self._result.ambiguous.add(name)
+                is_tool = path.parts[0] in frameworks and ("/" in name or has_other_subject)
+                is_named = (
+                    _TEST_NAME.search(name) or "helper" in name or (absent and _HELPER_NAME.search(name))
+                )
+                if is_tool or (has_other_subject and is_named and path.parts[0].removesuffix(".py") in used):
+                    self._take(name, CaseKind.SUPPORT)
+                else:  # never publish it by mistake
+                    note = _("If it is a helper, clear “Students write this file themselves”.")
+                    self._take(name, CaseKind.SOLUTION, note)
+
+    def _take_data(self) -> None:
+        for name, text in list(self._texts.items()):
+            is_used = PurePosixPath(name).name in self._test_source
+            if not is_used and re.search(r"\.(sh|bat|java|c|cpp|js)$", name):
+                self._skip(name, _("Only Python and SQL run here."))
+            elif not is_used and (name.endswith(".zip") or _SOLUTION_NAME.search(name)):
+                self._take(name, CaseKind.SUPPORT, _("It is hidden, in case it has answers."), hidden=True)
+            elif not is_used and _EXAMPLE.search(text):
+                self._take(name, CaseKind.SUPPORT, _("Its examples are not run as tests."))
+            else:
+                self._take(name, CaseKind.SUPPORT, hidden=_is_hidden(name) and not is_used)
+
+    def _hide_dependents(self) -> None:
+        """Only hidden tests get hidden files."""
+        cases = self._result.cases
+        secrets = [case.name for case in cases if case.hidden and case.kind is not CaseKind.SOLUTION]
+        for index, case in enumerate(cases):
+            paths = self._references.get(case.name, ()) if case.is_scored and not case.hidden else ()
+            if any(find_script(secrets, path) for path in paths):
+                cases[index] = replace(case, hidden=True)
+                self._result.notes[case.name] = _("It is hidden, because it uses a hidden file.")
+
+
+def _docstring_tests(name: str, text: str) -> Iterator[CodeTest]:
+    if len(text) > _MAX_PARSED_CHARS:
+        raise ValueError(name)
+    module = PurePosixPath(name).stem
+    pending: list[tuple[str, ast.Module | ast.ClassDef | ast.FunctionDef]] = [(module, ast.parse(text))]
+    for title, node in pending:
+        if _EXAMPLE.search(examples := ast.get_docstring(node) or ""):
+            source = f"{_DOCTEST_HEADER.format(_LOAD_MODULE.format(module))}\n{examples}\n"
+            yield CodeTest(CaseKind.UNIT, f"{title}.doctest", source)
+        if not isinstance(node, ast.FunctionDef):
+            children = (child for child in node.body if isinstance(child, ast.ClassDef | ast.FunctionDef))
+            pending += [(f"{title}.{child.name}", child) for child in children]
+
+
+def _notebook_tests(name: str, text: str) -> Iterator[CodeTest]:
+    module, earlier = PurePosixPath(name).stem, ""
+    for number, cell in enumerate(json.loads(text)["cells"], 1):
+        grading, code = cell.get("metadata", {}).get("nbgrader", {}), "".join(cell["source"])
+        has_asserts = re.search(r"(?m)^assert\b", code) and not re.search(r"(?m)^(def|class) ", code)
+        if cell["cell_type"] == "code" and grading.get("grade", has_asserts) and not grading.get("solution"):
+            yield CodeTest(
+                CaseKind.UNIT,
+                f"test_{module}_cell{number}.py",
+                f"{_LOAD_MODULE.format(module)}\n{earlier}\n{code}\n",
+                points=max(round(100 * float(grading.get("points", 1))), 0),
+                hidden="BEGIN HIDDEN TESTS" in code,
+            )
+            earlier += "".join(re.findall(r"(?m)^(?:import|from) [^(\n]*\n", code))
+
+
+def _copied_from(name: str) -> str:
+    return _("Copied from {name}.").format(name=name)
+
+
+def _is_hidden(name: str) -> bool:
+    return bool(_HIDDEN_NAME.search(name))
+
+
+def _natural_order(name: str) -> str:
+    return re.sub(r"\d+", lambda digits: digits[0].zfill(9), name)

@@ -1,0 +1,252 @@
+"""Tests that were written for a desktop Python give its results, or are left to staff."""
+
+import json
+import sqlite3
+from collections.abc import Mapping
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
+from lms_desktop.cli.main import main
+from lms_desktop.sandbox.autograder import Autograder, CaseResult, calibrate, score, score_range
+from lms_desktop.sandbox.importer import recognize_tests
+from lms_desktop.sandbox.process import Sandbox
+from tests.support.programs import write_files
+
+Files = Mapping[str, str | bytes]
+AREA = "def area(w, h): return w * h\n"
+CHECK = "def test_area(): assert area(2, 3) == 6"
+EXAMPLE = ">>> from main import area\n>>> area(2, 3)\n6\n"
+SQUARE, PAIR = "n = int(input()); print(n * n)", {"1.in": "4", "1.ans": "16"}
+
+
+def notebook(*cells: str, graded: str = "") -> str:
+    code = [{"cell_type": "code", "source": cell.splitlines(True), "metadata": {}} for cell in cells]
+    test = {"cell_type": "code", "source": graded, "metadata": {"nbgrader": {"grade": True}}}
+    return json.dumps({"cells": [{"cell_type": "markdown", "source": "A title"}, *code, test]})
+
+
+def database() -> bytes:
+    with closing(sqlite3.connect(":memory:")) as connection:
+        connection.executescript("create table pet(name, age); insert into pet values ('Tom', 3), ('Rex', 4)")
+        return connection.serialize()
+
+
+def encoded(files: Files) -> dict[str, bytes]:
+    return {name: data.encode() if isinstance(data, str) else data for name, data in files.items()}
+
+
+def grade(sandbox: Sandbox, tests: Files, program: Files) -> list[CaseResult]:
+    suite, _failures = calibrate(sandbox, CodeTestSuite(tuple(recognize_tests(encoded(tests)).cases)))
+    return Autograder(sandbox, suite).grade(encoded(program))
+
+
+STYLES: dict[str, tuple[Files, str, str]] = {
+    "another name": (PAIR, "work/Square.py", SQUARE),
+    "notebook": (PAIR, "main.ipynb", notebook("%matplotlib inline", f"%%time\n{SQUARE}")),
+    "imported notebook": ({"a_test.py": f"from main import area\n{CHECK}"}, "Main.ipynb", notebook(AREA)),
+    "nbgrader": (
+        {"hw 1.ipynb": notebook(AREA, graded="assert area(2, 3) == 6")},
+        "hw 1.ipynb",
+        notebook(AREA),
+    ),
+    "asserts": (
+        {"a.py": "import main\nif __name__ == '__main__':\n assert main.area(2, 3) == 6"},
+        "main.py",
+        AREA,
+    ),
+    "doctest file": ({"area.txt": EXAMPLE}, "main.py", AREA),
+    "testmod": ({"a.py": f'"""\n{EXAMPLE}"""\nimport doctest\ndoctest.testmod()'}, "main.py", AREA),
+    "docstrings": ({"hw.py": 'def area(w, h):\n """\n >>> area(2, 3)\n 6\n """'}, "hw.py", f"{AREA}print(1)"),
+    "load_tests": (
+        {"test.py": f'"""\n{EXAMPLE}"""\nimport doctest\ndef load_tests(*_): return doctest.DocTestSuite()'},
+        "main.py",
+        AREA,
+    ),
+    "package": ({"test.py": f"from app.main import area\n{CHECK}"}, "mia/app/main.py", AREA),
+    "relative import": ({"test.py": f"from .main import area\n{CHECK}"}, "main.py", AREA),
+    "helper package": (
+        {"test/a.py": f"import checks\nfrom src.shapes import area\n{CHECK}", "checks/__init__.py": "n = 1"},
+        "shapes.py",
+        AREA,
+    ),
+    "os.system": (
+        {"test.py": "import os\nassert not os.system('python3 main.py')"},
+        "main.py",
+        "exit(0 * 1)",
+    ),
+    "latin-1": (
+        {"1.out": "466", "data/a.csv": b"\xe9"},
+        "main.py",
+        "print(open('data/a.csv', 'rb').read()[0] * 2)",
+    ),
+    "parent folder": (
+        {"lab/test.py": "import main\nassert main.area(2, 3) == int(open('../n.txt').read())", "n.txt": "6"},
+        "main.py",
+        AREA,
+    ),
+    "maxsize": ({"1.out": "8000000000"}, "main.py", "import sys; print(min(sys.maxsize, 8 * 10**9))"),
+    "last digit": (
+        {"1.out": "0.7265425280053609"},
+        "main.py",
+        "import math; print(math.tan(math.radians(6 * 6)))",
+    ),
+    "model query": (
+        {"pets.db": database(), "q1.sql": "select name, age * 2 from pet"},
+        "q1.sql",
+        "-- a; b\nSELECT name, 2.0 * age FROM pet ORDER BY name;",
+    ),
+    "typed rows": (
+        {"schema.sql": "create table t(n)", "1.in": "insert into t values (3)", "1.out": "n,m\n3,9"},
+        "answer.sql",
+        "select n, n * n as m from t",
+    ),
+}
+
+
+def test_right_programs_pass_and_wrong_ones_fail(sandbox: Sandbox, subtests: pytest.Subtests) -> None:
+    for style, (tests, name, right) in STYLES.items():
+        with subtests.test(style):
+            for source, status in ((right, "passed"), (right.replace(" * ", " + "), "failed")):
+                [result] = grade(sandbox, tests, {name: source})
+                assert result.status == status, result.message
+
+
+def assert_named_statuses(results: list[CaseResult], source: str) -> None:
+    """Each test's name starts with the status that it should get."""
+    assert len(results) == source.count("def test_"), results[0].message
+    assert [(r.title, r.status, r.message) for r in results if f"::test_{r.status}" not in r.name] == []
+
+
+def test_tests_can_start_the_program(sandbox: Sandbox) -> None:
+    source = """
+import os, sys, pytest
+from subprocess import *
+def test_passed_streams():
+    done = run([sys.executable, "main.py", "3"], input="é", capture_output=True, text=True)
+    assert (done.stdout, done.stderr, done.returncode, open("log").read()) == ("? é\\n", "e", 3, "x")
+def test_passed_merged():
+    assert check_output("python -u -m main '0'", shell=True, input=b"a", stderr=STDOUT) == b"? a\\ne"
+def test_passed_pipe():
+    assert Popen(["./main.py", "0"], stdin=PIPE, stdout=PIPE).communicate(b"a") == (b"? a\\n", None)
+def test_passed_timeout():
+    with pytest.raises(TimeoutExpired): run(["python", "-c", "import time; time.sleep(999)"], timeout=1)
+def test_failed_crash(): check_output(["python", "main.py"])
+def test_output_limit(): run(["python", "-c", "while True: print('x' * 9999)"], stdout=PIPE)
+def test_unsupported_shell(): assert os.system("python main.py | grep a")
+def test_unsupported_program(): run(["gcc", "a.c"])
+def test_unsupported_dialogue(): Popen(["python", "main.py"], stdin=PIPE, stdout=PIPE).stdout.readline()
+def test_unsupported_in_child(): assert run(["python", "-c", "import numpy"]).returncode
+"""
+    program = "import sys\nprint(input('? ')); sys.stderr.write('e'); f = open('log', 'w'); f.write('x')\n"
+    results = grade(sandbox, {"test.py": source}, {"main.py": program + "exit(int(sys.argv[1]))"})
+    assert_named_statuses(results, source)
+
+
+def test_a_difference_of_the_sandbox_is_neither_a_pass_nor_a_zero(sandbox: Sandbox) -> None:
+    source = """
+import main, math, os, pytest, struct, sys, threading, time, unittest
+def test_unsupported_expected_error():
+    with pytest.raises(Exception): main.load()
+def test_unsupported_caught():
+    try: threading.Thread().start()
+    except RuntimeError: pass
+def test_unsupported_size(): assert sys.getsizeof([]) < 40
+def test_unsupported_long(): assert struct.calcsize("l") == 8
+def test_unsupported_hash(): assert hash(2**40) == 2**40
+def test_unsupported_speed(): assert time.time() - time.time() > 1
+def test_unsupported_plugin(mocker): pass
+def test_unsupported_skip(): pytest.importorskip("numpy")
+async def test_unsupported_async(): pass
+def test_failed(): assert main.load is None
+def test_passed(): pass
+def test_passed_digit(): assert [math.tan(math.radians(36))] == [0.7265425280053609]
+def test_failed_digit(): assert math.tan(math.radians(36)) == 0.72654252800537
+class Digits(unittest.TestCase):
+    def test_passed_digit(self): self.assertEqual(math.tan(math.radians(36)), 0.7265425280053609)
+class Swallowed(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        try: main.load()
+        except Exception: pass
+    def test_unsupported_first(self): self.fail()
+    def test_unsupported_second(self): self.fail()
+"""
+    results = grade(sandbox, {"test.py": source}, {"main.py": "def load(): import numpy"})
+    assert_named_statuses(results, source)
+    assert (score(results, 16), score_range(results, 16)) == (None, (3, 14))
+
+
+def test_work_that_cannot_be_judged_is_left_to_staff(sandbox: Sandbox) -> None:
+    for tests, program in (
+        (PAIR, {"a.py": SQUARE, "b.py": SQUARE}),
+        (PAIR, {"main.ipynb": notebook("!ls", SQUARE)}),
+        (PAIR, {"main.ipynb": notebook(SQUARE)[:-9]}),
+        (PAIR, {"main.py": "import os\ntry: os.system('echo 1')\nexcept OSError: print(16)"}),
+        ({"1.out": "{2, 1}"}, {"main.py": "print({1, 2})"}),
+        ({"test.py": "import main\ndef test_a(): print('FAILURE')"}, {"main.py": AREA}),
+        ({"test.py": "def test_a(): print 'Python 2'"}, {"main.py": AREA}),
+        ({"test.py": f"from main import area\n{CHECK}"}, {"shapes.py": AREA}),
+        ({"test.py": "import os\nassert not os.system('python main.py')"}, {"shapes.py": AREA}),
+    ):
+        assert [result.status for result in grade(sandbox, tests, program)] == ["unsupported"], (
+            tests,
+            program,
+        )
+
+
+def test_a_model_solution_among_the_support_files_earns_nothing(sandbox: Sandbox) -> None:
+    test = CodeTest(CaseKind.UNIT, "test.py", f"from shapes import area\n{CHECK}")
+    suite = CodeTestSuite((test, CodeTest(CaseKind.SUPPORT, "shapes.py", AREA)))
+    assert score(Autograder(sandbox, suite).grade({"shapes.py": b"pass"}), 100) is None
+
+
+def test_exiting_does_not_pass_a_script(sandbox: Sandbox) -> None:
+    assert score(grade(sandbox, {"test.py": "import main\nassert main.n"}, {"main.py": "exit()"}), 100) == 0
+
+
+def test_gradescope_weights_and_partial_credit(sandbox: Sandbox) -> None:
+    header = """
+import unittest, main
+from gradescope_utils.autograder_utils.decorators import *
+from gradescope_utils.autograder_utils.files import check_submitted_files
+class Cases(unittest.TestCase):"""
+    first = """
+    @weight(1.5)
+    def test_files(self): self.assertEqual(check_submitted_files(["main.py", "a"]), ["a"])
+    @weight(4.5)
+    def test_parts(self):
+        with self.subTest(): self.fail()
+    def test_unweighted(self): self.fail()
+    @unittest.skip("Next year")
+    def test_disabled(self): pass"""
+    second = "\n    @partial_credit(4)\n    def test_some(self, set_score=None): set_score(1)"
+    results = grade(sandbox, {"a.py": header + first, "b.py": header + second}, {"main.py": ""})
+    assert (len(results), score(results, 1_000)) == (4, 250)
+
+
+def test_limits_follow_the_model_solution(sandbox: Sandbox) -> None:
+    program = "data = bytes(150 << 20)\nfor n in range(3_000_000): pass"
+    suite = CodeTestSuite((CodeTest(CaseKind.OUTPUT, "a"), CodeTest(CaseKind.SOLUTION, "main.py", program)))
+    calibrated, failures = calibrate(sandbox, suite)
+    assert calibrated.model_limits.time_s > 1
+    assert not failures
+    for limited, status in ((suite, "memory"), (calibrated.for_students(), "passed")):
+        assert Autograder(sandbox, limited).grade(suite.files(CaseKind.SOLUTION))[0].status == status
+
+
+def test_command_line_keeps_the_tests_package_and_takes_options(tmp_path: Path) -> None:
+    files = {
+        "tests/test_a.py": f"from tests.values import n\nfrom shapes import area\n{CHECK}",
+        "tests/values.py": "n = 1",
+        "tests/1.ans": "AREA 6.0",
+        "class/mia/shapes.py": f"{AREA}print('The area  6.01')",
+    }
+    write_files(tmp_path, files)
+    paths = map(str, (tmp_path / "tests", tmp_path / "class", "--json", tmp_path / "out"))
+    assert (
+        main(["autograde", *paths, "--ignore-case", "--ignore-spacing", "--contains", "--tolerance=.1"]) == 0
+    )
+    assert [*json.loads((tmp_path / "out").read_bytes())["mia"].values()] == ["passed", "passed"]

@@ -1,0 +1,69 @@
+"""Every file becomes a test, a support file or the model solution, or is skipped with a reason."""
+
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.assessment.code_tests import MAX_SUITE_BYTES, CaseKind, CodeTestSuite
+from lms_desktop.assessment.output_comparison import Comparison
+from lms_desktop.sandbox.folders import ProgramFilesError, read_tests
+from lms_desktop.sandbox.importer import recognize_tests
+
+
+def test_files_are_recognised_by_content() -> None:
+    files = {
+        "week1.py": (b"import shapes, main, helpers, kit\ndef test_a(): assert shapes.n", CaseKind.UNIT),
+        "marks.py": (b"from shapes import n\nassert n", CaseKind.UNIT),
+        "examples.txt": (b">>> import shapes", CaseKind.UNIT),
+        "helpers.py": (b"def test_output(f): assert f()", CaseKind.SUPPORT),
+        "kit/__init__.py": (b"import unittest", CaseKind.SUPPORT),
+        "primes.py": (b"def test_prime(n): pass\nassert not test_prime(4)", CaseKind.SOLUTION),
+        "tests/solution.py": (b"def test_itself(): assert True", CaseKind.SOLUTION),
+        "game.py": (b"import shapes\ndef play(n):\n    assert n", CaseKind.SOLUTION),
+        "data/towns.csv": (b"Orl\xe9ans\r\n", CaseKind.SUPPORT),
+    }
+    cases = recognize_tests({name: data for name, (data, _kind) in files.items()}).cases
+    assert {case.name: (case.content, case.kind) for case in cases} == files
+
+
+def test_solutions_and_hidden_tests_are_not_published() -> None:
+    files = {
+        "hw.py": b'def f():\n """\n >>> f()\n 1\n """\n return SECRET',
+        "test_a.py": b"@visibility('after_published')\ndef test_a(): SECRET",
+        **dict.fromkeys(("secret/1.ans", "solution.txt", "autograder.zip", "tests/reference.py"), b"SECRET"),
+    }
+    visible = CodeTestSuite(tuple(recognize_tests(files).cases)).for_students()
+    assert [case.name for case in visible.cases] == ["hw.f.doctest"]
+    assert "SECRET" not in repr(visible)
+
+
+def test_a_kattis_package_brings_its_comparison_options() -> None:
+    files = dict.fromkeys(("data/sample/1.ans", "submissions/accepted/a.py", "output_validators/a.cc"), b"1")
+    imported = recognize_tests({**files, "problem.yaml": b"validator_flags: float_tolerance 1e-6"})
+    assert imported.comparison == Comparison(True, True, False, 1e-6, 1e-6, review_differences=True)
+    assert [case.name for case in imported.cases] == ["main.py", "data/sample/1"]
+
+
+def test_bad_entries_are_skipped_and_a_truncated_archive_is_explained(tmp_path: Path) -> None:
+    path = tmp_path / "tests.zip"
+    bad = {"../out.py": "", "/etc/a": "", "C:/a": "", "lonely.in": "", "bad.in": "damaged", "bad.out": "1"}
+    with zipfile.ZipFile(path, "w") as archive:
+        for name, text in {**bad, **{f"{n}.ans": "1" for n in range(500)}}.items():
+            archive.writestr(name, text)
+        archive.writestr("huge", bytes(MAX_SUITE_BYTES + 1), zipfile.ZIP_DEFLATED)
+    path.write_bytes(path.read_bytes().replace(b"damaged", b"DAMAGED"))
+    imported = read_tests([path])
+    assert [case.name for case in imported.cases] == [*map(str, range(500))]
+    assert imported.skipped.keys() == {*bad, "huge"}
+    path.write_bytes(path.read_bytes()[:-100])
+    with pytest.raises(ProgramFilesError, match="damaged or incomplete"):
+        read_tests([path])
+
+
+def test_too_much_data_is_refused(tmp_path: Path) -> None:
+    for name in "ab":
+        with (tmp_path / name).open("wb") as file:
+            file.truncate(MAX_SUITE_BYTES)
+    with pytest.raises(ProgramFilesError, match="too large"):
+        read_tests([tmp_path])
