@@ -126,7 +126,7 @@ class CaseListEditor(QWidget):
             vbox(
                 hbox(name, script, points, stretch=0),
                 hbox(text, expected),
-                hbox(self._hidden, self._solution, self._any_order, None),
+                vbox(self._hidden, self._solution, self._any_order, gap=0),
                 stretch=1,
             )
         )

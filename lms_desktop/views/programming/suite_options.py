@@ -48,7 +48,15 @@ class SuiteOptions(QWidget):
         heading = label(_("Comparing output"), "strong")
         flags = (self._prompts, *self._flags.values())
         self.setLayout(
-            vbox(hbox(script, time), self._limits, 8, heading, *flags, hbox(absolute, relative), None)
+            vbox(
+                hbox(script, time, None),
+                self._limits,
+                8,
+                heading,
+                *flags,
+                hbox(absolute, relative, None),
+                None,
+            )
         )
         self.setContentsMargins(0, 12, 0, 0)
         self.set_comparison(suite.comparison)
