@@ -4,8 +4,10 @@ import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.node_client import Event
 from lms_desktop.client.session import CommandRef, Session, WriteResult, rejection_error
+from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemChanged, ItemState, OutboxItem
 from lms_desktop.school.schema import Command
 
@@ -95,3 +97,21 @@ async def wait_for_all(session: Session, writes: Iterable[tuple[str, WriteResult
         elif not item.state.is_settled:
             pending_count += 1
     return BatchResult(tuple(sent), tuple(rejected), pending_count)
+
+
+def offline_error() -> InvalidInputError:
+    """Return the error for an action whose steps depend on each other, and so cannot wait in the outbox."""
+    return InvalidInputError(_("The school network is unavailable."), hint=_("Wait a moment and try again."))
+
+
+async def require_online(session: Session) -> None:
+    """Raise `offline_error` unless the cluster has a quorum."""
+    if not (await session.status()).quorum:
+        raise offline_error()
+
+
+def require_committed(sent: WriteResult) -> int:
+    """Return a write's record ID. Raise `offline_error` if it is still in the outbox."""
+    if sent.is_pending:
+        raise offline_error()
+    return sent.record_id

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses.audience import load_audience
 from lms_desktop.client.courses.course import get_assignment, get_material
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.materials import get_section
@@ -89,12 +90,14 @@ async def overdue_edits(session: Session, plan: Plan, items: Sequence[PlanItem])
         if item.draft is None or not has_passed(item.due, now):
             continue
         if isinstance(item.draft, Draft):
-            edits.append(add_assignment(item.draft.content, scheme.rule_for(item.draft.row.stable_id)))
+            content, row = item.draft.content, item.draft.row
+            audience = await load_audience(session, course, row.draft, selected_only=content.selected_only)
+            edits.append(add_assignment(content, scheme.rule_for(row.stable_id), audience.assigned))
             continue
         with suppress(InvalidInputError):  # publishing it fails for the same reason, and reports that
             quiz = item.draft.content
             content = as_assignment(quiz, await build_key(bank, quiz.plan), session.zone)
-            edits.append(add_assignment(content, scheme.rule_for(item.plan_id)))
+            edits.append(add_assignment(content, scheme.rule_for(item.plan_id), quiz.students))
     return edits
 
 

@@ -13,7 +13,7 @@ from datetime import timedelta
 from msgspec.structs import replace
 
 from lms_desktop.client.batch import BatchResult, wait_for_all
-from lms_desktop.client.courses.course import get_assignment, get_course
+from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.drafts import (
     Content,
     Draft,
@@ -22,7 +22,7 @@ from lms_desktop.client.courses.drafts import (
     list_drafts,
 )
 from lms_desktop.client.courses.placement import Placement
-from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
+from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import (
@@ -342,40 +342,6 @@ async def copy_course(
     return copier.course, await copier.finish()
 
 
-async def reuse_assignment(session: Session, *, assignment: int, course: int, due_ms: int) -> BatchResult:
-    """Copy an assignment into `course` as a draft, with its attachments, rubric and tutor setting.
-
-    Raises:
-        InvalidInputError: There is no quorum.
-    """
-    await _require_quorum(session)
-    row = await get_assignment(session, assignment)
-    tutor = {
-        setting.assignment: setting for setting in await session.query(list_stored_tutor_settings, row.course)
-    }
-    records = tuple(await load_copyable_records(session, course=row.course, assignment=assignment))
-    source = await get_course(session, row.course)
-    copier = _Copier(session, CopyPreview(source.content, (), (), tutor, 0, records), course)
-    if number := await copier.add(
-        replace(row.content, due=due_ms, zone=session.zone), Visibility(is_draft=True)
-    ):
-        await copier.copy_tutor_setting(assignment, number, is_draft=True)
-        await copier.copy_records({assignment: number, row.stable_id: number})
-        await _copy_rule(session, row, course, number)
-    return await copier.finish()
-
-
-async def _copy_rule(session: Session, row: AssignmentRow, course: int, item: int) -> None:
-    """Make `item` count like `row`, in the category of the same name if `course` has one."""
-    source, target = await load_scheme(session, row.course), await load_scheme(session, course)
-    rule = source.rule_for(item, row.stable_id)
-    if rule.category is not None:
-        indexes = {category.name: index for index, category in enumerate(target.categories)}
-        rule = replace(rule, category=indexes.get(source.categories[rule.category].name, 0))
-    if rule != target.rule_for(item):
-        await save_item_rule(session, course, rule)
-
-
 async def _require_quorum(session: Session) -> None:
     if not (await session.status()).quorum:
         raise InvalidInputError(
@@ -387,8 +353,8 @@ async def _require_quorum(session: Session) -> None:
 class _Copier:
     """Writes the items of a copy in order and collects their results."""
 
-    def __init__(self, session: Session, plan: CopyPreview, course: int = 0) -> None:
-        self.course = course
+    def __init__(self, session: Session, plan: CopyPreview) -> None:
+        self.course = 0
         self._session = session
         self._plan = plan
         self._label = _("Copy of “{title}”").format(title=plan.content.title)

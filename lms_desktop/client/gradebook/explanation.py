@@ -52,7 +52,9 @@ def explain_items(book: Gradebook, line: GradebookLine) -> list[ExplainedItem]:
             "" if item.rule.category is None else category_name(book.scheme.categories[item.rule.category])
         )
         earned = None if part.treatment in (Treatment.EXEMPT, Treatment.UNGRADED) else part.earned
-        explained.append(ExplainedItem(item, category, _ratio(earned, item.points), _note(cell, part)))
+        is_unassigned = cell.released.exempt and item.assignment and item.assignment.content.selected_only
+        note = _("Not assigned") if is_unassigned else _note(cell, part)
+        explained.append(ExplainedItem(item, category, _ratio(earned, item.points), note))
     return explained
 
 

@@ -11,6 +11,7 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import MAX_ATTEMPTS, MAX_BANK_ITEMS, MAX_MINUTES, QuizSettings
+from lms_desktop.assessment.scaling import UNSCALED, PointScale
 from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines, limits
 from lms_desktop.school.courses.assignments import (
@@ -584,6 +585,7 @@ class QuizRow(Row):
     withdrawn: tuple[int, ...]
     grants: tuple[tuple[int, int], ...] = ()
     retaking: tuple[int, ...] = ()
+    scale: PointScale = UNSCALED
 
     def allowed_attempts(self, student: int) -> int:
         """Return how many attempts a student may make in all."""
@@ -607,7 +609,7 @@ UNION SELECT student FROM school_attempt_grants g WHERE assignment = :quiz AND n
 def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
     """Return a quiz, or no rows if the assignment is unknown or of another kind."""
     sql = """
-        SELECT a.course, r.title, r.max_bytes, a.quiz, a.quiz_manifest, a.quiz_key
+        SELECT a.course, r.title, r.max_bytes, a.quiz, a.quiz_manifest, a.quiz_key, r.scale
         FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
         WHERE a.assignment = ? AND a.quiz IS NOT NULL"""
 
@@ -631,8 +633,9 @@ def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
             withdrawn,
             tuple(map(tuple, grants)),
             tuple(student for (student,) in db.execute(_RETAKING, {"quiz": assignment})),
+            decode(PointScale, scale),
         )
-        for course, title, max_bytes, settings, manifest, key in db.execute(sql, (assignment,))
+        for course, title, max_bytes, settings, manifest, key, scale in db.execute(sql, (assignment,))
     ]
 
 

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizKey, QuizPlan, build_quiz
 from lms_desktop.assessment.scaling import UNSCALED
+from lms_desktop.client.batch import require_online
 from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
@@ -73,6 +74,8 @@ async def publish_quiz_draft(
             hint=_("Change the points of its questions."),
         )
     await save_quiz_draft(bank, slot, draft, place)
+    if draft.students:
+        await require_online(bank.session)
     content = as_assignment(draft, key, bank.session.zone)
     scheme = await load_scheme(bank.session, bank.course)
     # Publishing a draft again makes a second quiz, which needs its own entry in the plan.

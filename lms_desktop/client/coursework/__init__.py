@@ -1,0 +1,1 @@
+"""Assignments and quizzes as staff manage them, and posting to parallel courses."""

@@ -1,0 +1,86 @@
+"""Loads an assignment or quiz, whether it is new, a draft or published."""
+
+from dataclasses import dataclass
+from typing import Final, Self, cast
+
+from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses.drafts import Draft
+from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.records import LoadedRecord, load_record
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.courses import assignments
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
+from lms_desktop.school.courses.plan import list_plan_entries
+from lms_desktop.school.quizzes.bank import QuizDraft
+
+DEFAULT_POINTS: Final = 1000
+
+
+@dataclass(frozen=True, slots=True)
+class Coursework:
+    """An assignment or quiz. At most one of `row`, `draft` and `quiz_draft` is set, and none if it is new.
+
+    Attributes:
+        content: For an unpublished quiz, `points` 0 stands for the sum of its questions.
+    """
+
+    course: int
+    plan_id: int
+    content: Assignment
+    is_quiz: bool
+    row: AssignmentRow | None = None
+    draft: Draft[Assignment] | None = None
+    quiz_draft: LoadedRecord[QuizDraft] | None = None
+
+    @classmethod
+    def new(cls, course: int, plan_id: int, zone: str, *, is_quiz: bool) -> Self:
+        """Return a blank item."""
+        return cls(
+            course, plan_id, Assignment("", "", None, 0, zone, 0 if is_quiz else DEFAULT_POINTS), is_quiz
+        )
+
+    @property
+    def is_new(self) -> bool:
+        return not (self.row or self.draft or self.quiz_draft)
+
+    @property
+    def record(self) -> int:
+        """The current ID of the assignment or assignment draft, or else 0."""
+        return self.row.assignment if self.row else self.draft.number if self.draft else 0
+
+    @property
+    def stable_id(self) -> int:
+        """The ID under which its rubric, tests and category are stored."""
+        return self.row.stable_id if self.row else self.draft.row.stable_id if self.draft else self.plan_id
+
+    @property
+    def scheduled_at(self) -> int | None:
+        """When the draft will be published, as Unix time in ms."""
+        return self.draft.row.scheduled_at if self.draft else None
+
+
+async def find_coursework(session: Session, course: int, item: int) -> Coursework | None:
+    """Look up an item by its plan ID or current ID. Return None if it has not been saved, or was deleted.
+
+    Raises:
+        CannotDecryptError: It is a draft that the user cannot read.
+    """
+    entries = await session.query(list_plan_entries, course)
+    entry = next((entry for entry in entries if item in (entry.plan_id, entry.record)), None)
+    if entry is None or entry.record is None:
+        if (record := await load_record(session, QuizDraft, course=course, slot=item)) is None:
+            return None
+        quiz = record.content
+        content = Assignment(
+            quiz.title, quiz.text, None, quiz.due, session.zone, quiz.points, selected_only=quiz.selected_only
+        )
+        return Coursework(course, item, content, True, quiz_draft=record)
+    for row in await session.query(assignments.get_assignment, entry.record):
+        return Coursework(course, entry.plan_id, row.content, row.quiz is not None, row)
+    for draft in await drafts.list_drafts(session, course=course):
+        if draft.number == entry.record and isinstance(draft.content, Assignment):
+            return Coursework(
+                course, entry.plan_id, draft.content, False, draft=cast(Draft[Assignment], draft)
+            )
+    raise CannotDecryptError(_("Draft not available"), hint=_("Try again when syncing has finished."))

@@ -1,0 +1,64 @@
+"""Copies the questions of a quiz into a question bank."""
+
+import asyncio
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.quiz import FixedQuestion, QuizKey, QuizPlan, QuizSlot, RandomDraw, as_bank_item
+from lms_desktop.client.batch import require_committed
+from lms_desktop.client.coursework.coursework import Coursework
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import build_key
+from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_paper
+from lms_desktop.client.session import Session
+from lms_desktop.wire import encode
+
+
+async def copy_questions(session: Session, quiz: Coursework, target: ItemBank) -> QuizPlan:
+    """Add the questions that `target` lacks, and return a plan that draws exactly as the quiz does.
+
+    A published quiz gives its corrected answer key, even if its questions have since left the bank.
+
+    Raises:
+        InvalidInputError: The draft's questions are invalid, the bank is full, or there is no quorum.
+        CannotDecryptError, NodeRequestError: The questions are not available.
+    """
+    key = await _load_key(session, quiz)
+    await target.load()
+    known = await asyncio.to_thread(lambda: {encode(item): number for number, item in target.items.items()})
+    ids = {index: known.pop(encode(item), 0) for index, item in enumerate(key.items)}
+    in_order = dict.fromkeys(index for slot in key.slots for index in slot.pool)
+    if missing := [index for index in in_order if not ids[index]]:
+        added, sent = await target.add([key.items[index] for index in missing])
+        require_committed(sent)
+        ids.update(zip(missing, added, strict=True))
+
+    def to_entry(slot: QuizSlot) -> FixedQuestion | RandomDraw:
+        first, pool = key.items[slot.pool[0]], tuple(ids[index] for index in slot.pool)
+        if len(pool) == 1:
+            return FixedQuestion(
+                pool[0], points=None if slot.points == first.prompt().points else slot.points
+            )
+        return RandomDraw(first.category, slot.count, slot.points, items=pool)
+
+    return QuizPlan(tuple(map(to_entry, key.slots)), key.settings)
+
+
+async def _load_key(session: Session, quiz: Coursework) -> QuizKey:
+    """Return the quiz with options in their author's order, as far as the bank still has it."""
+    bank = ItemBank(session, quiz.course)
+    if quiz.quiz_draft is not None:
+        if not (plan := quiz.quiz_draft.content.plan).entries:
+            return QuizKey(plan.settings, (), ())
+        key, items = await build_key(bank, plan), bank.items
+        return replace(key, items=tuple(items[number] for number in key.sources))
+    published = (await load_staff_paper(session, await load_quiz(session, quiz.record))).answer_key
+    assert published is not None
+    await bank.load()
+    ordered = list(published.items)
+    for index, number in enumerate(published.sources):
+        if (source := bank.questions.get(number)) and as_bank_item(
+            ordered[index], source.item
+        ) == source.item:
+            ordered[index] = source.item
+    return replace(published, items=tuple(ordered))

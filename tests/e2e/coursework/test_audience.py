@@ -1,0 +1,101 @@
+"""Work for selected students. The school-year model checks its effect on grades."""
+
+import asyncio
+from pathlib import Path
+
+from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses.audience import load_audience, save_selection
+from lms_desktop.client.courses.overrides import load_accommodations, load_overrides
+from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.grading.own_grades import load_own_grades
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.people import people
+from lms_desktop.client.recovery import restorer
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.school.courses.assignments import Assignment, get_assignment
+from lms_desktop.school.submissions.submission_status import list_outstanding_assignments
+from tests.e2e.lab import DAY_MS, Classroom, temporary_classroom
+from tests.e2e.recovery.test_orphans import wait_for_lost_changes
+from tests.support.orphans import abandoned_history
+from tests.support.polling import eventually
+
+
+async def schedule_for_first_student(room: Classroom) -> int:
+    staff, now = room.instructor, await room.instructor.now_ms()
+    content = Assignment("Catch-up", "", None, now + DAY_MS, staff.zone, 1000, selected_only=True)
+    await drafts.save_draft(staff, course=room.course, content=content)
+    (draft,) = await drafts.list_drafts(staff, course=room.course)
+    audience = await load_audience(staff, room.course, draft.number, selected_only=True)
+    await save_selection(staff, audience, [room.students[0].person.number])
+    sent = await drafts.save_draft(staff, course=room.course, content=content, draft=draft, publish_at=now)
+    await eventually(lambda: staff.query(get_assignment, sent.record_id))
+    return sent.record_id
+
+
+async def lists_with(student: Session, room: Classroom, assignment: int) -> set[str]:
+    due = await student.query(
+        list_outstanding_assignments,
+        student.person.number,
+        await student.now_ms(),
+        await load_accommodations(student),
+    )
+    lists = {
+        "due": [row.assignment for row in due],
+        "plan": [item.record for item in (await load_plan(student, room.course)).items],
+        "grades": [row.assignment for row in await load_own_grades(student)],
+    }
+    return {name for name, assignments in lists.items() if assignment in assignments}
+
+
+def test_scheduled_work_reaches_only_its_students_and_the_ledger_does_not_say_who(
+    classroom: Classroom,
+) -> None:
+    async def scenario() -> None:
+        staff, (mia, yusuf) = classroom.instructor, classroom.students
+        work = await schedule_for_first_student(classroom)
+        assert await lists_with(mia, classroom, work) == {"due", "plan", "grades"}
+        assert await lists_with(yusuf, classroom, work) == set()
+        first, second = (await load_overrides(staff)).history
+        assert len(first.row.ciphertext) == len(second.row.ciphertext)
+
+        content = (await staff.query(get_assignment, work))[0].content
+        await drafts.unpublish(staff, course=classroom.course, item_id=work, content=content)
+        (draft,) = await drafts.list_drafts(staff, course=classroom.course)
+        audience = await load_audience(staff, classroom.course, draft.number, selected_only=True)
+        assert audience.assigned == {mia.person.number}
+        await drafts.delete_draft(staff, draft=draft)
+        assert (await load_overrides(staff)).history == ()
+
+    asyncio.run(scenario())
+
+
+def test_work_is_not_hidden_while_a_reset_student_cannot_read_the_selection(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        work, school = await schedule_for_first_student(classroom), classroom.school
+        person = next(row for row in await people.list_accounts(classroom.admin) if row.username == "mia")
+        mia = await school.first_sign_in(
+            school.nodes[0], await people.reinvite(classroom.instructor, person=person)
+        )
+        assert await lists_with(mia, classroom, work) == {"plan", "grades"}
+        assert (
+            "Ask your instructor"
+            in (await load_assignment_details(mia, assignment=work)).deadline.late_policy_text()
+        )
+        await Rewrapper(classroom.instructor).run()
+        assert "due" in await lists_with(mia, classroom, work)
+
+    asyncio.run(scenario())
+
+
+def test_selection_is_restored_after_a_disaster_recovery(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with temporary_classroom(tmp_path) as room:
+            async with abandoned_history(room):
+                work = await schedule_for_first_student(room)
+            assert not await restorer.restore_changes(
+                room.instructor, await wait_for_lost_changes(room.instructor, 3)
+            )
+            assert "due" in await lists_with(room.students[0], room, work)
+
+    asyncio.run(scenario())

@@ -1,0 +1,138 @@
+"""Posting to parallel courses."""
+
+import asyncio
+from functools import partial
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+
+from lms_desktop.assessment.grading_scheme import GradeCategory, GradingScheme
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw
+from lms_desktop.client.batch import offline_error
+from lms_desktop.client.courses import course, drafts
+from lms_desktop.client.courses.placement import Placement
+from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.courses.scheme import load_scheme, store_scheme
+from lms_desktop.client.coursework.posting import PostTarget, post_to_course
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.grading.rubrics import save_rubric
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
+from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_paper
+from lms_desktop.client.session import Session
+from lms_desktop.school.courses.announcements import Announcement
+from lms_desktop.school.courses.assignments import Assignment, list_assignments
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.courses.sections import Section
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.quizzes.bank import QuizDraft
+from tests.e2e.lab import DAY_MS, Classroom, read_single_file
+from tests.support.quiz_items import ITEMS
+from tests.support.rubrics import RUBRIC
+
+
+async def parallel_course(staff: Session) -> int:
+    return (await course.create_course(staff, Course("Science 8C", "8C", ""))).record_id
+
+
+def test_interrupted_post_is_completed_once_with_its_files_rubric_category_and_section(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        staff, home, week = classroom.instructor, classroom.course, Placement()
+        other, place, due = (
+            await parallel_course(staff),
+            Placement(section=week.plan_id),
+            await staff.now_ms() + DAY_MS,
+        )
+        (sheet := tmp_path / "sheet.txt").write_text("Measure it.")
+        await drafts.publish(staff, course=home, content=Section("Week 2"), place=week)
+        content = Assignment("Lab", "", None, due, staff.zone, 2000)
+        sent = await drafts.publish(
+            staff, course=home, content=content, files=await drafts.validate_files([sheet]), place=place
+        )
+        await save_rubric(staff, course=home, assignment=sent.record_id, rubric=RUBRIC)
+        categories = GradeCategory("Labs", 5000), GradeCategory("Tests", 5000)
+        await store_scheme(staff, home, GradingScheme(categories), None)
+        await store_scheme(staff, other, GradingScheme(categories[::-1]), None)
+        post = partial(
+            post_to_course, staff, course=home, item=place.plan_id, target=PostTarget(other, due + DAY_MS)
+        )
+
+        with (
+            patch("lms_desktop.client.coursework.posting.save_record", side_effect=offline_error()),
+            pytest.raises(InvalidInputError),
+        ):
+            await post()
+        assert await staff.query(list_assignments, other) == []
+        assert await post() == ""
+        assert "already there" in await post()
+
+        (copy,) = await staff.query(list_assignments, other)
+        assert [(item.title, item.section) for item in (await load_plan(staff, other)).items] == [
+            ("Week 2", week.plan_id),
+            ("Lab", week.plan_id),
+        ]
+        assert copy.content.due == due + DAY_MS
+        assert (
+            await read_single_file(await course.open_assignment(staff, assignment=copy.assignment))
+            == b"Measure it."
+        )
+        assert await load_rubric(staff, course=other, assignment=copy.assignment) == RUBRIC
+        assert (await load_scheme(staff, other)).rule_for(copy.stable_id).category == 1
+
+    asyncio.run(scenario())
+
+
+def test_quiz_draws_the_same_questions_whatever_the_other_bank_holds(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff = classroom.instructor
+        ours, theirs = ItemBank(staff, classroom.course), ItemBank(staff, await parallel_course(staff))
+        items = [ITEMS[kind] for kind in ("single_choice", "numeric", "short_answer")]
+        ids, _sent = await ours.add(items)
+        await theirs.add([ITEMS["essay"], items[0]])
+        plan = QuizPlan(
+            (FixedQuestion(ids[0]), RandomDraw("")), QuizSettings(shuffle_options=True, minutes=5)
+        )
+        await publish_quiz_draft(ours, 7, QuizDraft("Check", "", NO_DUE_DATE, plan, points=5000))
+        await ours.change({ids[2]: None})
+        for _try in range(2):
+            await post_to_course(staff, course=ours.course, item=7, target=PostTarget(theirs.course))
+
+        (copy,) = await staff.query(list_assignments, theirs.course)
+        key = (await load_staff_paper(staff, await load_quiz(staff, copy.assignment))).answer_key
+        assert key is not None
+        assert {item.text for item in key.items} == {item.text for item in items}
+        assert (copy.content.points, copy.quiz) == (5000, plan.settings)
+        await theirs.load()
+        assert len(theirs.items) == 4
+
+    asyncio.run(scenario())
+
+
+def test_page_and_announcement_are_scheduled_once_and_a_colleagues_draft_is_kept(
+    classroom: Classroom,
+) -> None:
+    async def scenario() -> None:
+        staff, home = classroom.instructor, classroom.course
+        target = PostTarget(await parallel_course(staff), publish_at=await staff.now_ms() + DAY_MS)
+        contents = Announcement("Trip", "Bring boots"), Material("Light", text="It bends.")
+        for content in contents:
+            item = (await drafts.publish(staff, course=home, content=content)).record_id
+            for _try in range(2):
+                await post_to_course(staff, course=home, item=item, target=target)
+        copies = await drafts.list_drafts(staff, course=target.course)
+        assert [(copy.content, copy.row.scheduled_at) for copy in copies] == [
+            (content, target.publish_at) for content in contents
+        ]
+
+        await drafts.save_draft(
+            staff, course=target.course, content=Material("Light", text="Mine"), draft=copies[1]
+        )
+        with pytest.raises(InvalidInputError, match="different draft"):
+            await post_to_course(staff, course=home, item=item, target=target)
+
+    asyncio.run(scenario())
