@@ -43,7 +43,6 @@ from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.resources import resource
 from lms_desktop.school.discussions.discussions import ThreadState
 from lms_desktop.school.tutor.tutor import TutorMode, TutorPolicyRow
-from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
 from lms_desktop.views.courses.dialogs import CourseDialog
 from lms_desktop.views.discussions.reply_form import PagePickerDialog
 from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
@@ -347,11 +346,9 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     await camera.capture_page("course-people", window, Route("course", first.course, item="people"))
     context = shell.context
     card = next(row for row in page.assignments if not row.archived)
-    for name, dialog in (
-        ("course-dialog", CourseDialog(window, context, page.row, lambda: None)),
-        ("assignment-dialog", AssignmentDialog(window, context, first.course, card, lambda: None)),
-    ):
-        await camera.capture_dialog(name, window, dialog)
+    await camera.capture_dialog(
+        "course-dialog", window, CourseDialog(window, context, page.row, lambda: None)
+    )
     await camera.capture_dialog("pin", window, PinDialog(window, session, shell.messages))
     await camera.capture_page("courses", window, Route("courses"))
     await camera.capture_page("settings-staff", window, Route("settings"))
@@ -441,7 +438,7 @@ async def capture_assistant(camera: Camera, school: DemoSchool) -> None:
     work, title = next(row for row in page.assignments if not row.archived), page.row.content.title
     for screen, number in (
         ("grading", work.assignment),
-        ("roster", work.assignment),
+        ("coursework", work.assignment),
         ("gradebook", first.course),
         ("tutor", first.course),
         ("staff_questions", 0),

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from typing import Any
 
 from msgspec.structs import replace
 from PySide6.QtWidgets import QDialog
@@ -17,16 +16,17 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.cohorts.cohorts import CourseCohortsDialog
 from lms_desktop.views.courses.announcements import AnnouncementDialog
-from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog, ReuseAssignmentDialog
 from lms_desktop.views.courses.dialogs import (
     CopyCourseDialog,
     EnrolDialog,
     GroupDialog,
     StaffDialog,
 )
+from lms_desktop.views.courses.posting import PostDialog, PostedItem
 from lms_desktop.views.courses.publishing import ScheduleDialog
-from lms_desktop.views.courses.roster import DueDateDialog, ExemptionDialog, ExtensionDialog, StudentListPage
+from lms_desktop.views.courses.roster import ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
+from lms_desktop.views.coursework.tabs import CourseworkTabs, Tab
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from tests.views.barrier import wait_for_render
@@ -35,6 +35,17 @@ from tests.views.course_page import show_tab
 from tests.views.school import current_page
 
 HOUR_MS = 3_600_000
+
+
+async def capture_tabs(camera: Camera, window: AppWindow, name: str, route: Route) -> None:
+    """Capture each tab of an assignment or quiz."""
+    await camera.capture_page(f"{name}-staff", window, route)
+    (tabs,) = current_page(window).findChildren(CourseworkTabs)
+    for tab in Tab:
+        if tab > Tab.DETAILS and tabs.isTabVisible(tab):
+            tabs.setCurrentIndex(tab)
+            await wait_for_render(window)
+            camera.capture(f"{name}-{tab.name.lower()}", window)
 
 
 async def course_screens(camera: Camera, window: AppWindow, page: courses_api.CourseDetails) -> None:
@@ -101,12 +112,10 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
                 await camera.capture_page(
                     "typed-answer", window, Route("assignment_preview", item.assignment)
                 )
-    await camera.capture_page("roster", window, Route("roster", card.assignment, card.content.title))
-    list_page = current_page(window)
-    assert isinstance(list_page, StudentListPage)
-    list_page.filter.setCurrentIndex(4)
-    await wait_for_render(window)
-    camera.capture("roster-everyone", window)
+    await camera.capture_page("roster-everyone", window, Route("coursework", card.assignment))
+    await capture_tabs(camera, window, "assignment", Route("edit_coursework", card.assignment))
+    await capture_tabs(camera, window, "new-quiz", Route("new_quiz", course))
+    await camera.capture_page("new-assignment", window, Route("new_assignment", course))
     await camera.capture_page(
         "read-status", window, Route("read_status", material.material, material.content.title)
     )
@@ -117,16 +126,7 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
     await camera.capture_page(
         "revision", window, Route("revision", newest.revision, newest.content.title, newest)
     )
-    changed = next(
-        row
-        for row in (await courses_api.load_course_details(session, course=course)).assignments
-        if row.assignment == card.assignment
-    )
-    saved_drafts: list[Any] = [*await drafts.list_drafts(session, course=course)]
-    draft, scheduled = (row for row in saved_drafts if isinstance(row.content, Assignment))
-    form = AssignmentDialog(window, context, course, draft, lambda: None)
-    due = DueDateDialog(window, context, changed, lambda: None)
-    due.due.setDateTime(due.due.dateTime().addDays(-20))
+    form = AnnouncementDialog(window, context, course, None, lambda: None)
     dialogs: dict[str, QDialog] = {
         "course-classes": CourseCohortsDialog(window, context, course),
         "enrol-dialog": EnrolDialog(window, context, course, lambda: None),
@@ -134,17 +134,13 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
             window, context, card.assignment, lambda: None, students=[students[0].person]
         ),
         "exemption-dialog": ExemptionDialog(window, context, card.assignment, lambda: None, exempt=True),
-        "reuse-dialog": ReuseAssignmentDialog(window, context, changed, lambda: None),
-        "due-dialog": due,
-        "draft-new": AssignmentDialog(window, context, course, None, lambda: None),
-        "schedule-dialog": ScheduleDialog(form, scheduled.row.scheduled_at),
+        "post-dialog": PostDialog(window, context, PostedItem(course, card.assignment, card.content.title)),
+        "schedule-dialog": ScheduleDialog(form, None),
         "draft-dialog": form,
-        "draft-scheduled": AssignmentDialog(window, context, course, scheduled, lambda: None),
         "staff-dialog": StaffDialog(window, context, course, lambda: None),
         "group-dialog": GroupDialog(window, context, page, page.groups[0], lambda: None),
         "copy-dialog": CopyCourseDialog(window, context, course, lambda _created: None),
         "versions-material": VersionHistoryDialog(window, context, Material, material.material),
-        "versions-assignment": VersionHistoryDialog(window, context, Assignment, card.assignment),
         "announcement-dialog": AnnouncementDialog(window, context, course, announcement, lambda: None),
     }
     for name, dialog in dialogs.items():

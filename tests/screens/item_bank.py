@@ -8,13 +8,13 @@ from lms_desktop.client.records import load_records
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.quizzes.bank.bank_page import ItemBankPage
 from lms_desktop.views.quizzes.bank.browser import edit_question
-from lms_desktop.views.quizzes.bank.quiz_dialog import QuizDialog
 from lms_desktop.views.quizzes.bank.quiz_preview import QuizPreviewDialog
 from lms_desktop.views.quizzes.bank.transfer_dialogs import QuestionImportDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
+from tests.views.school import current_page
 
 
 async def item_bank_screens(camera: Camera, window: AppWindow) -> None:
@@ -23,10 +23,9 @@ async def item_bank_screens(camera: Camera, window: AppWindow) -> None:
     course = next(
         row.course for row in await list_courses(context.session) if "Algorithms" in row.content.title
     )
-    await camera.capture_page("bank-quizzes", window, Route("item_bank", course, "Quizzes"))
-    page = window.shell.page
+    await camera.capture_page("bank", window, Route("item_bank", course, "Quizzes"))
+    page = current_page(window)
     assert isinstance(page, ItemBankPage)
-    page.tabs.setCurrentIndex(1)
     page.browser.table.selectRow(3)
     await wait_for_render(window)
     camera.capture("bank-questions", window)
@@ -35,10 +34,6 @@ async def item_bank_screens(camera: Camera, window: AppWindow) -> None:
             edit_question(page, context, page.bank, row)
             await camera.capture_open_dialog(f"bank-edit-{kind}", window, "item_dialog")
     record, *_others = await load_records(context.session, QuizDraft, course=course)
-    for tab, name in enumerate(("bank-quiz-editor", "bank-quiz-settings")):
-        dialog = QuizDialog(page, context, page.bank, record.content, record.row.slot)
-        dialog.tabs.setCurrentIndex(tab)
-        await camera.capture_dialog(name, window, dialog)
     await camera.capture_dialog(
         "bank-preview",
         window,

@@ -12,7 +12,7 @@ from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.session import Session
 from lms_desktop.demo.quizzes import seed_quizzes
 from lms_desktop.demo.school import DemoSchool, due_in_days
-from lms_desktop.views.quizzes.monitor.page import QuizMonitorPage
+from lms_desktop.views.coursework.page import CourseworkPage
 from lms_desktop.views.screen.page import Route
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
@@ -30,16 +30,16 @@ async def quiz_result_screens(camera: Camera, school: DemoSchool) -> None:
     attempts[1].set_away(True)
     for attempt in attempts:
         await attempt.tick()
-    await camera.capture_page("quiz-monitor", window, Route("quiz", exam, "Quiz"))
+    await camera.capture_page("quiz-monitor", window, Route("coursework", exam, "Quiz"))
     (add_time,) = window.findChildren(QPushButton, "monitor.add_time")
     add_time.click()
     await camera.capture_open_dialog("quiz-add-time", window, "add_time")
     await camera.capture_page("quiz-grading", window, Route("grading", quiz, "Quiz"))
     for attempt in attempts:
         await attempt.submit()
-    await camera.capture_page("quiz-submitted", window, Route("quiz", quiz, "Quiz"))
+    await camera.capture_page("quiz-submitted", window, Route("coursework", quiz, "Quiz"))
     page = current_page(window)
-    assert isinstance(page, QuizMonitorPage)
+    assert isinstance(page, CourseworkPage)
     await _mark_essays(omar, quiz)
     for tab, name in enumerate(("quiz-analysis", "quiz-scores"), 1):
         page.tabs.setCurrentIndex(tab)

@@ -17,6 +17,8 @@ from PySide6.QtWidgets import QAbstractButton, QFileDialog, QWidget
 
 from lms_desktop.client.errors import NodeUnreachableError
 from lms_desktop.protocol.local import GetStatus, ItemState, ListOutbox
+from lms_desktop.views.coursework.editor import CourseworkEditor
+from lms_desktop.views.screen.page import Page
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.viewer.pdf_canvas import PdfCanvas
 from lms_desktop.views.widgets.dialogs import Dialog
@@ -86,7 +88,7 @@ def _pending_in_window(window: AppWindow) -> str:
         return "the node to catch up"
     if any(dialog.isVisible() for dialog in window.findChildren(Dialog, "grade_changes")):
         return ""  # the task that opened it waits for the user
-    for owner in (window, shell, shell.page, shell.page.innermost):
+    for owner in (window, shell, *shell.findChildren(Page), *shell.findChildren(CourseworkEditor)):
         if owner.tasks.running:
             return f"a task of {type(owner).__name__}"
     checks: tuple[tuple[type[QObject], Callable[[Any], object]], ...] = (

@@ -20,7 +20,6 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.tutor.tutor import TutorMode, TutorSettingRow
 from lms_desktop.views.courses.announcements import AnnouncementDialog
-from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
 from lms_desktop.views.courses.dialogs import (
     CopyCourseDialog,
     CourseDialog,
@@ -34,8 +33,9 @@ from lms_desktop.views.courses.material_dialogs import (
     MaterialFilesDialog,
     PageDialog,
 )
+from lms_desktop.views.courses.posting import PostDialog, PostedItem
 from lms_desktop.views.courses.publishing import ScheduleDialog
-from lms_desktop.views.courses.roster import DueDateDialog, ExemptionDialog, ExtensionDialog
+from lms_desktop.views.courses.roster import ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.discussions.reply_form import PagePickerDialog
 from lms_desktop.views.machines.machine_dialogs import (
@@ -97,8 +97,9 @@ def reachable_routes(actor: Actor) -> list[Route]:
             material,
             Route("grading", assignment),
             Route("live", assignment),
+            Route("edit_coursework", assignment),
             Route("gradebook", page.row.course),
-            Route("roster", assignment, "Task"),
+            Route("coursework", assignment, "Task"),
             Route("read_status", page.materials[0].material, "Reading"),
             Route("staff_questions"),
             Route("tutor", page.row.course, page.row.content.title),
@@ -166,7 +167,6 @@ DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
         "omar",
         lambda a: ScheduleDialog(LinkDialog(a.window, a.page.context, 1, None, lambda: None), None),
     ),
-    "assignment": ("omar", lambda a: AssignmentDialog(a.window, a.page.context, 1, None, lambda: None)),
     "group": ("omar", lambda a: GroupDialog(a.window, a.page.context, first_course(a), None, lambda: None)),
     "extension": (
         "omar",
@@ -184,10 +184,7 @@ DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
             exempt=True,
         ),
     ),
-    "due": (
-        "omar",
-        lambda a: DueDateDialog(a.window, a.page.context, first_course(a).assignments[0], lambda: None),
-    ),
+    "post": ("omar", lambda a: PostDialog(a.window, a.page.context, PostedItem(1, 1, "Essay", 0))),
     "staff": (
         "omar",
         lambda a: StaffDialog(a.window, a.page.context, first_course(a).row.course, lambda: None),

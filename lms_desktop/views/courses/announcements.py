@@ -19,6 +19,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementRow
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.courses.base import notify_published
 from lms_desktop.views.courses.publishing import PublishDialog, cancel_schedule, format_schedule
 from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -138,6 +139,7 @@ class AnnouncementDialog(PublishDialog):
             else _("Shown on the Dashboard of everyone in the school. Announcements are not private.")
         )
         self.add(form_field(_("&Title"), self.title), form_field(_("&Message"), self.text, audience_hint))
+        self.offer_other_courses()
         FormAutosave(self, context, self.autosave_key)
 
     async def submit_form(self) -> None:
@@ -148,8 +150,8 @@ class AnnouncementDialog(PublishDialog):
         elif not isinstance(old, AnnouncementRow):
             sent = await api.publish(session, course=0, content=content)
             undo_message = _("“{title}” unpublished").format(title=title)
-            self.notify_published(
-                title, lambda: api.withdraw(session, announcement=sent.record_id), undo_message
+            notify_published(
+                self.context, title, lambda: api.withdraw(session, announcement=sent.record_id), undo_message
             )
         else:
             await api.edit(session, announcement=old.announcement, replaces=old.revision, content=content)

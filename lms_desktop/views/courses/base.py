@@ -30,7 +30,7 @@ from lms_desktop.views.widgets.common import (
     relabel,
     vbox,
 )
-from lms_desktop.views.widgets.dialogs import ActionRisk, Dialog, choose_files
+from lms_desktop.views.widgets.dialogs import ActionRisk, Dialog, FormHost, choose_files
 from lms_desktop.views.widgets.fields import dropped_paths
 from lms_desktop.views.widgets.formatting import format_size
 from lms_desktop.views.widgets.notifications import ToastAction
@@ -93,19 +93,6 @@ class FormDialog(Dialog):
 
         self.tasks.start(update_label(), on_error=self.show_error)
 
-    def notify_published(
-        self, title: str, unpublish: Callable[[], Coroutine[Any, Any, Any]], undo_message: str
-    ) -> None:
-        """Confirm publication with an Undo action that runs `unpublish` and shows `undo_message`."""
-        messages = self.messages
-
-        async def undo() -> None:
-            await unpublish()
-            messages.success(undo_message)
-
-        action = ToastAction(_("&Undo"), lambda: self.context.run_in_background(undo()))
-        messages.success(_("“{title}” published").format(title=title), action=action)
-
     def require_text(self, edit: QLineEdit, description: str) -> str:
         """Return a required field's stripped text.
 
@@ -138,7 +125,7 @@ class FilesField(QWidget):
     draft_changed = Signal()
 
     def __init__(
-        self, dialog: FormDialog, object_name: str, accessible_name: str, existing: FileSet | None
+        self, dialog: FormHost, object_name: str, accessible_name: str, existing: FileSet | None
     ) -> None:
         super().__init__()
         named(self, object_name, accessible_name)
@@ -203,3 +190,17 @@ class FilesField(QWidget):
     def dropEvent(self, event: QDropEvent) -> None:
         event.acceptProposedAction()
         self.set_paths(dropped_paths(event))
+
+
+def notify_published(
+    context: PageContext, title: str, unpublish: Callable[[], Coroutine[Any, Any, Any]], undo_message: str
+) -> None:
+    """Confirm publication with an Undo action that runs `unpublish` and shows `undo_message`."""
+    messages = context.messages
+
+    async def undo() -> None:
+        await unpublish()
+        messages.success(undo_message)
+
+    action = ToastAction(_("&Undo"), lambda: context.run_in_background(undo()))
+    messages.success(_("“{title}” published").format(title=title), action=action)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from contextlib import suppress
 
 from PySide6.QtWidgets import QCheckBox, QLabel, QWidget
@@ -24,10 +23,9 @@ MAX_REQUIREMENTS_LENGTH = 400
 
 
 class FileRequirementFields(QWidget):
-    """The submission requirements section of the assignment dialog.
+    """The submission requirements section of the assignment form.
 
-    File types can be typed or picked from a menu. Picking a type again increases its count. `on_resize` is
-    called when the storage estimate appears.
+    File types can be typed or picked from a menu. Picking a type again increases its count.
     """
 
     def __init__(
@@ -36,14 +34,12 @@ class FileRequirementFields(QWidget):
         tasks: TaskScope,
         course: int,
         old: Assignment,
-        on_resize: Callable[[], None],
     ) -> None:
         super().__init__()
         self._context = context
         self._tasks = tasks
         self._course = course
-        self._on_resize = on_resize
-        name = "assignment_dialog.requirements"
+        name = "coursework.requirements"
         self.files = line_edit(
             name, _("Required files"), api.format_requirements(old.required_files), MAX_REQUIREMENTS_LENGTH
         )
@@ -132,7 +128,6 @@ class FileRequirementFields(QWidget):
         self._storage_hint.setText(f"{needed} {free}")
         restyle(self._storage_hint, tone="danger" if estimate.needed_bytes > estimate.free_bytes else "")
         self._storage_hint.show()
-        self._on_resize()
 
     def value(self) -> tuple[tuple[RequiredFile, ...], bool, int]:
         """Return the requirements, whether other files are rejected, and the size limit in bytes.

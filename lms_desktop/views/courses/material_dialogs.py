@@ -28,7 +28,7 @@ from lms_desktop.client.files.preflight import (
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.courses.materials import Material, MaterialRow, Solutions
-from lms_desktop.views.courses.base import FilesField, format_unpublished_message
+from lms_desktop.views.courses.base import FilesField, format_unpublished_message, notify_published
 from lms_desktop.views.courses.publishing import PublishDialog, format_release_warning
 from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -231,7 +231,7 @@ class MaterialFilesDialog(PublishDialog):
                 content = (await courses_api.get_material(session, number)).content
                 await drafts_api.unpublish(session, course=self.course, item_id=number, content=content)
 
-        self.notify_published(titles, unpublish, format_unpublished_message(titles))
+        notify_published(self.context, titles, unpublish, format_unpublished_message(titles))
 
 
 class EditFilesDialog(PublishDialog):
@@ -366,6 +366,7 @@ class PageDialog(PublishDialog):
         )
         self.solutions = SolutionsField(self, course, initial.solutions)
         self.add(form_field(_("&Title"), self.title), self.text, self.solutions)
+        self.offer_other_courses()
         FormAutosave(self, context, self.autosave_key)
 
     async def submit_form(self) -> None:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from datetime import datetime, time, timedelta
 from functools import partial
 from typing import Any
 
+from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import drafts as api
@@ -14,6 +14,7 @@ from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.preflight import CheckedFile
+from lms_desktop.client.session import WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.announcements import AnnouncementRow
@@ -25,12 +26,14 @@ from lms_desktop.views.courses.base import (
     format_publish_label,
     format_save_label,
     format_unpublished_message,
+    notify_published,
 )
+from lms_desktop.views.courses.posting import OtherCoursesField, PostedItem, post_to_courses
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import Banner, button, label
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
-from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
+from lms_desktop.views.widgets.due_date_edit import DueDateEdit, default_publish_time, zone_hint
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 
 PublishedItem = AssignmentRow | MaterialRow | AnnouncementRow | SectionRow
@@ -66,6 +69,8 @@ class PublishDialog(FormDialog):
         self.place = Placement()
         """Where a new item goes in the plan."""
         self.is_saving_draft = False
+        self._other_courses: OtherCoursesField | None = None
+        self._can_post = bool(self.course) and not is_published
         self.publish_at: int | None = None
         self.release_warning = ""
         """Shown before scheduling. It is set exactly while the form holds unreleased solutions."""
@@ -75,6 +80,13 @@ class PublishDialog(FormDialog):
             self.show_audience_size(self.course, self._format_submit_label)
             if not is_published:
                 self._add_draft_buttons(context)
+
+    def offer_other_courses(self) -> None:
+        """Add the field that posts the item to parallel courses too. Call it before `FormAutosave`."""
+        if self._can_post:
+            self._other_courses = field = OtherCoursesField(self.objectName(), self.context, self.course)
+            self.add(field)
+            self.tasks.start(field.load(), on_error=self.show_error)
 
     def _format_submit_label(self, students: int) -> str:
         return _("Save &privately") if self.release_warning else self._format_label(students)
@@ -134,6 +146,7 @@ class PublishDialog(FormDialog):
             The item's stable ID.
         """
         session, course, title = self.session, self.course, content.title
+        targets = self._other_courses.targets() if self._other_courses else []
         save = partial(api.save_draft, publish_at=self.publish_at) if self.is_saving_draft else api.publish
         sent = await save(
             session,
@@ -144,21 +157,14 @@ class PublishDialog(FormDialog):
             on_progress=on_progress,
             place=self.place,
         )
-        if not self.is_saving_draft:
+        if targets:
+            post = partial(post_to_courses, self.context, PostedItem(course, sent.record_id, title), targets)
+            self.accepted.connect(lambda: QTimer.singleShot(0, post))
+        elif not self.is_saving_draft:
             undo = partial(api.undo_publish, session, course=course, sent=sent, kind=type(content))
-            self.notify_published(title, undo, format_unpublished_message(title))
-        elif await api.is_conflicting(session, course=course, draft=sent.record_id):
-            self.messages.warning(
-                _("Someone else changed or published “{title}” while you were editing.").format(title=title),
-                hint=_("Your changes were saved as a separate draft. Review both versions."),
-            )
-        elif self.publish_at is None:
-            self.messages.success(_("“{title}” saved as a draft").format(title=title))
+            notify_published(self.context, title, undo, format_unpublished_message(title))
         else:
-            formatted_time = format_datetime(self.publish_at, self.context.zone, now_ms())
-            self.messages.success(
-                _("“{title}” scheduled for {time}").format(title=title, time=formatted_time)
-            )
+            await notify_drafted(self.context, course, sent, title, self.publish_at)
         return self.draft.row.stable_id if self.draft else sent.record_id
 
 
@@ -186,7 +192,7 @@ class ScheduleDialog(Dialog):
         super().__init__(form, name, _("Schedule publication"), _("&Schedule"), form.messages, width=440)
         self._schedule = form.schedule
         self.publish_at = DueDateEdit(
-            f"{name}.at", _("Publish on"), zone, scheduled_at or _default_publish_time(zone)
+            f"{name}.at", _("Publish on"), zone, scheduled_at or default_publish_time(zone)
         )
         self.add(
             form_field(_("&Publish on"), self.publish_at, zone_hint(zone)),
@@ -242,7 +248,17 @@ def format_schedule(publish_at: int, zone: str) -> str:
     return _("Scheduled for {time}").format(time=format_datetime(publish_at, zone, now_ms()))
 
 
-def _default_publish_time(zone: str) -> int:
-    """Return 08:00 tomorrow in `zone`, in ms UTC."""
-    day = deadlines.to_local(now_ms(), zone).date() + timedelta(days=1)
-    return deadlines.from_local(datetime.combine(day, time(8)), zone)
+async def notify_drafted(
+    context: PageContext, course: int, sent: WriteResult, title: str, publish_at: int | None
+) -> None:
+    """Say that a draft was saved or scheduled, or that it conflicts with a colleague's edit."""
+    if await api.is_conflicting(context.session, course=course, draft=sent.record_id):
+        context.messages.warning(
+            _("Someone else changed or published “{title}” while you were editing.").format(title=title),
+            hint=_("Your changes were saved as a separate draft. Review both versions."),
+        )
+    elif publish_at is None:
+        context.messages.success(_("“{title}” saved as a draft").format(title=title))
+    else:
+        formatted_time = format_datetime(publish_at, context.zone, now_ms())
+        context.messages.success(_("“{title}” scheduled for {time}").format(title=title, time=formatted_time))

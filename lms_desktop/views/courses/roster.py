@@ -1,4 +1,4 @@
-"""Submission and read-status rosters, and the due date, extension and exemption dialogs."""
+"""Submission and read-status rosters, and the extension and exemption dialogs."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.batch import BatchResult
@@ -15,74 +14,28 @@ from lms_desktop.client.courses import extensions as extensions_api
 from lms_desktop.client.courses import roster as roster_api
 from lms_desktop.client.courses.copy import shift_by_days
 from lms_desktop.client.courses.roster import AssignmentRoster, load_roster
-from lms_desktop.client.errors import EditConflictError, InvalidInputError
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.client.gradebook import changes
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.changes import ChangeSet
-from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.deadlines import NO_DUE_DATE, format_lateness, format_time_with_zone
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.revisions import ReaderRow
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
-from lms_desktop.views.courses.base import FormDialog, format_save_label
+from lms_desktop.views.courses.base import FormDialog
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import button, hbox, label, relabel, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import choose_save_path, form_field, line_edit
-from lms_desktop.views.widgets.due_date_edit import DueDateEdit, DueDateNotice, OptionalDueDateEdit, zone_hint
+from lms_desktop.views.widgets.due_date_edit import DueDateEdit, DueDateNotice, zone_hint
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 from lms_desktop.views.widgets.tables import Column, Table
-
-
-class DueDateDialog(FormDialog):
-    """Changes an assignment's due date, previewing the effect on students."""
-
-    def __init__(
-        self, parent: QWidget, context: PageContext, row: AssignmentRow, on_done: Callable[[], None]
-    ) -> None:
-        title = _("Change due date for “{title}”").format(title=row.content.title)
-        super().__init__(parent, context, "due_dialog", title, _("&Change due date"), on_done)
-        self._row = row
-        self.due = OptionalDueDateEdit("due_dialog.due", _("Due date"), context.zone, row.content.due)
-        past_due_warning = _("This due date is in the past. New submissions will be marked late.")
-        self._note = DueDateNotice(self.due, past_due_warning, self.fit_if_visible)
-        self.current_due = label("", "muted", wrap=True)
-        self._show_current_due(row)
-        self.add(
-            self.current_due,
-            form_field(_("&Due date"), self.due, zone_hint(context.zone)),
-            self.due.no_date,
-            self._note,
-        )
-        FormAutosave(self, context, str(row.assignment))
-        self.tasks.start(self._load(), on_error=self.show_error)
-
-    def _show_current_due(self, row: AssignmentRow) -> None:
-        due = format_time_with_zone(row.content.due, self.context.zone)
-        self.current_due.setText(_("Currently due: {due}").format(due=due))
-
-    async def _load(self) -> None:
-        roster = await load_roster(self.session, assignment=self._row.assignment)
-        self._show_current_due(roster.row)
-        self._note.set_roster(roster)
-        relabel(self.submit_button, format_save_label(len(roster.statuses)))
-
-    async def submit_form(self) -> None:
-        row = self._row
-        content = replace(row.content, due=self.due.validated_timestamp(), zone=self.context.zone)
-        await confirm_edits(self, self.context, row.course, changes.set_assignment(row.assignment, content))
-        try:
-            await courses_api.edit_assignment(
-                self.session, assignment=row.assignment, replaces=row.revision, content=content
-            )
-        except EditConflictError:
-            await self._load()
-            raise
 
 
 class _OverrideDialog(FormDialog):
@@ -398,7 +351,9 @@ class StudentListPage(Page):
             vbox(
                 self.title,
                 self.summary,
-                hbox(self.filter, self.count, None, *actions, self.save),
+                FlowLayout(
+                    wrap_layout(hbox(self.filter, self.count)), *actions, self.save, first_at_left=True
+                ),
                 self.table,
                 gap=10,
                 margins=(24, 20, 24, 20),
@@ -443,7 +398,7 @@ class StudentListPage(Page):
 
 
 class RosterPage(StudentListPage):
-    """Shows each student's submission status for an assignment, initially filtered to "Not submitted"."""
+    """The Submissions tab of an assignment or quiz: each student's status, extension and exemption."""
 
     reload_on = Changes.ASSIGNMENTS | Changes.SUBMISSIONS | Changes.PEOPLE | Changes.COURSES
     shortcut_help = ((N_("Enter"), N_("Grade the selected student")),)
@@ -481,6 +436,9 @@ class RosterPage(StudentListPage):
             context, route, columns, filters, extend, exempt, identity=lambda status: status.student
         )
         self.assignment_id = route.key
+        self.title.hide()
+        self.title.parentWidget().layout().setContentsMargins(0, 12, 0, 0)
+        self.filter.setCurrentIndex(len(filters) - 1)
         self._staff_actions = (extend, exempt)
         self.roster: AssignmentRoster | None = None
         self.table.row_activated.connect(
@@ -509,14 +467,7 @@ class RosterPage(StudentListPage):
         self.roster = roster
         content, statuses = roster.row.content, roster.statuses
         self.refresh_after(status.due for status in statuses)
-        template = (
-            _("No due date. {missing} of {students} not submitted.")
-            if content.due == NO_DUE_DATE
-            else _("Due {due} ({zone}). {missing} of {students} not submitted.")
-        )
-        summary = template.format(
-            due=format_datetime(content.due, content.zone, now_ms()),
-            zone=content.zone,
+        summary = _("{missing} of {students} not submitted.").format(
             missing=sum(status.is_outstanding for status in statuses),
             students=sum(status.is_assigned for status in statuses),
         )

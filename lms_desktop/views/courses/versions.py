@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TypeVar
+from typing import Any, TypeVar
 
+from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.text import item_plain_text
@@ -19,10 +20,11 @@ from lms_desktop.views.courses.base import format_file_set
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_pages import FilesPage
-from lms_desktop.views.widgets.common import button, hbox, label, relabel
+from lms_desktop.views.widgets.common import button, hbox, label, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.tasks import TaskScope
 
 MAX_PREVIEW_CHARS = 400
 
@@ -30,11 +32,14 @@ C = TypeVar("C", Assignment, Material)
 Version = RevisionRow[Assignment] | RevisionRow[Material]
 
 
-class VersionHistoryDialog(Dialog):
+class VersionHistory(QWidget):
     """Lists an item's revisions, newest first, and opens or saves the selected one."""
 
-    def __init__(self, parent: QWidget, context: PageContext, content_type: type[C], item_id: int) -> None:
-        super().__init__(parent, "versions", _("Version history"), _("&Open"), context.messages, width=720)
+    opened = Signal()
+
+    def __init__(self, context: PageContext, tasks: TaskScope, content_type: type[C]) -> None:
+        super().__init__()
+        self._content_type: Any = content_type
         self._context = context
         zone = context.zone
         columns: list[Column[Version]] = [
@@ -58,38 +63,33 @@ class VersionHistoryDialog(Dialog):
         )
         self.table.row_selected.connect(self._on_selection_changed)
         self.table.row_activated.connect(lambda _version: self._open())
-        self._files = FileActions(self, context, self.tasks)
+        self._files = FileActions(self, context, tasks)
         self._save = button(
             _("&Save a copy ..."), "versions.save", icon_name="download", on_click=self._on_save
         )
         self._text = label("", "muted", wrap=True)
-        self.add(self.table, self._text, hbox(self._save, None))
-        relabel(self.cancel_button, _("Close"))
-        self.submit_button.clicked.disconnect()
-        self.submit_button.clicked.connect(self._open)
+        self._open_button = button(_("&Open"), "versions.open", icon_name="file", on_click=self._open)
+        self.setLayout(vbox(self.table, self._text, hbox(self._open_button, self._save, None), None, gap=12))
         self._on_selection_changed(None)
-        self.tasks.start(self._load(content_type, item_id), on_error=self.show_error)
 
-    async def _load(self, content_type: type[C], item_id: int) -> None:
-        revisions = await api.list_revisions(self._context.session, content_type, item_id)
+    async def load(self, item_id: int) -> None:
+        """List the revisions of an item."""
+        revisions = await api.list_revisions(self._context.session, self._content_type, item_id)
         self.table.set_rows(revisions)
         self.table.fit_to_rows(8)
-        if revisions:
+        if revisions and self.table.selected_row() is None:
             self.table.select(revisions[0].revision)
-            self.table.setFocus()
-        self.fit_to_content()
 
     def _on_selection_changed(self, version: Version | None) -> None:
         has_content = version is not None and _has_content(version)
-        self.submit_button.setEnabled(has_content)
+        self._open_button.setEnabled(has_content)
         self._save.setEnabled(has_content)
         self._text.setText(_format_details(version) if version is not None else "")
-        self.fit_to_content()
 
     def _open(self) -> None:
         version = self.table.selected_row()
         if version is not None and _has_content(version):
-            self.accept()
+            self.opened.emit()
             self._context.navigate(Route("revision", version.revision, version.content.title, version))
 
     def _on_save(self) -> None:
@@ -100,6 +100,18 @@ class VersionHistoryDialog(Dialog):
 
     async def _get_files(self, version: Version) -> StoredFiles:
         return api.get_stored_files(self._context.session, version.content)
+
+
+class VersionHistoryDialog(Dialog):
+    """Shows a `VersionHistory`."""
+
+    def __init__(self, parent: QWidget, context: PageContext, content_type: type[C], item_id: int) -> None:
+        super().__init__(parent, "versions", _("Version history"), _("Close"), context.messages, width=720)
+        self.cancel_button.hide()
+        history = VersionHistory(context, self.tasks, content_type)
+        history.opened.connect(self.accept)
+        self.add(history)
+        self.tasks.start(history.load(item_id), on_error=self.show_error)
 
 
 class RevisionPage(FilesPage):

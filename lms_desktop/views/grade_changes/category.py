@@ -1,7 +1,5 @@
 """The category field of the assignment and quiz forms."""
 
-import asyncio
-
 from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
@@ -9,25 +7,20 @@ from lms_desktop.client.courses.scheme import category_changed_error, load_schem
 from lms_desktop.client.gradebook.explanation import category_name
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.fields import DropDown
 
 
 class CategoryField(DropDown):
-    """Chooses the category of `item`. See `GradingScheme.rule_for` for `source`."""
+    """Chooses the category of `item`."""
 
-    def __init__(self, form: Dialog, session: Session, course: int, item: int, source: int = 0) -> None:
-        super().__init__(f"{form.objectName()}.category", _("Category"))
-        self.setFixedWidth(170)
-        self._session, self._course, self._item, self._source = session, course, item, source
-        self._names: list[str] = []
-        self._initial: int | None = None
-        self._loaded = form.tasks.start(self._load(), on_error=form.show_error)
+    def __init__(self, session: Session, course: int, item: int, scheme: GradingScheme) -> None:
+        super().__init__("coursework.category", _("Category"))
+        self._session, self._course, self._item = session, course, item
+        self._show(scheme)
 
-    async def _load(self) -> None:
-        scheme = await load_scheme(self._session, self._course)
+    def _show(self, scheme: GradingScheme) -> None:
         self._names = list(map(category_name, scheme.categories))
-        self._initial = scheme.rule_for(self._item, self._source).category
+        self._initial = scheme.rule_for(self._item).category
         self.clear()
         for index, name in (*enumerate(self._names), (None, _("Not counted"))):
             self.addItem(name, index)
@@ -39,12 +32,11 @@ class CategoryField(DropDown):
         Raises:
             InvalidInputError: A colleague has changed the categories. The field now lists the new ones.
         """
-        await asyncio.wait([self._loaded])
         scheme = await load_scheme(self._session, self._course)
-        rule = scheme.rule_for(self._item, self._source)
+        rule = scheme.rule_for(self._item)
         if self.currentData() == self._initial:
             return rule, scheme
         if self._names != list(map(category_name, scheme.categories)):
-            await self._load()
+            self._show(scheme)
             raise category_changed_error()
         return replace(rule, category=self.currentData()), scheme

@@ -5,7 +5,7 @@ the user declines, they cancel the calling task, which leaves the form open with
 """
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from msgspec.structs import replace
 from PySide6.QtWidgets import QRadioButton, QWidget
@@ -139,6 +139,7 @@ async def confirm_publication(
     content: Assignment,
     rule: GradeItemRule,
     publish_at: int | None = None,
+    selection: Collection[int] = (),
 ) -> None:
     """Ask before publishing overdue work that would count as zero at once.
 
@@ -152,7 +153,7 @@ async def confirm_publication(
             else _("This due date is in the past.")
         )
         overdue = replace(content, due=now - MINUTE)
-        await confirm_edits(parent, context, course, add_assignment(overdue, rule), note=note)
+        await confirm_edits(parent, context, course, add_assignment(overdue, rule, selection), note=note)
 
 
 async def confirm_new_maximum(

@@ -8,7 +8,7 @@ from typing import cast
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QObject, QSize, Qt, Signal
 from PySide6.QtGui import QKeyEvent, QKeySequence, QResizeEvent
-from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QSizePolicy, QWidget
+from PySide6.QtWidgets import QBoxLayout, QLineEdit, QPlainTextEdit, QSizePolicy, QWidget
 
 from lms_desktop.assessment.rubrics import RubricAssessment, Scores
 from lms_desktop.client.courses.file_requirements import format_requirements
@@ -130,6 +130,15 @@ class GradingForm(QWidget):
         )
         self._create_rubric_widgets(grader)
         self._create_outcome_widgets()
+        self._lay_out()
+        self.points.textEdited.connect(self._on_edit)
+        self.feedback.textChanged.connect(self._on_text)
+        self.points.returnPressed.connect(self.feedback.setFocus)
+        self._filling = False
+        for edit in (self.points, self.feedback):
+            edit.installEventFilter(self)
+
+    def _lay_out(self) -> None:
         feedback_field = form_field(_("Feedback (&C)"), self.feedback)
         fields = ScrollPage(
             self._submission_label,
@@ -157,16 +166,11 @@ class GradingForm(QWidget):
             padding=0,
         )
         fields.body.setStretchFactor(feedback_field, 1)
+        cast(QBoxLayout, feedback_field.layout()).setStretchFactor(self.feedback, 1)
         self.feedback.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Ignored)
         self.feedback.setMinimumHeight(4 * self.fontMetrics().lineSpacing())
         status = hbox(self._state, None, self._history)
         self.setLayout(vbox(self._name, status, fields, self._save_status, gap=6, stretch=2))
-        self.points.textEdited.connect(self._on_edit)
-        self.feedback.textChanged.connect(self._on_text)
-        self.points.returnPressed.connect(self.feedback.setFocus)
-        self._filling = False
-        for edit in (self.points, self.feedback):
-            edit.installEventFilter(self)
 
     def _create_outcome_widgets(self) -> None:
         points_line = wrap_layout(hbox(self.points, self._maximum_label, None))

@@ -1,4 +1,4 @@
-"""The dialog that edits, imports and exports a rubric, and previews its effect on existing grades."""
+"""The form that edits, imports and exports a rubric, and previews its effect on existing grades."""
 
 from __future__ import annotations
 
@@ -13,10 +13,9 @@ from PySide6.QtWidgets import QLineEdit, QProgressBar, QWidget
 
 from lms_desktop.assessment.rubrics import MAX_CRITERIA, MAX_ITEMS, MAX_TEXT_LENGTH, CriterionKind, Rubric
 from lms_desktop.assessment.scaling import UNSCALED
-from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.changes import GradeChange
-from lms_desktop.client.grading.grades import GradingRoster, load_grading_roster, save_rescored_drafts
+from lms_desktop.client.grading.grades import GradingRoster, save_rescored_drafts
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubric_text import (
@@ -29,11 +28,11 @@ from lms_desktop.client.grading.rubric_text import (
 )
 from lms_desktop.client.grading.rubrics import RescoreLine, inherit_factor, preview_rescore, save_rubric
 from lms_desktop.i18n import N_, _, ngettext
-from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
+from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.views.grade_changes.preview import ChangesTable
 from lms_desktop.views.grading.rubric_import import RubricImportDialog
 from lms_desktop.views.screen.autosave import FormAutosave
-from lms_desktop.views.screen.page import Page, PageContext
+from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -45,8 +44,9 @@ from lms_desktop.views.widgets.common import (
     named,
     scroll_into_view,
     vbox,
+    wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import Dialog, choose_file, choose_save_path, line_edit
+from lms_desktop.views.widgets.dialogs import Dialog, FormHost, choose_file, choose_save_path, line_edit
 from lms_desktop.views.widgets.fields import DropDown
 
 KIND_LABELS = (N_("Levels"), N_("Deductions"), N_("Additions"), N_("Typed points"))
@@ -180,47 +180,65 @@ def _as_change(line: RescoreLine) -> GradeChange:
     )
 
 
-class RubricDialog(Dialog):
-    """Edits the rubric of a draft or published assignment, and rescores its draft grades."""
+class RubricForm(QWidget):
+    """Edits the rubric of an assignment, and rescores its draft grades. The host lays out `status`."""
 
     def __init__(
         self,
-        parent: QWidget,
+        host: FormHost,
         context: PageContext,
-        target: GradingRoster | Draft[Assignment],
+        course: int,
+        content: Assignment,
         rubric: Rubric | None,
+        *,
+        is_published: bool,
     ) -> None:
-        super().__init__(
-            parent, "rubric", _("Rubric"), _("&Save rubric"), context.messages, risk="visible", width=780
+        super().__init__()
+        self.setObjectName("rubric.form")
+        self._session, self.messages, self.tasks, self.show_error = (
+            context.session,
+            context.messages,
+            host.tasks,
+            host.show_error,
         )
-        self._session = context.session
-        self._roster = None if isinstance(target, Draft) else target
-        self._course, self._base = target.row.course, rubric
-        if isinstance(target, Draft):
-            self._assignment, self._maximum = target.row.stable_id, target.content.points
-            notice = _("Shown to students once you publish. It is not private, so leave out the answers.")
-        else:
-            self._assignment, self._maximum = target.row.assignment, target.row.content.points
-            notice = _("Students can see the rubric as soon as you save it.")
+        self._course, self._base, self._maximum = course, rubric, content.points
+        self._is_published = is_published
+        self._roster: GradingRoster | None = None
+        notice = (
+            _("Students can see the rubric as soon as you save it.")
+            if is_published
+            else _("Shown to students once you publish. It is not private, so leave out the answers.")
+        )
         self.editor = CriteriaEditor(format_rubric(rubric) if rubric else [_blank_criterion()])
         self._summary = Banner()
         self._effects = ChangesTable("rubric.effects", 3)
         self._progress = named(QProgressBar(), "rubric.progress", _("Rescoring"))
         self._progress.setTextVisible(False)
-        self.add(
+        self._progress.hide()
+        self.status = wrap_layout(vbox(self._summary, self._effects, self._progress))
+        header = hbox(
             label(notice, "muted", wrap=True),
-            self.editor,
-            None,
+            button(_("&Import ..."), "rubric.import", on_click=self._choose_import),
+            button(_("E&xport ..."), "rubric.export", on_click=self._choose_export),
+            stretch=0,
         )
-        for status in (self._summary, self._effects, self._progress):
-            self.add_status(status)
-            status.hide()
-        self.footer.insertWidget(0, button(_("&Import ..."), "rubric.import", on_click=self._choose_import))
-        self.footer.insertWidget(1, button(_("E&xport ..."), "rubric.export", on_click=self._choose_export))
+        self.setLayout(vbox(header, self.editor, gap=12))
         self.editor.draft_changed.connect(self._preview)
         self._preview()
-        self.on_submit = self._save
-        FormAutosave(self, context, str(target.row.stable_id))
+
+    def show_effects_on(self, roster: GradingRoster) -> None:
+        """Preview how edits change these grades."""
+        self._roster = roster
+        self._preview()
+
+    def set_assignment(self, content: Assignment) -> None:
+        """Follow an edit of the assignment's points."""
+        self._maximum = content.points
+        self._preview()
+
+    def validate(self) -> None:
+        """Raise `InvalidInputError` if the rubric cannot be saved."""
+        parse_rubric(self.editor.criteria)
 
     def _preview(self) -> None:
         try:
@@ -230,7 +248,7 @@ class RubricDialog(Dialog):
         lines, maximum = preview_rescore(self._roster, rubric) if self._roster else [], self._maximum
         text = _("Total: {total} points.")
         if not rubric.criteria:
-            text = _("Saving removes the rubric. Existing grades keep their points.")
+            text = _("Saving removes the rubric. Existing grades keep their points.") if self._base else ""
         elif rubric.factor != UNSCALED:
             text = _("The rubric's {total} points are scaled to {scaled}. The assignment is worth {maximum}.")
         elif rubric.points != maximum:
@@ -285,13 +303,14 @@ class RubricDialog(Dialog):
         written = await export_rubric(parse_rubric(self.editor.criteria), path)
         self.messages.success(_("Exported {name}").format(name=written.name), hint=str(written.parent))
 
-    async def _save(self) -> None:
-        rubric, course, assignment = parse_rubric(self.editor.criteria), self._course, self._assignment
+    async def save(self, assignment: int) -> bool:
+        """Save the rubric, and return whether that has committed."""
+        rubric, course = parse_rubric(self.editor.criteria), self._course
         seen, self._base = (
             self._base,
             await load_rubric(self._session, course=course, assignment=assignment),
         )
-        if self._base != seen and (self._base or Rubric()).criteria != rubric.criteria:
+        if (self._base or Rubric()).criteria not in ((seen or Rubric()).criteria, rubric.criteria):
             raise InvalidInputError(
                 _("Someone else changed this rubric while you were editing."),
                 hint=_("Save again to replace their version, or discard your changes to keep it."),
@@ -301,10 +320,11 @@ class RubricDialog(Dialog):
             self.messages.info(
                 _("Saved on this computer. It will sync when the school network is available.")
             )
-            return
-        if self._roster is not None:
+            return False
+        if self._is_published:
             await save_rescored_drafts(self._session, assignment=assignment, on_progress=self._show_progress)
-        self.messages.success(_("Rubric saved"))
+        self._progress.hide()
+        return True
 
     def _show_progress(self, done: int, total: int) -> None:
         self._progress.setRange(0, total)
@@ -312,11 +332,24 @@ class RubricDialog(Dialog):
         self._progress.show()
 
 
-async def edit_rubric(page: Page, item: AssignmentRow | Draft[Assignment]) -> None:
-    """Load an assignment's rubric and any grades, and open the editor."""
-    if isinstance(item, Draft):
-        rubric = await load_rubric(page.session, course=item.row.course, assignment=item.row.stable_id)
-        RubricDialog(page, page.context, item, rubric).open()
-    else:
-        roster = await load_grading_roster(page.session, assignment=item.assignment)
-        RubricDialog(page, page.context, roster, roster.rubric).open()
+class RubricDialog(Dialog):
+    """Edits the rubric without leaving the grading page."""
+
+    def __init__(
+        self, parent: QWidget, context: PageContext, roster: GradingRoster, rubric: Rubric | None
+    ) -> None:
+        super().__init__(
+            parent, "rubric", _("Rubric"), _("&Save rubric"), context.messages, risk="visible", width=780
+        )
+        row = roster.row
+        self.form = form = RubricForm(self, context, row.course, row.content, rubric, is_published=True)
+        self.add(form, None)
+        self.add_status(form.status)
+        form.show_effects_on(roster)
+
+        async def save() -> None:
+            if await form.save(row.assignment):
+                self.messages.success(_("Rubric saved"))
+
+        self.on_submit = save
+        FormAutosave(self, context, str(row.stable_id))

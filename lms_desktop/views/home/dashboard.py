@@ -292,7 +292,7 @@ class TeachingDashboard(DashboardPage):
             accessible_name=_("{title}: no submission from {students} ({names})").format(
                 title=first.title, students=students, names=names
             ),
-            on_click=lambda: self.navigate_to("roster", first.assignment, first.title),
+            on_click=lambda: self.navigate_to("coursework", first.assignment, first.title),
         )
 
     def _build_unread_row(self, pair: tuple[CourseRow, MaterialRow]) -> RowButton:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from functools import partial
 from pathlib import Path
@@ -31,6 +32,7 @@ from lms_desktop.views.courses.material_dialogs import (
     MaterialFilesDialog,
     PageDialog,
 )
+from lms_desktop.views.courses.posting import PostedItem, post_to_courses
 from lms_desktop.views.courses.publishing import PublishDialog, cancel_schedule, format_release_warning
 from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.grade_changes.preview import confirm_edits
@@ -139,7 +141,7 @@ class PlanActions:
         """Open an item's form."""
         old: object = item.draft
         if item.is_coursework:
-            self._context.navigate(item_route(self._plan, item))
+            self._context.navigate(dataclasses.replace(item_route(self._plan, item), name="edit_coursework"))
             return
         if item.record and item.is_heading:
             old = await get_section(self._session, course=self._course, section=item.record)
@@ -166,6 +168,15 @@ class PlanActions:
             actions[_("&Version history ...")] = lambda: VersionHistoryDialog(
                 page, context, Material, item.record
             ).open()
+        if self._plan.course.is_staff and not (item.is_heading or item.solves):
+            posted = PostedItem(
+                self._course,
+                item.plan_id,
+                item.title,
+                item.due if item.is_coursework else None,
+                item.kind is ItemKind.QUIZ,
+            )
+            actions[_("Post to &other courses ...")] = lambda: post_to_courses(context, posted)
         if self._plan.can_edit and isinstance(item.draft, Draft):
             if item.solves:
                 actions[_("&Release solutions ...")] = self._start(self._release, item.draft)
@@ -180,14 +191,14 @@ class PlanActions:
             (_("&Publish now"), self.publish, [item for item in items if item.draft and not item.solves]),
             (
                 _("&Unpublish"),
-                self._unpublish,
+                self.unpublish,
                 published if len(items) > 1 or items[0].kind is not ItemKind.QUIZ else [],
             ),
-            (_("&Archive"), self._archive, [item for item in published if not item.is_heading]),
-            (_("Un&archive"), self._archive, [item for item in items if item.archived]),
+            (_("&Archive"), self.archive, [item for item in published if not item.is_heading]),
+            (_("Un&archive"), self.archive, [item for item in items if item.archived]),
             (
                 _("&Delete ...") if len(items) == 1 else _("&Delete drafts ..."),
-                self._delete,
+                self.delete,
                 [item for item in items if item.draft],
             ),
         )
@@ -254,7 +265,7 @@ class PlanActions:
         )
         confirm(self._page, "course.release_ask", question, self._page.messages, release)
 
-    async def _unpublish(self, items: Sequence[PlanItem]) -> None:
+    async def unpublish(self, items: Sequence[PlanItem]) -> None:
         unpublish = partial(bulk.unpublish_item, self._session, self._plan)
         if len(items) == 1:
             await unpublish(items[0])
@@ -266,7 +277,7 @@ class PlanActions:
             items, title, note, _("&Unpublish"), partial(bulk.apply_to_each, items[::-1], unpublish)
         )
 
-    async def _archive(self, items: Sequence[PlanItem]) -> None:
+    async def archive(self, items: Sequence[PlanItem]) -> None:
         """Archive items, or restore them if they are all archived."""
         archived, note = not items[0].archived, _("Archived assignments do not count towards totals.")
         edits = [set_archived(item.record, archived) for item in items if item.is_coursework]
@@ -278,7 +289,7 @@ class PlanActions:
             partial(bulk.archive_items, self._session, items, archived=not archived),
         )
 
-    async def _delete(self, items: Sequence[PlanItem]) -> None:
+    async def delete(self, items: Sequence[PlanItem]) -> None:
         title = ngettext("Delete {n} draft?", "Delete {n} drafts?", len(items))
         action = partial(bulk.apply_to_each, items, partial(bulk.delete_draft, self._session))
         self._confirm(

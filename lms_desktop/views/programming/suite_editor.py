@@ -1,4 +1,4 @@
-"""The dialog in which instructors write an assignment's tests and validate them."""
+"""The form in which instructors write an assignment's tests and validate them."""
 
 import asyncio
 import hashlib
@@ -22,7 +22,6 @@ from lms_desktop.assessment.code_tests import (
     CodeTestSuite,
     is_query,
 )
-from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.grading.grades import save_rescored_drafts
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
@@ -38,7 +37,7 @@ from lms_desktop.views.programming.console import use_code_font
 from lms_desktop.views.programming.results import RunTestsDialog
 from lms_desktop.views.programming.suite_options import SuiteOptions, check_box
 from lms_desktop.views.screen.autosave import FormAutosave
-from lms_desktop.views.screen.page import Page
+from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import (
     Banner,
     button,
@@ -51,6 +50,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import (
     Dialog,
+    FormHost,
     choose_files,
     choose_folder,
     form_field,
@@ -239,14 +239,24 @@ class CaseListEditor(QWidget):
             self.draft_changed.emit()
 
 
-class SuiteDialog(Dialog):
+class SuiteForm(QWidget):
     """Edits the tests of an assignment."""
 
-    def __init__(self, page: Page, row: AssignmentRow | Draft[Assignment], suite: CodeTestSuite) -> None:
-        title = _("Python tests for “{title}”").format(title=row.content.title)
-        super().__init__(page, "suite", title, _("Save"), page.messages, risk="visible", width=1100)
-        self._page, self._row, self._base = page, row, suite
-        self._has_points = row.content.grading is GradingType.POINTS
+    def __init__(
+        self,
+        host: FormHost,
+        context: PageContext,
+        course: int,
+        content: Assignment,
+        suite: CodeTestSuite,
+        *,
+        is_published: bool,
+    ) -> None:
+        super().__init__()
+        self.setObjectName("suite.form")
+        self._session, self.messages = context.session, context.messages
+        self.tasks, self.show_error = host.tasks, host.show_error
+        self._course, self._content, self._base, self._is_published = course, content, suite, is_published
         self._options, self._status = SuiteOptions(suite), Banner()
         entries = [
             (kind.name.lower(), "plus", _(name), partial(self._add, kind)) for kind, name in _KINDS.items()
@@ -263,15 +273,25 @@ class SuiteDialog(Dialog):
         self._tabs = named(QTabWidget(), "suite.tabs", _("Python tests"))
         self._tabs.addTab(self._editor, _("Tests and files"))
         self._tabs.addTab(self._options, _("Options"))
-        self.add(self._editor.notice, self._tabs, self._total)
-        self.add_status(self._status)
         validate = button(_("&Validate"), "suite.validate", icon_name="check-circle")
         validate.clicked.connect(
             lambda: self.tasks.start(self._validate(), busy=validate, on_error=self.show_error)
         )
-        self.footer.insertWidget(self.footer.indexOf(self.cancel_button), validate)
-        self.on_submit = self._save
-        FormAutosave(self, page.context, str(_address(row)["assignment"]))
+        footer = hbox(self._total, validate, stretch=0)
+        self.setLayout(vbox(self._editor.notice, self._status, self._tabs, footer, stretch=2))
+
+    @property
+    def _has_points(self) -> bool:
+        return self._content.grading is GradingType.POINTS
+
+    def set_assignment(self, content: Assignment) -> None:
+        """Follow an edit of the assignment's points or grading type."""
+        self._content = content
+        self._show_total()
+
+    def validate(self) -> None:
+        """Raise `InvalidInputError` if the tests cannot be saved."""
+        check_suite(self._suite())
 
     def _suite(self) -> CodeTestSuite:
         cases = (case if self._has_points else replace(case, points=0) for case in self._editor.cases)
@@ -281,7 +301,7 @@ class SuiteDialog(Dialog):
         text = _("Points are scaled so that the tests and any other rubric criteria add up to {points}.")
         if not self._has_points:
             text = _("This assignment is not graded with points, so its tests give only feedback.")
-        text = text.format(points=format_points_with_unit(self._row.content.points))
+        text = text.format(points=format_points_with_unit(self._content.points))
         if names := [case.name for case in self._editor.cases if case.kind is CaseKind.SOLUTION]:
             text += " " + _("Students must submit: {names}").format(names=shorten(", ".join(names), 300))
         self._total.setText(text)
@@ -310,7 +330,6 @@ class SuiteDialog(Dialog):
         choose_folder(self, _("Add tests"), lambda folder: self._start_import([folder]))
 
     def _start_import(self, paths: Sequence[Path]) -> None:
-        self.error_banner.set_message("")
         self.tasks.start(self._import(paths), busy=self._tabs, on_error=self.show_error)
 
     async def _import(self, paths: Sequence[Path]) -> None:
@@ -357,7 +376,6 @@ class SuiteDialog(Dialog):
         """Check the form and run the model solution. See `sandbox.autograder.calibrate`."""
         typed = self._suite()
         check_suite(typed)
-        self.error_banner.set_message("")
         self._tabs.setEnabled(False)
         try:
             with ProgramRunner(typed, self._status.set_message) as runner:
@@ -379,18 +397,22 @@ class SuiteDialog(Dialog):
 
         RunTestsDialog(self, self.messages, read_solution, suite).open()
 
-    async def _save(self) -> None:
-        row, session = self._row, self._page.session
+    async def save(self, assignment: int) -> None:
+        """Save the tests, and update the rubric and draft grades."""
+        session = self._session
         suite, failures = await self._calibrate()
-        seen, self._base = self._base, await load_suite(session, **_address(row))
+        seen, self._base = self._base, await load_suite(session, course=self._course, assignment=assignment)
         if self._base not in (seen, suite):
             raise InvalidInputError(
                 _("Someone else changed these tests while you were editing."),
                 hint=_("Save again to replace their version, or discard your changes to keep it."),
             )
-        result, hint = await save_suite(session, suite, row.content, **_address(row)), ""
-        if not (result.is_pending or isinstance(row, Draft)):
-            roster = await save_rescored_drafts(session, assignment=row.assignment)
+        result, hint = (
+            await save_suite(session, suite, self._content, course=self._course, assignment=assignment),
+            "",
+        )
+        if self._is_published and not result.is_pending:
+            roster = await save_rescored_drafts(session, assignment=assignment)
             if suite.has_tests and any(student.saved_grade for student in roster.rows):
                 hint = _("Autograde to update the existing grades.")
         if failures:
@@ -430,13 +452,20 @@ def _placeholder() -> CodeTest:
     return CodeTest(CaseKind.OUTPUT, _("Test {number}").format(number=1))
 
 
-def _address(item: AssignmentRow | Draft[Assignment]) -> dict[str, int]:
-    if isinstance(item, Draft):
-        return {"course": item.row.course, "assignment": item.row.stable_id}
-    return {"course": item.course, "assignment": item.assignment}
+class SuiteDialog(Dialog):
+    """Edits the tests without leaving the grading page."""
+
+    def __init__(self, page: Page, row: AssignmentRow, suite: CodeTestSuite) -> None:
+        title = _("Python tests for “{title}”").format(title=row.content.title)
+        super().__init__(page, "suite", title, _("Save"), page.messages, risk="visible", width=1100)
+        form = SuiteForm(self, page.context, row.course, row.content, suite, is_published=True)
+        self.add(form)
+        self.on_submit = partial(form.save, row.assignment)
+        FormAutosave(self, page.context, str(row.assignment))
 
 
-async def edit_suite(page: Page, row: AssignmentRow | Draft[Assignment]) -> None:
+async def edit_suite(page: Page, row: AssignmentRow) -> None:
     """Load an assignment's tests and open their editor."""
-    suite = await load_suite(page.session, **_address(row))
-    SuiteDialog(page, row, suite).open()
+    SuiteDialog(
+        page, row, await load_suite(page.session, course=row.course, assignment=row.assignment)
+    ).open()

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 from PySide6.QtCore import QDateTime, QObject, Qt, Signal
@@ -160,6 +161,7 @@ class FormAutosave(QObject):
     """
 
     restored = Signal()
+    changed = Signal()
 
     def __init__(
         self, form: QWidget, context: PageContext, name: str, *, only: Sequence[QWidget] = ()
@@ -220,6 +222,24 @@ class FormAutosave(QObject):
             _save_soon(self._context, self._name, None)
 
     @property
+    def has_changes(self) -> bool:
+        """Whether any field differs from its initial value."""
+        return bool(self._changes())
+
+    def rename(self, name: str) -> None:
+        """Move the draft, because what is edited now has an ID."""
+        _save_soon(self._context, self._name, None)
+        self._name = f"form/{self._form.objectName()}/{name}"
+        self._on_change()
+
+    def discard(self) -> Callable[[], object]:
+        """Delete the draft, and return a function that brings it back when the form is next created."""
+        drafts = self._context.session.drafts
+        drafts.discard(self._name, self._to_draft(self._changes()))
+        self.clear()
+        return partial(drafts.undo_discard, self._name)
+
+    @property
     def _active(self) -> bool:
         return isValid(self) and not self._stopped
 
@@ -272,10 +292,11 @@ class FormAutosave(QObject):
             self._announced = True
             self.restored.emit()
             if isinstance(self._form, Dialog):
-                self._form.body.insertWidget(0, self._restored_banner())
+                self._form.body.insertWidget(0, self.restored_banner())
                 self._form.fit_to_content()
 
-    def _restored_banner(self) -> Banner:
+    def restored_banner(self) -> Banner:
+        """Build the notice for `restored`, which warns if the text has since been edited elsewhere."""
         if all(self._initial.get(name, base) == base for name, base in self._bases.items()):
             return Banner(_("Your unsaved changes were restored."), "accent")
         text = _(
@@ -309,6 +330,7 @@ class FormAutosave(QObject):
         else:  # A draft that has not been read is never overwritten.
             self._typed = changes
         _show_notice(self.notice, self._loaded and bool(changes))
+        self.changed.emit()
         if self._undo_banner is not None:  # Undoing would have to overwrite the new input.
             self._undo_banner.setVisible(not changes)
         if self._cancel is not None:
@@ -323,8 +345,7 @@ class FormAutosave(QObject):
                 _announce_saved(context)
 
         if self._cancel is not None and self._cancel.text() == _("Discard") and not self._is_unreadable:
-            context.session.drafts.discard(name, self._to_draft(self._changes()))
-            self.clear()
+            self.discard()
             context.messages.info(_("Draft discarded"), action=ToastAction(_("Undo"), undo))
         self._form.close()
 

@@ -1,16 +1,15 @@
 """The pages on which the items of a course plan open."""
 
 from lms_desktop.client.courses.plan import Plan, PlanItem
-from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.views.screen.page import Route
 
 
 def item_route(plan: Plan, item: PlanItem) -> Route:
     """Return the route that opens an item. One without a page of its own is shown in the plan."""
     course, title = plan.course.course, plan.course.content.title
+    if item.is_coursework and plan.course.teaches:
+        return Route("coursework", course, title, item.plan_id)
     if item.record and item.is_coursework:
-        if plan.course.teaches:
-            return Route("quiz" if item.kind is ItemKind.QUIZ else "grading", item.record, title)
         return Route("assignment" if plan.course.is_student else "assignment_preview", item.record, title)
     if item.record and not item.is_heading:
         return Route("material", item.record, item.title, course)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from importlib import import_module
 from typing import Any, ClassVar
 
-from PySide6.QtCore import Qt, QTimer
+from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtWidgets import QProgressBar, QStackedLayout, QWidget
 
 from lms_desktop.client.errors import ClientError, SignedOutError
@@ -103,6 +103,9 @@ class Page(QWidget):
         needs_full_width: Whether the sidebar collapses into a menu button on this page.
         can_project: Whether it shows no names or grades after `set_projecting(True)`.
     """
+
+    rerouted = Signal(object)
+    """Emitted with the `Route` that now leads to this page, for example once a new item has an ID."""
 
     reload_on: ClassVar[Changes] = Changes(0)
     shortcut_help: ClassVar[tuple[tuple[str, str], ...]] = ()

@@ -72,7 +72,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
         case InboxKind.ANNOUNCEMENT if item.course:
             return Route("course", item.course, item.subtitle, "announcements")
         case InboxKind.CONFLICT if item.number:
-            return Route("roster", item.number, item.subtitle)
+            return Route("coursework", item.number, item.subtitle)
         case InboxKind.ANNOUNCEMENT | InboxKind.CONFLICT if not item.course:
             return Route(ANNOUNCEMENT_ROUTES[role])
         case InboxKind.PENDING_REWRAP | InboxKind.CONFLICT:

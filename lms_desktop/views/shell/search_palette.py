@@ -151,7 +151,7 @@ def route_for_entry(entry: api.SearchEntry, role: Role) -> Route:
         case api.SearchKind.ASSIGNMENT if role == Role.STUDENT:
             return Route("assignment", entry.number, entry.course_title)
         case api.SearchKind.ASSIGNMENT if entry.is_staff:
-            return Route("grading", entry.number, entry.course_title)
+            return Route("coursework", entry.number, entry.course_title)
         case api.SearchKind.QUESTION | api.SearchKind.ANSWER if role == Role.STUDENT:
             return Route("questions", 0, "", entry.number)
         case api.SearchKind.QUESTION if entry.is_staff:

@@ -306,6 +306,7 @@ class Shell(QWidget):
         old, self.page = self.page, page_class(self.context, route)
         self.page.set_projecting(self.is_projecting)
         self.page.setObjectName(f"page.{route.name}")
+        self.page.rerouted.connect(self._on_rerouted)
         self._route = route
         self._update_title()
         self._pages.addWidget(self.page)
@@ -323,6 +324,9 @@ class Shell(QWidget):
             self.refresh_status()
         self._fit_sidebar()
         self.page.refresh()
+
+    def _on_rerouted(self, route: Route) -> None:
+        self._route = route
 
     def _update_title(self) -> None:
         """Set the window title and the page's accessible name."""

@@ -12,9 +12,10 @@ from lms_desktop.client.courses.file_requirements import (
 )
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.i18n import N_, _
-from lms_desktop.views.widgets.common import button, hbox, label, relabel, vbox, wrap_layout
+from lms_desktop.views.widgets.common import button, hbox, label, relabel, restyle, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import choose_folder
 from lms_desktop.views.widgets.fields import DropZone
+from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.layouts import FlowLayout
 
 SAMPLE_PDF_NAME = "work.pdf"  # Used to test whether the assignment accepts a generated PDF.
@@ -34,6 +35,8 @@ class FilePicker(QWidget):
             "submission.drop", _("Drop files here"), name_filter=N_("All files (*)"), multiple=True
         )
         self.drop_zone.dropped.connect(lambda path: on_chosen((path,)))
+        restyle(self.drop_zone.choose, kind="primary")
+        self.drop_zone.choose.setIcon(icon("file", "on_accent"))
         self.drop_zone.dropped_many.connect(on_chosen)
         self._text_button = button(
             _("&Type or paste text ..."), "submission.text", kind="link", on_click=on_type

@@ -140,6 +140,7 @@ class SubmitPanel(Card):
         if (details := self._details) is None or self._saving or self._pending_item is not None:
             return
         self.receipt.show_version(details.current_version)
+        self.receipt.setVisible(details.current_version is not None)
         if not self._editor.isHidden():
             self._editor.refresh(next(iter(details.versions), None))
         elif self.selection.prepared is None and not self._has_chosen_upload:
@@ -148,6 +149,10 @@ class SubmitPanel(Card):
     def _show_idle(self, details: AssignmentDetails) -> None:
         current, deadline = details.current_version, details.deadline
         in_workspace = self.workspace.is_preferred
+        last = self._actions if in_workspace else self.workspace
+        self.body.removeWidget(last)
+        self.body.addWidget(last)
+        last.raise_()  # `tab_order` follows the order of children
         self._title.setText(
             _("Your submission") if current or deadline.status.exempt else _("Not submitted yet")
         )

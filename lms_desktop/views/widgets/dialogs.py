@@ -16,6 +16,7 @@ from PySide6.QtWidgets import (
     QAbstractButton,
     QAbstractSpinBox,
     QBoxLayout,
+    QCheckBox,
     QComboBox,
     QDialog,
     QFileDialog,
@@ -303,6 +304,19 @@ class Dialog(QDialog):
         is_visible = window is not None and window.isVisible()
         available = window.size() if window is not None and is_visible else self.screen().availableSize()
         return available - QSize(WINDOW_MARGIN, WINDOW_MARGIN)
+
+
+class FormHost(Protocol):
+    """A dialog or page editor that runs the tasks of the forms inside it, and shows their errors."""
+
+    tasks: TaskScope
+
+    def show_error(self, error: Exception) -> bool: ...
+
+
+def check_box(object_name: str, text: str, *, checked: bool = False) -> QCheckBox:
+    """Create a named check box."""
+    return named(QCheckBox(text, checked=checked), object_name, text)
 
 
 def line_edit(object_name: str, accessible_name: str, text: str, max_length: int) -> QLineEdit:

@@ -7,13 +7,14 @@ from datetime import datetime, timedelta
 
 from PySide6.QtCore import QDate, QDateTime, QLocale, Qt, QTime, QTimeZone
 from PySide6.QtGui import QTextCharFormat
-from PySide6.QtWidgets import QCalendarWidget, QCheckBox, QDateTimeEdit, QToolButton
+from PySide6.QtWidgets import QCalendarWidget, QCheckBox, QDateTimeEdit, QToolButton, QWidget
 
 from lms_desktop.client.courses.roster import AssignmentRoster, describe_due_date_change
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
-from lms_desktop.views.widgets.common import Banner, named
+from lms_desktop.views.widgets.common import Banner, hbox, named
+from lms_desktop.views.widgets.dialogs import check_box
 from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.icons import icon
 
@@ -153,3 +154,30 @@ class DueDateNotice(Banner):
                 messages = [error.message]
         self.set_message(" ".join(messages), "warning" if is_past else "accent")
         self._on_change()
+
+
+def default_publish_time(zone: str) -> int:
+    """Return 08:00 tomorrow in `zone`, in ms UTC."""
+    day = deadlines.to_local(now_ms(), zone).date() + timedelta(days=1)
+    return deadlines.from_local(datetime.combine(day, datetime.min.time()).replace(hour=8), zone)
+
+
+class PublishTimeField(QWidget):
+    """A check box that reveals a publication time. `scheduled_at` is Unix time in ms."""
+
+    def __init__(self, name: str, text: str, zone: str, scheduled_at: int | None = None) -> None:
+        super().__init__()
+        self.enabled = check_box(name, text, checked=scheduled_at is not None)
+        self.at = DueDateEdit(f"{name}.at", _("Publish on"), zone, scheduled_at or default_publish_time(zone))
+        self.setLayout(hbox(self.enabled, self.at, None))
+        self.at.setVisible(scheduled_at is not None)
+        self.enabled.toggled.connect(self.at.setVisible)
+
+    def value(self) -> int | None:
+        """Return the chosen time, if any. Raises `InvalidInputError` if it has passed."""
+        if not self.enabled.isChecked():
+            return None
+        if self.at.is_past():
+            self.at.setFocus()
+            raise InvalidInputError(_("This time is in the past. Choose a later time or publish now."))
+        return self.at.validated_timestamp()

@@ -20,12 +20,15 @@ from lms_desktop.demo.school import submit_file
 from lms_desktop.school.courses.assignments import Assignment, GradingType
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, Timing
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.grading.resubmission import ResubmissionDialog
 from lms_desktop.views.screen.page import Route
 from tests.support.rubrics import RUBRIC
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.course_page import add_item
+from tests.views.coursework.pages import open_coursework, switch_to
 from tests.views.grading.test_grading_page import (
     GradingScenario,
     committed_rows,
@@ -65,21 +68,20 @@ def test_typed_answer_without_a_due_date_is_marked_complete(
     room = scenario.classroom
     grader.run(materials.add_section(room.instructor, course=room.course, title="Week 1"))
     go(grader, "course", room.course)
-    grader.press("course.add_assignment")
-    grader.type("assignment_dialog.title", "Reflection")
-    grader.find("assignment_dialog.due.none").click()
-    for field in ("grading", "submission_type"):
-        QTest.keyClick(grader.find(f"assignment_dialog.{field}"), Qt.Key.Key_Down)
-    assert find_label_problems(grader.dialog("assignment_dialog")) == []
-    grader.press("assignment_dialog.ok")
-    grader.wait_until_closed("assignment_dialog")
-    assignment = grader.page.details.assignments[-1].assignment
+    add_item(grader, "Assignment")
+    grader.type("coursework.title", "Reflection")
+    grader.find("coursework.due.none").click()
+    for tab, field in ((Tab.DETAILS, "grading"), (Tab.SETTINGS, "submission_type")):
+        switch_to(grader, tab)
+        QTest.keyClick(grader.find(f"coursework.{field}"), Qt.Key.Key_Down)
+    assert find_label_problems(grader.page) == []
+    grader.press("coursework.ok")
+    grader.settle()
+    assignment = grader.page.work.record
 
     mia = open_app("B").sign_in("mia")
     assert "New assignment: “Reflection”" in inbox(mia)
-    go(mia, "course", room.course)
-    mia.page.tabs.setCurrentWidget(mia.page.materials)
-    mia.press(f"course.section_assignment.{assignment}")
+    go(mia, "assignment", assignment)
     mia.wait_for_text("no due date  ·  complete/incomplete")
     mia.wait_until(lambda: "New assignment: “Reflection”" not in inbox(mia))
     mia.press("submission.submit_answer")
@@ -172,17 +174,14 @@ def test_assistant_reads_an_ungraded_assignment_and_uses_the_comment_bank(
     assert "Describe your week." in nora.find("assignment.instructions").toPlainText()
 
 
-def test_reused_assignment_is_a_draft_with_its_rubric(grader: Actor, scenario: GradingScenario) -> None:
+def test_duplicated_assignment_is_a_draft_with_its_rubric(grader: Actor, scenario: GradingScenario) -> None:
     room, omar, run = scenario.classroom, scenario.classroom.instructor, grader.run
     run(rubrics.save_rubric(omar, course=room.course, assignment=room.assignment, rubric=RUBRIC))
-    other = run(course.create_course(omar, Course("Other", "O", ""))).record_id
-    go(grader, "course", room.course)
-    choose(grader, f"course.assignment.{room.assignment}.more", "Copy to a course")
-    grader.press("reuse_dialog.ok")
-    grader.wait_until_closed("reuse_dialog")
-    (draft,) = run(drafts.list_drafts(omar, course=other))
-    assert draft.content.title == grader.page.details.assignments[0].content.title
-    assert run(load_rubric(omar, course=other, assignment=draft.number)) == RUBRIC
+    original = open_coursework(grader, room.assignment, Tab.SETTINGS).work.content
+    grader.press("coursework.duplicate")
+    (draft,) = run(drafts.list_drafts(omar, course=room.course))
+    assert draft.content.title == f"{original.title} (copy)"
+    assert run(load_rubric(omar, course=room.course, assignment=draft.number)) == RUBRIC
 
 
 def test_course_copy_keeps_absent_due_dates(scenario: GradingScenario, run) -> None:

@@ -20,11 +20,14 @@ from lms_desktop.client.people import people
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
-from lms_desktop.school.deadlines import format_time_with_zone
 from lms_desktop.views.courses.announcements import AnnouncementCard
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets.formatting import format_due, now_ms
 from tests.views.accessibility import find_accessibility_problems, find_label_problems
 from tests.views.actor import Actor
+from tests.views.course_page import course_details, open_tab
+from tests.views.coursework.pages import open_coursework, open_new, save_and_return, switch_to
 
 MATERIAL = resource("courses", "reefs.pdf")
 DAY_MS = 24 * 60 * 60 * 1000
@@ -81,9 +84,8 @@ def test_setup_checklist_guides_new_course(omar: Actor) -> None:
     omar.press("material_dialog.ok", settle=False)
     omar.wait_until_closed("material_dialog")
     omar.press("course.setup.assignment", settle=False)
-    omar.type("assignment_dialog.title", "Candles")
-    omar.press("assignment_dialog.ok", settle=False)
-    omar.wait_until_closed("assignment_dialog")
+    omar.type("coursework.title", "Candles")
+    save_and_return(omar)
     QGuiApplication.clipboard().setText("mia\nZofia Nowak\nNobody <b>at all</b>")
     omar.press("course.setup.enrol", settle=False)
     students = omar.find("enrol_dialog.list")
@@ -92,7 +94,7 @@ def test_setup_checklist_guides_new_course(omar: Actor) -> None:
     assert "Nobody <b>at all</b>" in omar.visible_text(omar.dialog("enrol_dialog"))
     omar.press("enrol_dialog.ok", settle=False)
     omar.wait_until_closed("enrol_dialog")
-    omar.wait_until(lambda: len(omar.page.details.members) == 3)
+    assert len(course_details(omar).members) == 3
     omar.settle()
     assert not omar.page._setup.isVisible()
 
@@ -102,45 +104,42 @@ def test_publish_shows_audience_size_and_can_be_undone(omar: Actor, open_app) ->
     mia: Actor = open_app("B").sign_in("mia")
     mia.window.shell.navigate(Route("course", course_id, "Mistakes"))
     mia.settle()
-    page: Any = mia.page
-    for tab, opener, name, titles in (
-        (0, "course.add_assignment", "assignment_dialog", lambda: page.details.assignments),
-        (2, "announcements.new", "announcement_dialog", lambda: page.details.announcements),
+    for name, titles in (
+        ("announcement_dialog", lambda: course_details(mia).announcements),
+        ("coursework", lambda: course_details(mia).assignments),
     ):
-        omar.page.tabs.setCurrentIndex(tab)
-        omar.press(opener, settle=False)
-        dialog = wait_for_loaded_dialog(omar, name)
-        assert dialog.submit_button.text() == "&Publish to 3 students"
+        if name == "coursework":
+            open_new(omar, course_id)
+        else:
+            open_tab(omar, "announcements")
+            omar.press("announcements.new")
+        assert omar.find(f"{name}.ok").accessibleName() == "Publish to 3 students"
         omar.type(f"{name}.title", "Not yet")
-        omar.press(f"{name}.ok", settle=False)
-        mia.wait_until(lambda titles=titles: "Not yet" in [entry.content.title for entry in titles()])
-        omar.press("toast.action", settle=False)
-        mia.wait_until(lambda titles=titles: "Not yet" not in [entry.content.title for entry in titles()])
+        omar.press(f"{name}.ok")
+        assert "Not yet" in [entry.content.title for entry in titles()]
+        omar.press("toast.action")
+        assert "Not yet" not in [entry.content.title for entry in titles()]
         omar.wait_until_closed(name)
         omar.window.toasts.clear()
 
 
 def test_roster_supports_extensions_exemptions_and_export(omar: Actor, tmp_path: Path) -> None:
     new_course(omar, "Lists")
-    (card,) = omar.page.details.assignments
-    more = f"course.assignment.{card.assignment}.more"
-    trigger_menu_item(omar, more, "Change due date")
-    due = omar.find("due_dialog.due")
-    dialog = wait_for_loaded_dialog(omar, "due_dialog")
+    (card,) = course_details(omar).assignments
+    open_coursework(omar, card.assignment)
+    due = omar.find("coursework.due")
     due.setDateTime(due.dateTime().addDays(-30))
-    omar.wait_until(lambda: "3 submissions will be marked missing" in omar.visible_text(dialog))
-    assert "Europe/Oslo" in omar.visible_text(dialog)
+    omar.wait_until(lambda: "3 submissions will be marked missing" in omar.visible_text())
+    assert "Europe/Oslo" in omar.visible_text()
     due.setDateTime(due.dateTime().addDays(31))
-    omar.wait_until(lambda: "3 students have more time" in omar.visible_text(dialog))
-    omar.press("due_dialog.ok", settle=False)
-    omar.wait_until_closed("due_dialog")
-    omar.wait_until(
-        lambda: omar.page.details.assignments[0].content.due == card.content.due // 60_000 * 60_000 + DAY_MS
-    )
-
-    trigger_menu_item(omar, more, "View submissions")
+    omar.wait_until(lambda: "3 students have more time" in omar.visible_text())
+    omar.press("coursework.ok", settle=False)
     omar.settle()
-    page = omar.page
+    omar.wait_until(lambda: omar.page.work.content.due == card.content.due // 60_000 * 60_000 + DAY_MS)
+
+    switch_to(omar, Tab.SUBMISSIONS)
+    page = omar.page.roster
+    page.filter.setCurrentText("Not submitted")
     omar.wait_until(lambda: len(page.table.rows.rows) == 3)
     assert find_label_problems(omar.window) == []
     page.table.selectRow(0)
@@ -183,9 +182,9 @@ def test_roster_supports_extensions_exemptions_and_export(omar: Actor, tmp_path:
 
 def test_due_date_conflict_shows_new_value_before_retry(omar: Actor, open_app) -> None:
     new_course(omar, "Two at once")
-    (card,) = omar.page.details.assignments
-    trigger_menu_item(omar, f"course.assignment.{card.assignment}.more", "Change due date")
-    dialog = wait_for_loaded_dialog(omar, "due_dialog")
+    (card,) = course_details(omar).assignments
+    editor = open_coursework(omar, card.assignment)
+    editor.details.due.set_timestamp(card.content.due + 2 * DAY_MS)
     elsewhere: Actor = open_app("A").sign_in("omar")
     later = card.content.due + 9 * DAY_MS
     elsewhere.run(
@@ -196,20 +195,13 @@ def test_due_date_conflict_shows_new_value_before_retry(omar: Actor, open_app) -
             content=replace(card.content, title="Corrected", due=later),
         )
     )
-    omar.press("due_dialog.ok", settle=False)
-    omar.wait_until(lambda: "Omar Haddad edited this at the same time" in dialog.error_banner.text())
-    assert format_time_with_zone(later, omar.window.session.zone) in dialog.current_due.text()
-    due = omar.find("due_dialog.due")
-    due.setDateTime(due.dateTime().addDays(2))
-    omar.press("due_dialog.ok", settle=False)
-    omar.wait_until_closed("due_dialog")
-    omar.wait_until(
-        lambda: (
-            omar.page.details.assignments[0].content.due // 60_000
-            == (card.content.due + 2 * DAY_MS) // 60_000
-        )
-    )
-    assert omar.page.details.assignments[0].content.title == "Corrected"
+    omar.press("coursework.ok", settle=False)
+    omar.wait_until(lambda: "Omar Haddad edited this at the same time" in editor.error_banner.text())
+    omar.wait_for_text(format_due(later, omar.window.session.zone, now_ms()))
+    omar.press("coursework.ok", settle=False)
+    omar.settle()
+    omar.wait_until(lambda: omar.page.work.content.due // 60_000 == (card.content.due + 2 * DAY_MS) // 60_000)
+    assert omar.page.work.content.title == "Corrected"
 
 
 def test_announcement_is_marked_seen_only_in_active_window(omar: Actor, open_app) -> None:

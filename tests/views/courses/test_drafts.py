@@ -5,8 +5,11 @@ from PySide6.QtCore import QDateTime, QTimeZone
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.views.actor import Actor
+from tests.views.course_page import add_item, course_details
+from tests.views.coursework.pages import switch_to
 
 
 def trigger_menu_item(actor: Actor, button_name: str, text: str) -> None:
@@ -24,36 +27,33 @@ def test_draft_can_be_saved_scheduled_published_and_unpublished(open_app) -> Non
     omar.window.shell.navigate(Route("course", course_id, "Not yet"))
     omar.settle()
 
-    omar.press("course.add_assignment", settle=False)
-    omar.press("assignment_dialog.save_draft", settle=False)
-    dialog = omar.dialog("assignment_dialog")
-    omar.wait_until(lambda: "title" in dialog.error_banner.text())
-    omar.type("assignment_dialog.title", "Candles")
-    omar.press("assignment_dialog.save_draft", settle=False)
-    omar.wait_until_closed("assignment_dialog")
-    omar.wait_until(lambda: omar.page.details.drafts)
-    (draft,) = omar.page.details.drafts
-    assert omar.page.details.assignments == ()
+    add_item(omar, "Assignment")
+    omar.press("coursework.save_draft")
+    omar.wait_for_text("Enter a title")
+    omar.type("coursework.title", "Candles")
+    omar.press("coursework.save_draft")
+    assert (len(course_details(omar).drafts), course_details(omar).assignments) == (1, ())
 
-    omar.press(f"course.draft.{draft.number}", settle=False)
-    omar.press("assignment_dialog.schedule", settle=False)
-    schedule_dialog, time_edit = omar.dialog("schedule_dialog"), omar.find("schedule_dialog.at")
+    switch_to(omar, Tab.ASSIGN)
+    omar.press("coursework.schedule")
+    time_edit = omar.find("coursework.schedule.at")
     default_time = time_edit.dateTime()
     time_edit.setDateTime(QDateTime.fromSecsSinceEpoch(0, QTimeZone.utc()))
-    omar.press("schedule_dialog.ok", settle=False)
-    omar.wait_until(lambda: "is in the past" in schedule_dialog.error_banner.text())
+    omar.press("coursework.ok")
+    omar.wait_for_text("is in the past")
     time_edit.setDateTime(default_time)
-    omar.press("schedule_dialog.ok", settle=False)
-    omar.wait_until_closed("assignment_dialog")
-    omar.wait_until(lambda: omar.page.details.drafts[0].row.scheduled_at)
-    (draft,) = omar.page.details.drafts
+    omar.press("coursework.ok")
     omar.wait_for_text("Scheduled for tomorrow, 08:00")
 
-    trigger_menu_item(omar, f"course.draft.{draft.number}.more", "Publish now")
-    omar.wait_until(lambda: omar.page.details.assignments)
-    (item,) = omar.page.details.assignments
-    assert (item.content.title, omar.page.details.drafts) == ("Candles", ())
-    trigger_menu_item(omar, f"course.assignment.{item.assignment}.more", "Unpublish")
-    omar.settle()
-    assert omar.page.details.drafts
-    assert omar.page.details.assignments == ()
+    switch_to(omar, Tab.ASSIGN)
+    omar.press("coursework.schedule")
+    omar.press("coursework.ok")
+    (item,) = course_details(omar).assignments
+    assert (item.content.title, course_details(omar).drafts) == ("Candles", ())
+
+    switch_to(omar, Tab.SETTINGS)
+    omar.press("coursework.unpublish")
+    assert (len(course_details(omar).drafts), course_details(omar).assignments) == (1, ())
+    omar.press("coursework.delete")
+    omar.press("bulk_dialog.ok")
+    assert course_details(omar).drafts == ()

@@ -7,9 +7,12 @@ from PySide6.QtWidgets import QFileDialog
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.dialogs import set_default_folder
 from tests.views.actor import Actor
+from tests.views.course_page import add_item
+from tests.views.coursework.pages import switch_to
 
 
 def new_course(omar: Actor) -> int:
@@ -27,18 +30,16 @@ def new_course(omar: Actor) -> int:
 def test_student_is_warned_of_missing_files_but_can_submit(open_app, tmp_path: Path) -> None:
     omar: Actor = open_app("C").sign_in("omar")
     new_course(omar)
-    omar.press("course.add_assignment", settle=False)
-    omar.type("assignment_dialog.title", "Dancing cat")
+    add_item(omar, "Assignment")
+    omar.type("coursework.title", "Dancing cat")
+    switch_to(omar, Tab.SETTINGS)
     for kind in (0, 3):  # Scratch project, image
-        omar.choose_menu_item(
-            "assignment_dialog.requirements.add", f"assignment_dialog.requirements.add.{kind}"
-        )
-    omar.find("assignment_dialog.requirements.size").setCurrentIndex(3)
+        omar.choose_menu_item("coursework.requirements.add", f"coursework.requirements.add.{kind}")
+    omar.find("coursework.requirements.size").setCurrentIndex(3)
     omar.wait_for_text("Submissions from 1 student may use up to 200.0 MB on each storage computer.")
-    omar.press("assignment_dialog.ok", settle=False)
-    omar.wait_until_closed("assignment_dialog")
-    omar.wait_until(lambda: omar.page.details.assignments)
-    (row,) = omar.page.details.assignments
+    omar.press("coursework.ok", settle=False)
+    omar.settle()
+    row = omar.page.work.row
 
     Image.new("L", (1, 1)).save(tmp_path / "cat.png")
     (tmp_path / "notes.txt").write_bytes(b"12345")
@@ -69,13 +70,12 @@ def test_workspace_is_exported_to_chosen_folder_without_overwriting(open_app, tm
         (starters / name).write_text("# Your turn")
     omar: Actor = open_app("C").sign_in("omar")
     new_course(omar)
-    omar.press("course.add_assignment", settle=False)
-    omar.type("assignment_dialog.title", "Loops: 1/2")
-    omar.find("assignment_dialog.file").set_paths((starters / "loops.py", starters / "task.txt"))
-    omar.press("assignment_dialog.ok", settle=False)
-    omar.wait_until_closed("assignment_dialog")
-    omar.wait_until(lambda: omar.page.details.assignments)
-    (row,) = omar.page.details.assignments
+    add_item(omar, "Assignment")
+    omar.type("coursework.title", "Loops: 1/2")
+    omar.find("coursework.file").set_paths((starters / "loops.py", starters / "task.txt"))
+    omar.press("coursework.ok", settle=False)
+    omar.settle()
+    row = omar.page.work.row
 
     zofia: Actor = open_app("B").sign_in("zofia")
     zofia.window.shell.navigate(Route("assignment", row.assignment))
@@ -92,6 +92,7 @@ def test_workspace_is_exported_to_chosen_folder_without_overwriting(open_app, tm
     set_default_folder(tmp_path)
     zofia.window.shell.navigate(Route("assignment", row.assignment))
     zofia.settle()
+    zofia.press("submission.resubmit")
     zofia.press("submission.drop.choose", settle=False)
     (chooser,) = (dialog for dialog in zofia.window.findChildren(QFileDialog) if dialog.isVisible())
     assert Path(chooser.directory().path()) == zofia.page.workspace_panel.workspace.folder.path
@@ -114,19 +115,19 @@ def test_workspace_is_exported_to_chosen_folder_without_overwriting(open_app, tm
 def test_restricted_assignment_excludes_other_files(open_app, tmp_path: Path) -> None:
     omar: Actor = open_app("C").sign_in("omar")
     new_course(omar)
-    omar.press("course.add_assignment", settle=False)
-    omar.type("assignment_dialog.title", "Loops")
-    omar.type("assignment_dialog.requirements", "essay")
+    add_item(omar, "Assignment")
+    omar.type("coursework.title", "Loops")
+    switch_to(omar, Tab.SETTINGS)
+    omar.type("coursework.requirements", "essay")
     omar.wait_for_text("exactly this name and no extension: essay")
-    omar.type("assignment_dialog.requirements", "../essay")
-    omar.press("assignment_dialog.requirements.only", settle=False)
-    omar.press("assignment_dialog.ok", settle=False)
+    omar.type("coursework.requirements", "../essay")
+    omar.press("coursework.requirements.only", settle=False)
+    omar.press("coursework.ok", settle=False)
     omar.wait_for_text("“../essay” is not a valid file name.")
-    omar.type("assignment_dialog.requirements", "loops.py")
-    omar.press("assignment_dialog.ok", settle=False)
-    omar.wait_until_closed("assignment_dialog")
-    omar.wait_until(lambda: omar.page.details.assignments)
-    (row,) = omar.page.details.assignments
+    omar.type("coursework.requirements", "loops.py")
+    omar.press("coursework.ok", settle=False)
+    omar.settle()
+    row = omar.page.work.row
 
     for name in ("loops.py", "notes.txt"):
         (tmp_path / name).write_bytes(b"12345")

@@ -10,21 +10,22 @@ from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
 from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.client.courses import copy, course, drafts
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
+from lms_desktop.client.coursework.posting import duplicate
 from lms_desktop.client.gradebook.book import GradeItem
 from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
 from lms_desktop.client.records import load_record
 from lms_desktop.school.courses.assignments import Assignment, GradingType, RequiredFile, list_assignments
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.quizzes.bank import QuizDraft
-from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
 from lms_desktop.views.courses.roster import ExemptionDialog
-from lms_desktop.views.quizzes.bank.quiz_dialog import QuizDialog
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.formatting import now_ms
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.coursework.pages import open_coursework, save_and_return, switch_to
 from tests.views.gradebook import test_gradebook
 from tests.views.gradebook.test_gradebook import enter, mia, select
 
@@ -41,25 +42,21 @@ def previewed(actor: Actor, table: str = "grade_changes.table") -> tuple[str, ..
     return next(row[3:] for row in actor.find(table).rows.rows if row.name.startswith("Mia"))
 
 
-def open_form(actor: Actor, row: Any) -> None:
-    AssignmentDialog(actor.page, actor.page.context, actor.page.course_id, row, lambda: None).open()
-    actor.settle()
-
-
 def test_new_maximum_offers_both_choices_and_the_student_sees_why(omar, open_app) -> None:
     item = graded(omar)
-    open_form(omar, item.assignment)
-    omar.type("assignment_dialog.points", "40")
-    omar.press("assignment_dialog.ok")
+    open_coursework(omar, item.assignment.assignment)
+    omar.type("coursework.points", "40")
+    omar.press("coursework.ok")
     assert previewed(omar)[1:] == ("36 / 40", "88% (B)", "88% (B)")
     assert find_label_problems(omar.dialog("grade_changes")) == []
     omar.press("grade_changes.cancel")
-    assert (graded(omar), omar.find("assignment_dialog.points").text()) == (item, "40")
-    omar.press("assignment_dialog.ok")
+    assert (omar.page.work.row, omar.find("coursework.points").text()) == (item.assignment, "40")
+    omar.press("coursework.ok")
     omar.press("grade_changes.keep")
     assert not omar.find("grade_changes.table").horizontalScrollBar().maximum()
     assert previewed(omar) == ("18 / 20", "18 / 40", "88% (B)", "52% (F)")
     omar.press("grade_changes.ok")
+    omar.press("header.back")
     omar.wait_until(lambda: mia(omar).percent == 5200)
 
     student = open_app("B").sign_in("mia")
@@ -110,15 +107,15 @@ def test_unchanged_saves_and_copies_keep_every_field_of_an_assignment(omar) -> N
         max_bytes=1_234_567,
         grading=GradingType.COMPLETION,
         scale=PointScale(7, 2),
+        selected_only=True,
     )
     defaults = [field.name for field in fields(content) if getattr(content, field.name) == field.default]
     assert defaults == ["submission_type"], "give new fields a value here"
     work = run(course.add_assignment(session, course=number, content=content)).record_id
     run(save_item_rule(session, number, GradeItemRule(work, 1, True)))
     scheme = run(load_scheme(session, number))
-    open_form(omar, run(course.get_assignment(session, work)))
-    omar.press("assignment_dialog.ok")
-    omar.wait_until_closed("assignment_dialog")
+    open_coursework(omar, work)
+    save_and_return(omar)
     omar.press("gradebook.scheme")
     omar.press("scheme.ok")
     omar.wait_until_closed("scheme")
@@ -129,12 +126,12 @@ def test_unchanged_saves_and_copies_keep_every_field_of_an_assignment(omar) -> N
 
     plan = run(copy.preview_copy(session, course=number, days=0))
     new, _batch = run(copy.copy_course(session, plan=plan, content=plan.content))
-    run(copy.reuse_assignment(session, assignment=work, course=new, due_ms=content.due))
     (copied,) = [row for row in run(session.query(list_assignments, new)) if row.content == content]
+    run(duplicate(session, course=new, item=copied.assignment))
     (reused,) = [
         draft.row
         for draft in run(drafts.list_drafts(session, course=new))
-        if draft.content == replace(content, zone=session.zone)
+        if draft.content == replace(content, title="Full (copy)")
     ]
     assert {GradeItemRule(row.stable_id, 1, True) for row in (copied, reused)} <= set(
         run(load_scheme(session, new)).rules
@@ -142,11 +139,12 @@ def test_unchanged_saves_and_copies_keep_every_field_of_an_assignment(omar) -> N
 
 
 def test_category_on_the_assignment_form_is_previewed_and_saved(omar) -> None:
-    open_form(omar, graded(omar).assignment)
-    omar.find("assignment_dialog.category").setCurrentText("Not counted")
-    omar.press("assignment_dialog.ok")
+    open_coursework(omar, graded(omar).assignment.assignment)
+    omar.find("coursework.category").setCurrentText("Not counted")
+    omar.press("coursework.ok")
     assert previewed(omar) == ("", "", "88% (B)", "80% (B)")
     omar.press("grade_changes.ok")
+    omar.press("header.back")
     omar.wait_until(lambda: mia(omar).percent == 8000)
 
 
@@ -157,10 +155,11 @@ def test_quiz_keeps_its_category_and_later_edits_in_a_course_copy(omar) -> None:
     question = next(key for key, item in bank.items.items() if item.points)
     questions = QuizPlan((FixedQuestion(question),), QuizSettings(attempts=3, counted_attempt="latest"))
     draft = QuizDraft("Check", "Text", now_ms() // DAY * DAY + 9 * DAY, questions, points=700)
-    QuizDialog(omar.page, omar.page.context, bank, draft, slot).open()
+    run(save_quiz_draft(bank, slot, draft))
+    omar.window.shell.navigate(Route("coursework", number, item=slot))
     omar.settle()
-    omar.find("quiz_dialog.category").setCurrentIndex(1)
-    omar.press("quiz_dialog.ok")
+    omar.find("coursework.category").setCurrentIndex(1)
+    omar.press("coursework.ok")
     saved = run(load_record(session, QuizDraft, course=number, slot=slot)).content
     assert replace(saved, published_as=0) == draft
     row = run(course.get_assignment(session, saved.published_as))
@@ -197,16 +196,19 @@ def test_scheduling_work_after_its_due_date_is_previewed(omar) -> None:
     session, number, book = omar.window.session, omar.page.course_id, omar.page.table.rows.book
     scheme = GradingScheme(missing_as_zero=True)
     omar.run(save_scheme(session, course=number, scheme=scheme, replaces=book.scheme_record))
-    content = Assignment("Later", "", None, now_ms() + DAY, session.zone, 1000)
+    content = Assignment("Later", "", None, (now_ms() // DAY + 2) * DAY, session.zone, 1000)
     omar.run(drafts.save_draft(session, course=number, content=content))
 
     def saved() -> drafts.Draft[Any]:
         rows = omar.run(drafts.list_drafts(session, course=number))
         return next(draft for draft in rows if draft.content.title == content.title)
 
-    open_form(omar, saved())
+    omar.window.shell.navigate(Route("coursework", number, item=saved().number))
+    switch_to(omar, Tab.ASSIGN)
+    omar.press("coursework.schedule")
+    omar.find("coursework.schedule.at").set_timestamp(content.due + DAY)
     for answer, scheduled_at in (("cancel", None), ("ok", content.due + DAY)):
-        omar.dialog("assignment_dialog").schedule(content.due + DAY)
+        omar.press("coursework.ok")
         assert previewed(omar)[:2] == ("–", "0 / 10 (missing)")
         omar.press(f"grade_changes.{answer}")
         assert saved().row.scheduled_at == scheduled_at

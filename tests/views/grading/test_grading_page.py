@@ -463,12 +463,10 @@ def test_student_can_view_feedback_file(
 def test_enter_in_roster_or_gradebook_opens_student(grader: Actor) -> None:
     assignment, course = grader.page._assignment, grader.page._roster.row.course
     last = submitted_rows(grader)[-1].student
-    for route in (Route("roster", assignment), Route("gradebook", course)):
+    for route in (Route("coursework", assignment), Route("gradebook", course)):
         grader.window.shell.navigate(route)
         grader.settle()
-        if route.name == "roster":
-            grader.page.filter.setCurrentIndex(1)
-        table = grader.page.table
+        table = (grader.page.roster if route.name == "coursework" else grader.page).table
         table.setFocus()
         table.selectRow([line.student for line in table.rows.rows].index(last))
         grader.press_keys("Return")

@@ -12,11 +12,13 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grade_history import load_grade_history
 from lms_desktop.resources import resource
 from lms_desktop.school import limits
-from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import FillScrollArea
 from tests.views.actor import Actor
+from tests.views.course_page import add_item, course_details, open_tab
+from tests.views.coursework.pages import open_coursework, save_and_return, switch_to
 
 DAY_MS = 24 * 60 * 60 * 1000
 MATERIAL = resource("courses", "reefs.pdf")
@@ -107,8 +109,7 @@ def test_course_is_set_up_through_dialogs(omar: Actor, tmp_path: Path) -> None:
     omar.wait_until_closed("course_dialog")
     omar.wait_for_text("Chemistry & Fire")
 
-    omar.page.tabs.setCurrentIndex(1)
-    omar.press("course.add_material", settle=False)
+    add_item(omar, "File")
     omar.press("material_dialog.file.choose", settle=False)
     omar.choose_file(tmp_path / "gone.pdf")
     dialog = omar.dialog("material_dialog")
@@ -122,21 +123,18 @@ def test_course_is_set_up_through_dialogs(omar: Actor, tmp_path: Path) -> None:
     omar.press("material_dialog.ok", settle=False)
     omar.wait_until_closed("material_dialog")
     omar.wait_for_text("Reading 1")
-
-    omar.page.tabs.setCurrentIndex(0)
-    omar.press("course.add_assignment", settle=False)
-    omar.type("assignment_dialog.title", "Candle report")
-    omar.type("assignment_dialog.points", "lots")
-    omar.press("assignment_dialog.ok", settle=False)
-    omar.wait_until(omar.dialog("assignment_dialog").error_banner.text)
-    omar.type("assignment_dialog.points", "12,5")
-    omar.press("assignment_dialog.ok", settle=False)
-    omar.wait_until_closed("assignment_dialog")
+    add_item(omar, "Assignment")
+    omar.type("coursework.title", "Candle report")
+    omar.type("coursework.points", "lots")
+    omar.press("coursework.ok", settle=False)
+    omar.wait_until(omar.page.editor.error_banner.text)
+    omar.type("coursework.points", "12,5")
+    save_and_return(omar)
     omar.wait_for_text("Candle report")
-    (card,) = omar.page.details.assignments
+    (card,) = course_details(omar).assignments
     assert card.content.points == 1250
 
-    omar.page.tabs.setCurrentIndex(3)
+    open_tab(omar, "people")
     omar.press("course.enrol", settle=False)
     people = omar.find("enrol_dialog.list")
     omar.wait_until(lambda: people.findItems("Zofia", Qt.MatchFlag.MatchStartsWith))
@@ -150,20 +148,20 @@ def test_course_is_set_up_through_dialogs(omar: Actor, tmp_path: Path) -> None:
     assert checked == ["Zofia Nowak  (zofia)"]
     omar.press("enrol_dialog.ok", settle=False)
     omar.wait_until_closed("enrol_dialog")
-    omar.wait_until(lambda: "Zofia Nowak" in [row.name for row in omar.page.people.table.rows.rows])
+    omar.wait_until(lambda: "Zofia Nowak" in [row.name for row in omar.page.table.rows.rows])
 
 
 def test_editing_title_preserves_due_date_and_points(omar: Actor) -> None:
     card = first_course(omar)
     omar.window.shell.navigate(Route("course", card.course, card.content.title))
     omar.settle()
-    before = omar.page.details.assignments[0]
-    omar.page.assignments.edit(before)
-    omar.type("assignment_dialog.title", before.content.title + " (again)")
-    omar.press("assignment_dialog.ok", settle=False)
-    omar.wait_until_closed("assignment_dialog")
+    before = course_details(omar).assignments[0]
+    open_coursework(omar, before.assignment)
+    omar.type("coursework.title", before.content.title + " (again)")
+    omar.press("coursework.ok", settle=False)
+    omar.settle()
     omar.wait_for_text(before.content.title + " (again)")
-    after = next(item for item in omar.page.details.assignments if item.assignment == before.assignment)
+    after = next(item for item in course_details(omar).assignments if item.assignment == before.assignment)
     assert after.content.due == before.content.due
     assert after.content.points == before.content.points
 
@@ -171,20 +169,17 @@ def test_editing_title_preserves_due_date_and_points(omar: Actor) -> None:
 def test_student_sees_new_due_date_and_extension(omar: Actor, open_app) -> None:
     omar.window.shell.navigate(Route("course", first_course(omar).course))
     omar.settle()
-    card = next(item for item in omar.page.details.assignments if item.content.points == 3000)
-    omar.page.assignments.edit(card)
-    due = omar.find("assignment_dialog.due")
+    card = next(item for item in course_details(omar).assignments if item.content.points == 3000)
+    open_coursework(omar, card.assignment)
+    due = omar.find("coursework.due")
     due.setFocus()
     due.setDateTime(due.dateTime().addDays(2))
-    omar.press("assignment_dialog.ok", settle=False)
-    omar.wait_until_closed("assignment_dialog")
+    omar.press("coursework.ok", settle=False)
+    omar.settle()
 
-    def displayed_assignment() -> AssignmentRow:
-        return next(item for item in omar.page.details.assignments if item.assignment == card.assignment)
-
-    omar.wait_until(lambda: displayed_assignment().content.due == card.content.due + 2 * DAY_MS)
-
-    omar.page.assignments.grant_extension(displayed_assignment())
+    assert omar.page.work.content.due == card.content.due + 2 * DAY_MS
+    switch_to(omar, Tab.SUBMISSIONS)
+    omar.press("roster.extend")
     students = omar.find("extension_dialog.list")
     omar.wait_until(students.count)
     omar.type("extension_dialog.search", "zofia")

@@ -13,11 +13,13 @@ from lms_desktop.client.home.inbox import InboxKind, load_inbox
 from lms_desktop.demo.school import submit_file
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.page import Route
 from tests.support.rubrics import RUBRIC, SPELLING, STRONG, WEAK, apply_items
 from tests.views.accessibility import find_accessibility_problems, find_label_problems
 from tests.views.actor import Actor
+from tests.views.coursework.pages import switch_to
 from tests.views.grading.test_grading_page import (
     GradingScenario,
     committed_rows,
@@ -89,15 +91,15 @@ def test_rubric_written_for_a_draft_is_published_with_it(grader: Actor, scenario
     content = Assignment("Essay", "", None, NO_DUE_DATE, session.zone, 500)
     grader.run(drafts.save_draft(session, course=course, content=content))
     (draft,) = grader.run(drafts.list_drafts(session, course=course))
-    grader.page.context.navigate(Route("course", course, "Course"))
-    menu = grader.find(f"course.draft.{draft.number}.more").menu()
-    next(action for action in menu.actions() if action.text() == "Ru&bric ...").trigger()
+    grader.page.context.navigate(Route("coursework", course, item=draft.number))
+    switch_to(grader, Tab.RUBRIC)
     for field, text in {"title": "Method", "1.text": "Sound", "1.points": "5"}.items():
         grader.type(f"rubric.1.{field}", text)
-    grader.press("rubric.ok")
-    grader.wait_until_closed("rubric")
-    published = grader.run(drafts.publish(session, course=course, content=content, draft=draft))
-    assert grader.run(load_rubric(session, course=course, assignment=published.record_id)).points == 500
+    grader.press("coursework.ok")
+    assert (
+        grader.run(load_rubric(session, course=course, assignment=grader.page.work.row.assignment)).points
+        == 500
+    )
 
 
 def test_keys_grade_and_an_edit_rescores_after_a_preview(omar: Actor, scenario: GradingScenario) -> None:

@@ -33,12 +33,14 @@ from lms_desktop.school.courses.assignments import Assignment, GradingType, list
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.programming.code_tests import StaffCodeTests, VisibleCodeTests
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import has_blob
 from tests.support.polling import eventually
 from tests.support.programs import write_files
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.coursework.pages import switch_to
 from tests.views.grading.test_grading_page import GradingScenario, grader, intervals, scenario, school
 
 __all__ = ["grader", "intervals", "scenario", "school"]
@@ -117,14 +119,13 @@ def test_tests_of_a_draft_are_published_with_it(grader: Actor, scenario, grading
     content = Assignment("Loops", "", None, NO_DUE_DATE, session.zone, points, grading=grading)
     grader.run(drafts.save_draft(session, course=course, content=content))
     (draft,) = grader.run(drafts.list_drafts(session, course=course))
-    open_page(grader, Route("course", course, "Course"))
-    menu = grader.find(f"course.draft.{draft.number}.more").menu()
-    next(action for action in menu.actions() if action.text() == "P&ython tests ...").trigger()
+    grader.page.context.navigate(Route("coursework", course, item=draft.number))
+    switch_to(grader, Tab.TESTS)
     grader.type("suite.expected", "Hello")
-    grader.press("suite.ok")
-    grader.wait_until_closed("suite")
-    published = grader.run(drafts.publish(session, course=course, content=content, draft=draft))
-    (case,) = grader.run(load_suite(room.students[0], course=course, assignment=published.record_id)).cases
+    grader.press("coursework.ok")
+    (case,) = grader.run(
+        load_suite(room.students[0], course=course, assignment=grader.page.work.row.assignment)
+    ).cases
     assert (case.expected, case.points) == ("Hello", points)
 
 

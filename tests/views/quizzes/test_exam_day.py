@@ -26,9 +26,11 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import CatchUp
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.quizzes.monitor.students import MonitorRow
 from lms_desktop.views.screen.page import Route
 from tests.views.actor import Actor
+from tests.views.coursework.pages import open_new, switch_to
 from tests.views.runner import Runner
 from tests.views.school import SEED_TIMEOUT_S, add_nodes, open_session
 
@@ -55,7 +57,6 @@ def write_exam(omar: Actor, course: int, gift: Path) -> int:
     """Write five questions, import twenty and publish them, one point each."""
     omar.window.shell.navigate(Route("item_bank", course))
     omar.settle()
-    omar.page.tabs.setCurrentIndex(1)
     for number in range(5):
         omar.choose_menu_item("bank.new", "bank.new.short_answer" if number else "bank.new.essay")
         omar.type("item_dialog.text", f"Double {number}" if number else ESSAY)
@@ -66,17 +67,17 @@ def write_exam(omar: Actor, course: int, gift: Path) -> int:
     omar.press("bank.import")
     omar.choose_file(gift)
     confirm(omar, "question_import")
-    omar.page.tabs.setCurrentIndex(0)
-    omar.press("bank.new_quiz")
-    omar.type("quiz_dialog.title", "Final exam")
-    omar.press("quiz_dialog.pick")
+    open_new(omar, course, "quiz")
+    omar.type("coursework.title", "Final exam")
+    switch_to(omar, Tab.QUESTIONS)
+    omar.press("coursework.pick")
     omar.find("question_picker.questions").selectAll()
     confirm(omar, "question_picker")
-    dialog = omar.dialog("quiz_dialog")
-    dialog.settings.minutes.setValue(45)
+    editor = omar.page.editor
+    editor.settings.minutes.setValue(45)
     for flag in ("exam_mode", "shuffle_questions"):
-        dialog.settings.flags[flag].click()
-    confirm(omar, "quiz_dialog")
+        editor.settings.flags[flag].click()
+    omar.press("coursework.ok")
     (row,) = omar.run(omar.window.session.query(list_assignments, course))
     return row.assignment
 
@@ -124,11 +125,11 @@ class ExamRoom:
 
 
 def monitor_row(omar: Actor, index: int) -> MonitorRow:
-    return omar.page.students.table.rows.rows[index]
+    return omar.page.results.students.table.rows.rows[index]
 
 
 def grade_and_release(omar: Actor, students: list[Session]) -> None:
-    omar.press("monitor.grade")
+    omar.press("coursework.grade")
     for student in students:
         omar.page.list.select(student.person.number)
         omar.settle()
@@ -157,7 +158,7 @@ def test_every_acknowledged_answer_is_scored_and_released(
     omar, room = open_app(front.name).sign_in("omar"), ExamRoom(run)
     course, students = run(enrol_class(school, omar.window.session, [front, back]), timeout_s=SEED_TIMEOUT_S)
     exam = write_exam(omar, course, tmp_path / "doubling.gift")
-    omar.window.shell.navigate(Route("quiz", exam))
+    omar.window.shell.navigate(Route("coursework", exam))
     omar.press("monitor.start")
     confirm(omar, "start_exam")
     for index, node in enumerate((doomed, front, back)):

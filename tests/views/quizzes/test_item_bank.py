@@ -22,10 +22,12 @@ from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.quizzes.bank import BankBatch, QuizDraft
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from lms_desktop.wire import encode
 from tests.support.quiz_items import ITEMS
 from tests.views.actor import Actor
+from tests.views.coursework.pages import open_new, switch_to
 from tests.views.school import open_session
 
 
@@ -131,30 +133,30 @@ def test_import_move_export_and_delete(omar: Actor, tmp_path: Path) -> None:
 
 
 def test_a_quiz_is_built_previewed_and_published(omar: Actor, bank: ItemBank) -> None:
-    omar.page.tabs.setCurrentIndex(0)
-    omar.press("bank.new_quiz")
-    dialog = omar.dialog("quiz_dialog")
-    omar.type("quiz_dialog.title", "Friday")
-    omar.press("quiz_dialog.pick")
+    editor = open_new(omar, bank.course, "quiz")
+    omar.type("coursework.title", "Friday")
+    switch_to(omar, Tab.QUESTIONS)
+    omar.press("coursework.pick")
     omar.find("question_picker.questions").selectRow(1)
     submit(omar, "question_picker")
-    omar.press("quiz_dialog.draw")
+    omar.press("coursework.draw")
     omar.find("draw_dialog.count").setValue(8)
     submit(omar, "draw_dialog")
-    omar.press("quiz_dialog.ok")
-    omar.wait_until(lambda: "8 needed, 7 available" in dialog.error_banner.text())
-    dialog.questions.table.selectRow(1)
-    omar.press("quiz_dialog.edit")
+    omar.press("coursework.ok")
+    omar.wait_until(lambda: "8 needed, 7 available" in editor.error_banner.text())
+    editor.questions.table.selectRow(1)
+    omar.press("coursework.edit")
     omar.find("draw_dialog.count").setValue(2)
     submit(omar, "draw_dialog")
-    omar.press("quiz_dialog.preview")
+    omar.press("coursework.preview")
     omar.find(f"{omar.dialog('quiz_preview').preview.view.answer.prefix}.option.1").click()
     omar.wait_for_text("Score so far: 1 / 3")
     submit(omar, "quiz_preview")
-    dialog.settings.minutes.setValue(20)
-    dialog.settings.flags["practice"].click()
+    switch_to(omar, Tab.SETTINGS)
+    editor.settings.minutes.setValue(20)
+    editor.settings.flags["practice"].click()
     omar.wait_for_text("answer key is stored on students' computers")
-    submit(omar, "quiz_dialog")
+    omar.press("coursework.ok")
     omar.wait_for_text("Published")
     (row,) = (
         row
@@ -165,8 +167,6 @@ def test_a_quiz_is_built_previewed_and_published(omar: Actor, bank: ItemBank) ->
         load_staff_paper(bank.session, omar.run(load_quiz(bank.session, row.assignment)))
     ).answer_key
     assert (key.settings, key.points) == (QuizSettings(practice=True, minutes=20), 300)
-    drafts = omar.run(load_records(bank.session, QuizDraft, course=bank.course))
-    omar.press(f"bank.quiz.{next(draft.row.slot for draft in drafts if draft.content.title == 'Friday')}")
     omar.find("monitor.students")
     assert omar.page.assignment_id == row.assignment
 

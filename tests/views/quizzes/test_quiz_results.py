@@ -32,12 +32,14 @@ from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_grading_summaries
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.quizzes.monitor.students import MonitorRow
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH
 from tests.support.exams import EXAM, open_exam
 from tests.support.quiz_items import ITEMS, sample_quiz
 from tests.views.actor import Actor
+from tests.views.coursework.pages import switch_to
 from tests.views.school import open_session
 
 
@@ -56,7 +58,7 @@ def publish(omar: Actor, *kinds: str, settings: QuizSettings | None = None) -> Q
     quiz = omar.run(
         open_exam(staff, omar.run(list_courses(staff))[0].course, key=sample_quiz(*kinds, settings=settings))
     )
-    omar.window.shell.navigate(Route("quiz", quiz.assignment))
+    omar.window.shell.navigate(Route("coursework", quiz.assignment))
     omar.settle()
     return quiz
 
@@ -68,7 +70,7 @@ def answer(attempt: QuizAttempt, *values: str) -> QuizAttempt:
 
 
 def mias_row(omar: Actor) -> MonitorRow:
-    return next(row for row in omar.page.students.table.rows.rows if row.grading.username == "mia")
+    return next(row for row in omar.page.results.students.table.rows.rows if row.grading.username == "mia")
 
 
 def confirm(omar: Actor, dialog: str) -> None:
@@ -92,7 +94,7 @@ def last_reason(omar: Actor, mia: Session, quiz: QuizRow) -> str:
 
 def test_exam_is_started_extended_ended_and_collected(omar: Actor, mia: Session) -> None:
     quiz = publish(omar, "short_answer", "essay", settings=EXAM)
-    table = omar.page.students.table
+    table = omar.page.results.students.table
     table.select(mia.person.number)
     omar.press("monitor.extra_time")
     omar.find("extra_time.percent").setValue(50)
@@ -177,7 +179,7 @@ def test_essay_and_upload_are_graded_released_and_reviewed(
     omar.wait_until(lambda: mias_row(omar).points == "To grade")
     omar.settle()
     assert mias_row(omar).grading.needs_grading
-    omar.press("monitor.grade")
+    omar.press("coursework.grade")
     omar.wait_for_text("1 to grade  ·  0 to release")
     omar.press(f"item.{upload}.file.1.open")
     assert not omar.dialog("upload_preview").error_banner.text()
@@ -207,7 +209,7 @@ def test_corrected_key_is_previewed_and_keeps_an_adjustment(omar: Actor, mia: Se
     quiz = publish(omar, "short_answer", "true_false", "numeric")
     omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisboa").submit())
     omar.wait_until(lambda: mias_row(omar).grading.saved_grade)
-    omar.press("monitor.grade")
+    omar.press("coursework.grade")
     omar.type("grading.points", "0.5")
     omar.press("grading.release")
     confirm(omar, "release")
@@ -221,7 +223,7 @@ def test_corrected_key_is_previewed_and_keeps_an_adjustment(omar: Actor, mia: Se
         assert previewed(omar) == [("0.5 / 6", "2.5 / 6")]
         omar.press(f"grade_changes.{choice}")
         assert mias_row(omar).points == points
-    omar.page.questions.table.selectRow(1)
+    omar.page.results.questions.table.selectRow(1)
     omar.press("analysis.withdraw")
     omar.press("withdraw_question.ok", settle=False)
     assert previewed(omar) == [("0.5 / 6", "4.5 / 6")]
@@ -241,7 +243,9 @@ def test_corrected_key_reaches_the_bank_unless_that_was_edited(omar: Actor, is_e
     bank = ItemBank(staff, omar.run(list_courses(staff))[0].course)
     (question,), _sent = omar.run(bank.add([ITEMS["algebraic"]]))
     key = omar.run(build_key(bank, QuizPlan((FixedQuestion(question),))))
-    omar.window.shell.navigate(Route("quiz", omar.run(open_exam(staff, bank.course, key=key)).assignment))
+    omar.window.shell.navigate(
+        Route("coursework", omar.run(open_exam(staff, bank.course, key=key)).assignment)
+    )
     if is_edited:
         omar.run(bank.change({question: replace(ITEMS["algebraic"], text="Another question")}))
     omar.settle()
@@ -257,7 +261,7 @@ def test_returned_quiz_can_be_started_again(omar: Actor, mia: Session, open_app)
     quiz = publish(omar, "short_answer")
     omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "Porto").submit())
     omar.wait_until(lambda: mias_row(omar).grading.saved_grade)
-    omar.press("monitor.grade")
+    omar.press("coursework.grade")
     omar.type("grading.feedback", "Try again")
     omar.press("grading.resubmit", settle=False)
     assert not omar.page.form.is_dirty, "an autosave during the release would make it fail"
@@ -308,7 +312,7 @@ def test_reopened_attempt_continues_with_its_answers(omar: Actor, mia: Session, 
     student.type("item.0.answer", "(2+x)(x+1)")
     student.run(student.page.view.attempt.submit())
     omar.wait_until(lambda: mias_row(omar).points == "2")
-    omar.press("monitor.grade")
+    omar.press("coursework.grade")
     versions = omar.find("grading.attempt")
     assert (versions.itemText(0), versions.currentText()) == ("Attempt 1, before reopening", "Attempt 1")
 
@@ -323,7 +327,7 @@ def test_staff_choose_between_forked_versions_and_marks_follow(omar: Actor, mia:
     omar.run(answer(second, "Porto", "The tilt").submit())
     omar.wait_until(lambda: "Several versions" in mias_row(omar).notes)
     omar.settle()
-    omar.press("monitor.grade")
+    omar.press("coursework.grade")
     omar.type("grading.mark.2.points", "1")
     versions = omar.find("grading.attempt")
     versions.setCurrentIndex(1)
@@ -342,10 +346,10 @@ def test_highest_attempt_gives_the_grade_until_the_settings_change(omar: Actor, 
     confirm(omar, "release")
     assert (released_points(omar, mia, quiz), omar.run(load_own_review(mia, quiz)).number) == (200, 1)
     assert not mias_row(omar).grading.is_outdated
-    omar.press("monitor.settings")
-    omar.find("quiz_settings.counted").setCurrentIndex(1)
-    omar.find("quiz_settings.show_answers").setChecked(False)
-    omar.press("quiz_settings.ok", settle=False)
+    switch_to(omar, Tab.SETTINGS)
+    omar.find("coursework.counted").setCurrentIndex(1)
+    omar.find("coursework.show_answers").setChecked(False)
+    omar.press("coursework.ok", settle=False)
     assert previewed(omar) == [("2 / 2", "0 / 2")]
     confirm(omar, "grade_changes")
     omar.press("monitor.release")

@@ -10,11 +10,11 @@ from msgspec.structs import replace
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.submissions import working_copies
-from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
 from lms_desktop.views.courses.material_dialogs import PageDialog, SolutionsField
 from lms_desktop.views.screen.page import Route
 from tests.client.folders import write_tree
 from tests.views.actor import Actor
+from tests.views.coursework.pages import open_coursework
 from tests.views.screen.test_unsaved_work import OpenApp, escape, navigate, open_form, publish, sign_out
 from tests.views.submissions.test_projects import listed_files
 
@@ -57,17 +57,12 @@ def test_restored_solutions_stay_private(open_app: OpenApp, monkeypatch: pytest.
 def test_restored_text_warns_before_replacing_a_newer_version(open_app: OpenApp) -> None:
     omar = open_app("A").sign_in("omar")
     assignment = publish(omar)
-    dialog = open_form(omar, AssignmentDialog, edit(omar, assignment, text="First"))
-    dialog.text.setPlainText("Abandoned")
-    escape(dialog)
-    dialog = open_form(omar, AssignmentDialog, edit(omar, assignment, title="Another field"))
-    assert "newer version" not in omar.visible_text(dialog)
-    escape(dialog)
-    row = edit(omar, assignment, text="Rewritten elsewhere")
-    for _opening in range(2):
-        dialog = open_form(omar, AssignmentDialog, row)
-        assert "newer version" in omar.visible_text(dialog)
-        escape(dialog)
+    open_coursework(omar, assignment).details.text.set_value("Abandoned")
+    for fields, warns in (({"title": "Another field"}, False), ({"text": "Rewritten"}, True), ({}, True)):
+        omar.press("header.back")
+        edit(omar, assignment, **fields)
+        open_coursework(omar, assignment)
+        assert ("newer version" in omar.visible_text()) is warns
 
 
 def test_files_added_to_a_chosen_folder_are_picked_up(open_app: OpenApp, tmp_path: Path) -> None:

@@ -24,7 +24,7 @@ from lms_desktop.client.submissions import working_copies
 from lms_desktop.demo.school import due_in_days
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
-from lms_desktop.views.courses.assignment_dialogs import AssignmentDialog
+from lms_desktop.views.courses.announcements import AnnouncementDialog
 from lms_desktop.views.courses.dialogs import StaffDialog
 from lms_desktop.views.courses.material_dialogs import MaterialFilesDialog, PageDialog
 from lms_desktop.views.screen.page import Route
@@ -142,13 +142,12 @@ def test_every_dialog_with_input_fields_autosaves() -> None:
     assert unsaved == set(WITHOUT_AUTOSAVE)
 
 
-def test_assignment_form_survives_every_exit_until_discarded(open_app: OpenApp, tmp_path: Path) -> None:
+def test_dialog_survives_every_exit_until_discarded(open_app: OpenApp) -> None:
     omar = open_app("A").sign_in("omar")
-    dialog, sheet = open_form(omar, AssignmentDialog, None), write(tmp_path / "sheet.txt")
+    dialog = open_form(omar, AnnouncementDialog, None)
     assert dialog.cancel_button.text() == "Cancel"
-    dialog.files.set_paths((sheet,))
     for exit_method in ("escape", "close", "navigate", "lock", "sign out", "quit"):
-        dialog.text.setPlainText(exit_method)
+        dialog.text.set_value(exit_method)
         match exit_method:
             case "escape":
                 escape(dialog)
@@ -165,28 +164,28 @@ def test_assignment_form_survives_every_exit_until_discarded(open_app: OpenApp, 
             case "quit":
                 omar.close()
                 omar = open_app("A").sign_in("omar")
-        dialog = open_form(omar, AssignmentDialog, None)
-        assert (dialog.text.toPlainText(), dialog.files.paths) == (exit_method, (sheet,))
+        dialog = open_form(omar, AnnouncementDialog, None)
+        assert (dialog.text.value()) == (exit_method)
     assert dialog.cancel_button.text() == "Discard"
     dialog.cancel_button.click()
-    dialog = open_form(omar, AssignmentDialog, None)
-    assert (dialog.text.toPlainText(), dialog.files.paths) == ("", ())
+    dialog = open_form(omar, AnnouncementDialog, None)
+    assert (dialog.text.value()) == ""
 
 
 def test_draft_says_that_it_is_local_and_discard_can_be_undone(open_app: OpenApp) -> None:
     omar = open_app("A").sign_in("omar")
-    dialog = open_form(omar, AssignmentDialog, None)
+    dialog = open_form(omar, AnnouncementDialog, None)
     assert "this computer only" not in omar.visible_text(dialog)
-    dialog.text.setPlainText("An hour of work")
+    dialog.text.set_value("An hour of work")
     assert "Draft saved on this computer only" in omar.visible_text(dialog)
     dialog.cancel_button.click()
     omar.press("toast.action")
-    dialog = open_form(omar, AssignmentDialog, None)
-    assert dialog.text.toPlainText() == "An hour of work"
+    dialog = open_form(omar, AnnouncementDialog, None)
+    assert dialog.text.value() == "An hour of work"
     dialog.cancel_button.click()
-    dialog = open_form(omar, AssignmentDialog, None)
+    dialog = open_form(omar, AnnouncementDialog, None)
     omar.press("draft.undo")
-    assert dialog.text.toPlainText() == "An hour of work"
+    assert dialog.text.value() == "An hour of work"
 
 
 def test_lists_and_files_are_restored_but_secrets_are_not(open_app: OpenApp, tmp_path: Path) -> None:

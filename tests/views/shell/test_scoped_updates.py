@@ -100,13 +100,15 @@ def test_late_submission_reaches_the_inbox_without_a_reload(
     assert "list_late_submissions" not in queries
 
 
-@pytest.mark.parametrize("name", ["grading", "roster"])
+@pytest.mark.parametrize("name", ["grading", "coursework"])
 def test_submission_does_not_requery_classmates(
     open_app, school, run, monkeypatch, tmp_path: Path, name: str
 ) -> None:
     mia, omar = run(open_session(school, "mia")), open_app("A").sign_in("omar")
     status = run(mia.query(list_outstanding_assignments, mia.person.number, now_ms()))[0]
-    omar.window.shell.navigate(Route(name, status.assignment, item=status.student))
+    omar.window.shell.navigate(
+        Route(name, status.assignment, item=status.student if name == "grading" else None)
+    )
     omar.settle()
     students, query = set(), omar.window.session.query
 
@@ -117,7 +119,7 @@ def test_submission_does_not_requery_classmates(
         return rows
 
     def shown() -> list:
-        return list(omar.page.list.rows.rows if name == "grading" else omar.page.statuses)
+        return list(omar.page.list.rows.rows if name == "grading" else omar.page.roster.statuses)
 
     monkeypatch.setattr(omar.window.session, "query", record)
     (tmp_path / "work.txt").write_text("My work")

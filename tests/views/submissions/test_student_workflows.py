@@ -17,6 +17,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.viewer.text_view import TextView
 from tests.views.accessibility import find_elided_titles, find_label_problems
 from tests.views.actor import Actor
+from tests.views.course_page import add_item
 
 SAMPLE = resource("courses", "sample-profile-1.pdf")
 
@@ -204,19 +205,16 @@ def test_form_date_is_restored_after_lock(open_app) -> None:
     omar: Actor = open_app("C").sign_in("omar")
     (course, *_others) = omar.run(courses_api.list_courses(omar.window.session))
     omar.window.shell.navigate(Route("course", course.course))
-    omar.press("course.add_assignment", settle=False)
-    omar.type("assignment_dialog.title", "Tides")
-    due = omar.find("assignment_dialog.due")
+    add_item(omar, "Assignment")
+    omar.type("coursework.title", "Tides")
+    due = omar.find("coursework.due")
     due.setDateTime(due.dateTime().addDays(30))
     due_ms = due.validated_timestamp()
     omar.lock()
     omar.unlock("omar")
-    omar.press("course.add_assignment", settle=False)
-    title = omar.find("assignment_dialog.title")
+    title = omar.find("coursework.title")
     omar.wait_until(lambda: title.text() == "Tides")
-    assert omar.find("assignment_dialog.due").validated_timestamp() == due_ms
-    omar.press("assignment_dialog.cancel", settle=False)
-    omar.wait_until_closed("assignment_dialog")
+    assert omar.find("coursework.due").validated_timestamp() == due_ms
 
 
 def test_unsent_instructor_question_survives_lock(open_app) -> None:

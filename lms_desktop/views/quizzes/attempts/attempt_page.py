@@ -221,7 +221,9 @@ class AttemptView(QStackedWidget):
             view.setVisible(other == position)
         self._heading.setText(self._overview.titles[position])
         self._points.setText(
-            _("Points: {points}").format(points=format_points(prompt.points)) if prompt.fields else ""
+            _("Points: {points}").format(points=format_points(self.attempt.quiz.scale.apply(prompt.points)))
+            if prompt.fields
+            else ""
         )
         self._previous.setEnabled(position > 0)
         self._next.setEnabled(position < len(self.attempt.prompts) - 1)

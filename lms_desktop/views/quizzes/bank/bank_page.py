@@ -1,20 +1,16 @@
-"""The instructor's page for a course's quizzes and question bank."""
+"""The instructor's page for a course's question bank."""
 
-from collections.abc import Mapping, Sequence
-from functools import partial
+from collections.abc import Sequence
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QHBoxLayout, QTabWidget, QWidget
+from PySide6.QtWidgets import QHBoxLayout, QWidget
 
-from lms_desktop.assessment.items import QuizItem, normalise_category
+from lms_desktop.assessment.items import normalise_category
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.records import LoadedRecord, delete_records, load_records
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.quizzes.bank.browser import (
     QuestionBrowser,
     edit_question,
@@ -23,22 +19,15 @@ from lms_desktop.views.quizzes.bank.browser import (
     notify_saved,
 )
 from lms_desktop.views.quizzes.bank.draft_questions import DraftQuestionsDialog
-from lms_desktop.views.quizzes.bank.quiz_dialog import QuizDialog
-from lms_desktop.views.quizzes.bank.quiz_entries import plan_summary
 from lms_desktop.views.quizzes.bank.transfer_dialogs import QuestionExportDialog, QuestionImportDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     Card,
     EmptyState,
-    ScrollPage,
     button,
     hbox,
-    label,
-    list_row,
     menu_button,
-    named,
-    pill,
     restyle,
     vbox,
     wrap_layout,
@@ -53,8 +42,6 @@ from lms_desktop.views.widgets.dialogs import (
     line_edit,
 )
 from lms_desktop.views.widgets.fields import make_completer
-from lms_desktop.views.widgets.icons import IconLabel
-from lms_desktop.views.widgets.lists import MenuActions, RowsCard, more_menu, with_menu
 
 
 class MoveQuestionsDialog(Dialog):
@@ -76,7 +63,7 @@ class MoveQuestionsDialog(Dialog):
 
 
 class ItemBankPage(Page):
-    """`route.key` is the course. If `route.item` is "bank", the bank is shown first."""
+    """`route.key` is the course."""
 
     reload_on = Changes.ASSIGNMENTS | Changes.COURSES
 
@@ -85,7 +72,7 @@ class ItemBankPage(Page):
         self.course_id = route.key
         self.bank = ItemBank(self.session, route.key)
         self.browser = QuestionBrowser("bank", self.bank)
-        self._title, self._quizzes = label("", "title", wrap=True), RowsCard()
+        self._course_title = ""
         self._empty = Card(
             EmptyState(
                 "question",
@@ -93,27 +80,11 @@ class ItemBankPage(Page):
                 _("Write one, or import a GIFT, Aiken, Moodle XML or QTI file."),
             )
         )
-        new_quiz = button(
-            _("New quiz"),
-            "bank.new_quiz",
-            kind="primary",
-            icon_name="plus",
-            on_click=lambda: self.edit_quiz(QuizDraft("")),
-        )
-        self.tabs = named(QTabWidget(), "bank.tabs", _("Quizzes"))
-        named(self.tabs.tabBar(), "bank.tab_bar", _("Quizzes"))
-        quizzes = vbox(
-            hbox(None, new_quiz), ScrollPage(self._quizzes, None, padding=0), margins=(0, 12, 0, 0)
-        )
-        self.tabs.addTab(wrap_layout(quizzes), _("Quizzes"))
-        self.tabs.addTab(
-            wrap_layout(vbox(self._build_toolbar(), self.browser, self._empty, margins=(0, 12, 0, 0))),
-            _("Question bank"),
-        )
-        self.tabs.setCurrentIndex(int(route.item == "bank"))
         self.browser.table.row_activated.connect(self._edit)
         self.browser.table.row_selected.connect(self._update_buttons)
-        self.set_content(wrap_layout(vbox(self._title, self.tabs, margins=(24, 20, 24, 20), stretch=1)))
+        self.set_content(
+            wrap_layout(vbox(self._build_toolbar(), self.browser, self._empty, margins=(24, 12, 24, 20)))
+        )
 
     def _build_toolbar(self) -> QHBoxLayout:
         self._edit_button = button(_("Edit"), "bank.edit", icon_name="edit", on_click=self._edit)
@@ -160,72 +131,11 @@ class ItemBankPage(Page):
     async def load(self) -> None:
         course = await get_course(self.session, self.bank.course)
         await self.bank.load()
-        drafts = await load_records(self.session, QuizDraft, course=self.bank.course)
-        self._title.setText(course.content.title)
-        items = self.bank.items
-        titles = {
-            row.assignment: row.content.title
-            for row in await self.session.query(list_assignments, self.bank.course)
-        }
-        rows = [
-            self._quiz_row(record, items, titles.get(record.content.published_as))
-            for record in sorted(drafts, key=lambda record: (record.content.due, record.content.title))
-        ]
-        self._quizzes.show_rows(
-            rows,
-            EmptyState(
-                "assignment",
-                _("No quizzes yet"),
-                _("Build a quiz from new questions or from the question bank."),
-            ),
-        )
+        self._course_title, items = course.content.title, self.bank.items
         self.browser.refresh()
         self.browser.setVisible(bool(items))
         self._empty.setVisible(not items)
         self._update_buttons()
-
-    def _quiz_row(
-        self, record: LoadedRecord[QuizDraft], items: Mapping[int, QuizItem], published_title: str | None
-    ) -> QWidget:
-        draft, name = record.content, f"bank.quiz.{record.row.slot}"
-        if published_title is None:
-            draft = replace(draft, published_as=0)
-        status = pill(_("Published"), "success") if draft.published_as else pill(_("Draft"))
-        edit = partial(self.edit_quiz, draft, record.row.slot)
-        monitor = Route("quiz", draft.published_as, self._title.text())
-        row = list_row(
-            name,
-            published_title or draft.title,
-            plan_summary(draft.plan, items),
-            leading=IconLabel("assignment", "accent", 22),
-            trailing=(status,),
-            on_click=lambda: self.context.navigate(monitor) if draft.published_as else edit(),
-        )
-        prompt = ConfirmPrompt(
-            _("Delete “{title}”?").format(title=draft.title),
-            _("Its questions stay in the bank. Published quizzes are not affected."),
-            _("Delete"),
-            danger=True,
-        )
-        actions: MenuActions = {
-            _("Edit"): edit,
-            _("Make a copy"): lambda: self.edit_quiz(
-                replace(draft, published_as=0), source=draft.published_as or record.row.slot
-            ),
-            _("Delete ..."): lambda: confirm(
-                self,
-                "bank.delete_quiz",
-                prompt,
-                self.messages,
-                lambda: delete_records(self.session, [record.row]),
-            ),
-        }
-        return with_menu(
-            row, more_menu(f"{name}.more", _("More actions for {title}").format(title=draft.title), actions)
-        )
-
-    def edit_quiz(self, draft: QuizDraft, slot: int = 0, source: int = 0) -> None:
-        QuizDialog(self, self.context, self.bank, draft, slot, source).open()
 
     def _selected_ids(self) -> list[int]:
         return [row.question for row in self.browser.table.selected_rows()]
@@ -272,7 +182,7 @@ class ItemBankPage(Page):
 
     def _export(self) -> None:
         items = [row.item for row in self.browser.table.rows.rows]
-        name = portable_name(self._title.text(), suffix=".xml")
+        name = portable_name(self._course_title, suffix=".xml")
         choose_save_path(
             self,
             _("Export Moodle XML"),

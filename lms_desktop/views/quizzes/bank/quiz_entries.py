@@ -102,11 +102,11 @@ class QuizEntriesField(QWidget):
 
     def __init__(self, context: PageContext, bank: ItemBank, entries: Sequence[QuizEntry]) -> None:
         super().__init__()
-        self.setObjectName("quiz_dialog.entries")
+        self.setObjectName("coursework.entries")
         self._context, self._bank = context, bank
         self.entries = list(entries)
         self.table: Table[tuple[int, str, str, int]] = Table(
-            "quiz_dialog.questions",
+            "coursework.questions",
             _("Questions"),
             [
                 Column(_("Question"), lambda row: row[1]),
@@ -121,19 +121,19 @@ class QuizEntriesField(QWidget):
         self.table.row_selected.connect(self._update_buttons)
         self._summary, self._problem = label("", "muted"), Banner()
         self._row_buttons = (
-            icon_button("edit", "quiz_dialog.edit", _("Edit"), self._edit),
-            icon_button("chevron-up", "quiz_dialog.up", _("Move up"), lambda: self._move(-1)),
-            icon_button("chevron-down", "quiz_dialog.down", _("Move down"), lambda: self._move(1)),
+            icon_button("edit", "coursework.edit", _("Edit"), self._edit),
+            icon_button("chevron-up", "coursework.up", _("Move up"), lambda: self._move(-1)),
+            icon_button("chevron-down", "coursework.down", _("Move down"), lambda: self._move(1)),
             icon_button(
-                "close", "quiz_dialog.remove", _("Remove from quiz"), lambda: self._replace(self._selected)
+                "close", "coursework.remove", _("Remove from quiz"), lambda: self._replace(self._selected)
             ),
         )
         add_buttons = (
-            new_question_button("quiz_dialog.new", context, bank, lambda key: self.add(FixedQuestion(key))),
-            button(_("From bank ..."), "quiz_dialog.pick", icon_name="plus", on_click=self._pick),
+            new_question_button("coursework.new", context, bank, lambda key: self.add(FixedQuestion(key))),
+            button(_("From bank ..."), "coursework.pick", icon_name="plus", on_click=self._pick),
             button(
                 _("Random draw ..."),
-                "quiz_dialog.draw",
+                "coursework.draw",
                 icon_name="plus",
                 on_click=lambda: RandomDrawDialog(self, context, bank, RandomDraw(""), self.add).open(),
             ),

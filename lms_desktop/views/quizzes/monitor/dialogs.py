@@ -7,16 +7,14 @@ from PySide6.QtWidgets import QSpinBox, QWidget
 from lms_desktop.assessment.quiz import MAX_MINUTES
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
 from lms_desktop.client.grading.grades import GradingRow
-from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer
+from lms_desktop.client.grading.quiz_scoring import QuizResults
 from lms_desktop.client.quizzes.proctoring import add_time, reopen_attempts
-from lms_desktop.client.quizzes.publishing import edit_quiz_settings
 from lms_desktop.client.quizzes.timing import set_extra_time
 from lms_desktop.client.session import WriteResult
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.quizzes.quiz_records import MAX_EXTRA_PERCENT
-from lms_desktop.school.quizzes.quizzes import FIXED_SETTINGS, QuizRow
+from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.views.grade_changes.preview import confirm_changes
-from lms_desktop.views.quizzes.bank.settings_fields import SettingsFields
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import Banner, label, named
@@ -116,26 +114,3 @@ async def confirm_rescoring(parent: QWidget, page: Page, before: QuizResults, af
     await confirm_changes(
         parent, page.context, await preview_rescoring(page.session, before, after), note=note
     )
-
-
-class QuizSettingsDialog(Dialog):
-    """Edits the settings of a published quiz."""
-
-    def __init__(self, page: Page, scorer: QuizScorer, quiz: QuizRow) -> None:
-        super().__init__(page, "quiz_settings", _("Quiz settings"), _("Save"), page.messages, width=720)
-        fields = SettingsFields("quiz_settings", quiz.settings)
-        for name in FIXED_SETTINGS:
-            fields.flags[name].setEnabled(False)
-        note = _(
-            "Attempts in progress get a longer time limit, but never a shorter one. "
-            "To change a setting that is disabled, publish the quiz again."
-        )
-        self.add(fields, label(note, "muted", wrap=True))
-
-        async def save() -> None:
-            results, settings = await scorer.load(), fields.value()
-            await confirm_rescoring(self, page, results, results.with_settings(settings))
-            await send(page, edit_quiz_settings(page.session, quiz, settings))
-
-        self.on_submit = save
-        FormAutosave(self, page.context, str(quiz.assignment))

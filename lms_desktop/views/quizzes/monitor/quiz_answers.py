@@ -71,16 +71,16 @@ class BackgroundScoring:
             len(history.versions) > 1 or (history.submitted and history.submitted.is_late)
             for history in attempts
         ):
-            text = _("Some attempts are late or have several versions. The quiz's Students tab shows which.")
+            text = _("Some attempts are late or have several versions. The quiz's Attempts tab shows which.")
             release.add(Banner(text, "warning"))
         if any(history.error for history in attempts):
             text = _(
                 "Some answers cannot be opened, so their grades may be out of date. "
-                "The quiz's Students tab shows which."
+                "The quiz's Attempts tab shows which."
             )
             release.add(Banner(text, "warning"))
         if any(history.is_start_missing for history in attempts):
-            text = _("Some attempts have no recorded start. The quiz's Students tab shows which.")
+            text = _("Some attempts have no recorded start. The quiz's Attempts tab shows which.")
             release.add(Banner(text, "warning"))
         rows = [row for row in results.roster.rows if not row.exempt and not row.closed]
         if settings.show_answers and any(
@@ -172,7 +172,7 @@ class QuizAnswersPane(QWidget):
             on_click=lambda: page.tasks.start(self._use_version(), busy=self._use),
         )
         self._notice, self._cards = Banner(action=self._use), vbox(gap=12)
-        route = Route("quiz", assignment, _("Quiz"))
+        route = Route("coursework", assignment, _("Quiz"))
         overview = button(
             _("Monitor and results"),
             "grading.quiz",

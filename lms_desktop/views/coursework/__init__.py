@@ -1,0 +1,1 @@
+"""The page on which staff write, assign and follow one assignment or quiz."""

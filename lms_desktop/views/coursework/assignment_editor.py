@@ -1,0 +1,140 @@
+"""Edits an assignment with its rubric and tests."""
+
+from contextlib import suppress
+from functools import partial
+
+from msgspec.structs import replace
+from PySide6.QtCore import Qt
+
+from lms_desktop.assessment.grading_scheme import GradeItemRule
+from lms_desktop.client.batch import require_committed, require_online
+from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses.audience import save_selection
+from lms_desktop.client.courses.drafts import validate_files
+from lms_desktop.client.courses.placement import Placement
+from lms_desktop.client.coursework.coursework import find_coursework
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.grades import load_grading_roster
+from lms_desktop.school.courses.assignments import Assignment, GradingType
+from lms_desktop.views.courses.base import format_unpublished_message, notify_published
+from lms_desktop.views.courses.publishing import notify_drafted
+from lms_desktop.views.coursework.editor import CourseworkEditor, EditorData
+from lms_desktop.views.coursework.forms import SubmissionForm
+from lms_desktop.views.coursework.tabs import CourseworkTabs, Tab
+from lms_desktop.views.grade_changes.preview import confirm_publication
+from lms_desktop.views.grading.rubric_editor import RubricForm
+from lms_desktop.views.programming.suite_editor import SuiteForm
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.widgets.common import Banner, ScrollPage, vbox, wrap_layout
+
+
+class AssignmentEditor(CourseworkEditor):
+    """Adds the submission settings, Rubric and Python tests."""
+
+    def __init__(self, page: Page, tabs: CourseworkTabs, data: EditorData, place: Placement) -> None:
+        super().__init__(page, tabs, data, place)
+        work, is_published = data.work, data.work.row is not None
+        self._settings = SubmissionForm(self, self.context, work)
+        self.add_settings(self._settings)
+        self._parts: dict[
+            Tab, RubricForm | SuiteForm
+        ] = {}  # Saving the tests updates the rubric, so they are last.
+        if isinstance(data.rubric, str):
+            tabs.fill_scrolling(Tab.RUBRIC, Banner(data.rubric, "danger"), None)
+        else:
+            self._parts[Tab.RUBRIC] = rubric = RubricForm(
+                self, self.context, work.course, work.content, data.rubric, is_published=is_published
+            )
+            column = vbox(
+                ScrollPage(rubric, None, padding=0), rubric.status, margins=(0, 16, 0, 0), stretch=0
+            )
+            tabs.fill(Tab.RUBRIC, wrap_layout(column))
+            if is_published:
+                rubric.editor.draft_changed.connect(
+                    lambda: self.tasks.start(self._load_grades(rubric)),
+                    Qt.ConnectionType.SingleShotConnection,
+                )
+        if isinstance(data.suite, str):
+            tabs.fill_scrolling(Tab.TESTS, Banner(data.suite, "danger"), None)
+        else:
+            self._parts[Tab.TESTS] = SuiteForm(
+                self, self.context, work.course, work.content, data.suite, is_published=is_published
+            )
+            tabs.fill_scrolling(Tab.TESTS, self._parts[Tab.TESTS])
+        self.autosave(*self._parts.values())
+        self.details.points.textChanged.connect(self._follow_points)
+        self.details.grading.currentIndexChanged.connect(self._follow_points)
+        self._follow_points()
+
+    async def _load_grades(self, rubric: RubricForm) -> None:
+        rubric.show_effects_on(await load_grading_roster(self.session, assignment=self.work.record))
+
+    def _follow_points(self) -> None:
+        self.hidden_tabs = () if self.details.grading.currentIndex() == GradingType.POINTS else (Tab.RUBRIC,)
+        self.tabs.hide_empty(*self.hidden_tabs)
+        with suppress(InvalidInputError):  # still being typed
+            for form in self._parts.values():
+                form.set_assignment(self.details.with_points())
+
+    def _edited_parts(self) -> dict[Tab, RubricForm | SuiteForm]:
+        return {
+            tab: form
+            for tab, form in self._parts.items()
+            if self.is_edited(form) and tab not in self.hidden_tabs
+        }
+
+    def read_content(self) -> Assignment:
+        content = super().read_content()
+        for tab, form in self._edited_parts().items():
+            with self.tabs.showing_errors(tab):
+                form.validate()
+        with self.tabs.showing_errors(Tab.SETTINGS):
+            return self._settings.apply(content)
+
+    async def save_own_tabs(self) -> None:
+        for tab, form in self._edited_parts().items():
+            with self.tabs.showing_errors(tab):
+                await form.save(self.work.record)
+
+    async def save_unpublished(self, content: Assignment, rule: GradeItemRule, *, as_draft: bool) -> None:
+        session, course, publish_at = self.session, self.work.course, self.audience.schedule.value()
+        files = await validate_files(self.details.files.paths)
+        if not as_draft:
+            await confirm_publication(
+                self, self.context, course, content, rule, publish_at, self.audience.selection or ()
+            )
+        if self.work.is_new and (self.is_reassigned or self._edited_parts()):
+            await self._create_draft(content)
+        if self.is_reassigned:
+            await require_online(session)
+            await save_selection(session, *await self.load_selection())
+        await self.save_own_tabs()
+        is_hidden = as_draft or publish_at is not None
+        save = partial(drafts.save_draft, publish_at=publish_at) if is_hidden else drafts.publish
+        sent = await save(
+            session,
+            course=course,
+            content=content,
+            files=files,
+            draft=self.work.draft,
+            on_progress=self.show_progress,
+            place=self.place,
+        )
+        await self.save_rule(replace(rule, item=sent.record_id if self.work.is_new else self.work.stable_id))
+        if is_hidden:
+            await notify_drafted(self.context, course, sent, content.title, publish_at)
+        else:
+            undo = partial(drafts.undo_publish, session, course=course, sent=sent, kind=Assignment)
+            notify_published(self.context, content.title, undo, format_unpublished_message(content.title))
+
+    async def _create_draft(self, content: Assignment) -> None:
+        """Give the rubric, tests and selection something to belong to before students can see it."""
+        find = partial(find_coursework, self.session, self.work.course, self.work.plan_id)
+        await require_online(self.session)
+        if await find() is None:
+            require_committed(
+                await drafts.save_draft(
+                    self.session, course=self.work.course, content=content, place=self.place
+                )
+            )
+        self.work = await find() or self.work

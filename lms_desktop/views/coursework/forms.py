@@ -1,0 +1,212 @@
+"""The Details, Settings and Assign tabs."""
+
+from msgspec.structs import replace
+from PySide6.QtWidgets import QRadioButton, QWidget
+
+from lms_desktop.assessment.grading_scheme import GradingScheme
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.client.courses.audience import Audience
+from lms_desktop.client.coursework.coursework import DEFAULT_POINTS, Coursework
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.formats.tex_text import replace_tex
+from lms_desktop.i18n import _
+from lms_desktop.school import limits
+from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType
+from lms_desktop.school.quizzes.quizzes import FIXED_SETTINGS
+from lms_desktop.views.courses.base import FilesField
+from lms_desktop.views.courses.file_requirements import FileRequirementFields
+from lms_desktop.views.editor.editor import ContentEditor
+from lms_desktop.views.grade_changes.category import CategoryField
+from lms_desktop.views.quizzes.bank.settings_fields import SettingsFields
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, hbox, label, named, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import FormHost, form_field, line_edit
+from lms_desktop.views.widgets.due_date_edit import (
+    DueDateNotice,
+    OptionalDueDateEdit,
+    PublishTimeField,
+    zone_hint,
+)
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
+
+
+class DetailsForm(QWidget):
+    """What students read, when it is due and how it counts."""
+
+    def __init__(self, host: FormHost, context: PageContext, work: Coursework, scheme: GradingScheme) -> None:
+        super().__init__()
+        self.setObjectName("coursework.details")
+        self._work, self._zone, old = work, context.zone, work.content
+        self._has_optional_points = work.is_quiz and work.row is None
+        self.title = line_edit("coursework.title", _("Title"), old.title, limits.MAX_TITLE_LENGTH)
+        self.text = ContentEditor(context, work.course, "coursework.text", _("Instructions"), old.text)
+        self.files = FilesField(host, "coursework.file", _("Attachments"), old.files)
+        due_title = _("Due date ({zone} time)").format(zone=self._zone)
+        self.due = OptionalDueDateEdit("coursework.due", due_title, self._zone, old.due or None)
+        warning = _("This due date is in the past. New submissions will be marked late.")
+        self.due_notice = DueDateNotice(self.due, warning, self.updateGeometry)
+        points = old.points or (0 if work.is_quiz else DEFAULT_POINTS)
+        self.points = line_edit(
+            "coursework.points", _("Points possible"), format_points(points) if points else "", 10
+        )
+        self.points.setPlaceholderText(_("Sum of the questions") if self._has_optional_points else "")
+        self.grading = DropDown("coursework.grading", _("Grading"))
+        self.grading.addItems([_("Points"), _("Complete/incomplete"), _("Ungraded")])
+        self.grading.setCurrentIndex(old.grading)
+        self.grading.currentIndexChanged.connect(self._update_fields)
+        self.category = CategoryField(context.session, work.course, work.stable_id, scheme)
+        files, grading = form_field(_("Attachments"), self.files), form_field(_("Grading"), self.grading)
+        self._graded_fields = form_field(_("Points"), self.points), form_field(_("Category"), self.category)
+        task = vbox(
+            form_field(_("&Title"), self.title),
+            form_field(_("Instructions"), self.text),
+            files,
+            gap=12,
+            stretch=1,
+        )
+        due = vbox(form_field(_("&Due date"), self.due, zone_hint(self._zone)), self.due.no_date, gap=2)
+        columns = hbox(task, vbox(due, self.due_notice, grading, *self._graded_fields, None, gap=12), gap=24)
+        columns.setStretch(0, 3)
+        columns.setStretch(1, 1)
+        self.setLayout(columns)
+        files.setVisible(not work.is_quiz or old.files is not None)
+        grading.setVisible(not work.is_quiz)
+        self._update_fields()
+
+    def _update_fields(self) -> None:
+        for field in self._graded_fields:
+            field.setVisible(self.grading.currentIndex() != GradingType.UNGRADED)
+
+    def with_points(self) -> Assignment:
+        """Return the loaded content with the grading type and points as entered. Raises like `value`."""
+        grading, points = GradingType(self.grading.currentIndex()), 0
+        if grading is not GradingType.UNGRADED:
+            points = parse_points(self.points.text(), maximum=limits.MAX_POINTS) or 0
+            if not (points or self._has_optional_points):
+                raise InvalidInputError(_("Enter the points possible."))
+        return replace(self._work.content, grading=grading, points=points)
+
+    def value(self) -> Assignment:
+        """Return the loaded content with this tab's fields. Raises `InvalidInputError`."""
+        if not (title := replace_tex(self.title.text().strip())):
+            self.title.setFocus()
+            raise InvalidInputError(_("Enter {what}.").format(what=_("a title")))
+        old, due = self.with_points(), self.due.validated_timestamp()
+        return replace(
+            old,
+            title=title,
+            text=self.text.value(),
+            files=self.files.existing,
+            due=due,
+            zone=old.zone if due == old.due else self._zone,
+        )
+
+
+class SubmissionForm(QWidget):
+    """What students hand in for an assignment."""
+
+    def __init__(self, host: FormHost, context: PageContext, work: Coursework) -> None:
+        super().__init__()
+        self.setObjectName("coursework.settings")
+        self._type = DropDown("coursework.submission_type", _("Students submit"))
+        self._type.addItems([_("Files"), _("A typed answer")])
+        self._files = FileRequirementFields(context, host.tasks, work.course, work.content)
+        self.setLayout(vbox(hbox(form_field(_("Students submit"), self._type), None), self._files, gap=12))
+        self._type.currentIndexChanged.connect(
+            lambda index: self._files.setVisible(index == SubmissionType.FILES)
+        )
+        self._type.setCurrentIndex(work.content.submission_type)
+
+    def apply(self, content: Assignment) -> Assignment:
+        """Return `content` with this tab's fields. Raises `InvalidInputError`."""
+        kind = SubmissionType(self._type.currentIndex())
+        files, only, max_bytes = (
+            self._files.value()
+            if kind is SubmissionType.FILES
+            else ((), False, limits.DEFAULT_SUBMISSION_BYTES)
+        )
+        return replace(
+            content, submission_type=kind, required_files=files, required_files_only=only, max_bytes=max_bytes
+        )
+
+
+class QuizSettingsForm(SettingsFields):
+    """How a quiz is taken. Some settings are fixed once it is published."""
+
+    def __init__(self, settings: QuizSettings, *, is_published: bool) -> None:
+        super().__init__("coursework", settings)
+        self.setObjectName("coursework.settings")
+        self._notice = Banner()
+        self.layout().addWidget(self._notice)
+        if is_published:
+            for name in FIXED_SETTINGS:
+                self.flags[name].setEnabled(False)
+            self._notice.set_message(
+                _(
+                    "Attempts in progress get a longer time limit, but never a shorter one. "
+                    "To use other questions or change a disabled setting, duplicate the quiz."
+                )
+            )
+        else:
+            self.flags["practice"].toggled.connect(self._on_practice)
+            self._on_practice(settings.practice)
+
+    def _on_practice(self, is_practice: bool) -> None:
+        warning = _(
+            "A practice quiz's answer key is stored on students' computers, for every question that it can "
+            "draw. Do not use those questions in a graded quiz."
+        )
+        self._notice.set_message(warning if is_practice else "", "warning")
+        self.flags["exam_mode"].setEnabled(not is_practice)
+        if is_practice:
+            self.flags["exam_mode"].setChecked(False)
+
+
+class AudienceForm(QWidget):
+    """Whom the work is for and, until it is published, when they get it."""
+
+    def __init__(self, context: PageContext, work: Coursework, audience: Audience) -> None:
+        super().__init__()
+        self.setObjectName("coursework.audience")
+        everyone, self._selected = (
+            named(QRadioButton(text), f"coursework.{name}", text)
+            for name, text in (
+                ("everyone", _("Everyone in the course")),
+                ("selected", _("Selected students")),
+            )
+        )
+        assigned = work.quiz_draft.content.students if work.quiz_draft else audience.assigned
+        self._students = PeoplePicker("coursework.students", _("Students"), _("No students to select."))
+        self._students.set_choices(
+            [
+                PersonChoice(
+                    row.person,
+                    row.name,
+                    row.username,
+                    checked=audience.selected_only and row.person in assigned,
+                )
+                for row in audience.students
+            ]
+        )
+        notice = _(
+            "For other students, including those who enrol later, it is not listed, due or counted. "
+            "Your selection is private, but the instructions, attachments and questions are not secret."
+        )
+        picker = wrap_layout(vbox(self._students, Banner(notice), margins=(28, 0, 0, 0)))
+        self.schedule = PublishTimeField(
+            "coursework.schedule", _("Publish later"), context.zone, work.scheduled_at
+        )
+        timing = wrap_layout(vbox(12, label(_("Publication"), "strong"), self.schedule, gap=4))
+        self.setLayout(vbox(label(_("Assign to"), "strong"), everyone, self._selected, picker, timing, gap=4))
+        timing.setVisible(work.row is None and not work.is_quiz)
+        picker.hide()
+        self._selected.toggled.connect(picker.setVisible)
+        (self._selected if audience.selected_only else everyone).setChecked(True)
+        self.initial_selection = self.selection
+
+    @property
+    def selection(self) -> tuple[int, ...] | None:
+        """The selected students, or None for everyone."""
+        return self._students.selected_people() if self._selected.isChecked() else None

@@ -1,0 +1,286 @@
+"""The staff page of an assignment or quiz."""
+
+from collections.abc import Callable, Sequence
+from functools import partial
+
+from PySide6.QtCore import Qt, QTimer
+from PySide6.QtWidgets import QApplication
+from shiboken6 import isValid
+
+from lms_desktop.client.courses.course import (
+    get_assignment,
+    get_course,
+)
+from lms_desktop.client.courses.placement import Placement
+from lms_desktop.client.coursework.coursework import Coursework, find_coursework
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.points import format_grading
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.courses.roster import RosterPage
+from lms_desktop.views.courses.versions import VersionHistory
+from lms_desktop.views.coursework.assignment_editor import AssignmentEditor
+from lms_desktop.views.coursework.editor import CourseworkEditor, EditorData
+from lms_desktop.views.coursework.quiz_editor import QuizEditor
+from lms_desktop.views.coursework.tabs import EDIT_TABS, CourseworkTabs, Tab
+from lms_desktop.views.quizzes.monitor.tabs import QuizResultTabs
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.widgets.common import (
+    Banner,
+    button,
+    clear_layout,
+    hbox,
+    label,
+    pill,
+    restyle,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.formatting import format_datetime, format_due, now_ms
+from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.notifications import ToastAction
+
+
+class CourseworkPage(Page):
+    """Everything about one assignment or quiz, in tabs. Teaching assistants get no editing tabs.
+
+    The route "coursework" has a course as `key` and a plan ID as `item`, or only an assignment's ID as `key`.
+    "edit_coursework" opens its Details. "new_assignment" and "new_quiz" have a course, and optionally
+    a `Placement`.
+    """
+
+    reload_on = (
+        Changes.ASSIGNMENTS
+        | Changes.DRAFTS
+        | Changes.QUIZZES
+        | Changes.SUBMISSIONS
+        | Changes.GRADES
+        | Changes.PEOPLE
+        | Changes.COURSES
+    )
+    shortcut_help = ((N_("Ctrl+Enter"), N_("Save or publish")), *RosterPage.shortcut_help)
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self._route = route
+        self._place = route.item if isinstance(route.item, Placement) else Placement()
+        self.work: Coursework | None = None
+        self.editor: CourseworkEditor | None = None
+        self.roster: RosterPage | None = None
+        self.results: QuizResultTabs | None = None
+        self._history: VersionHistory | None = None
+        self._bank: ItemBank | None = None
+        self._needs_new_editor = self._was_saved = False
+        self._title, self._summary = label("", "title", wrap=True), label("", "muted", wrap=True)
+        self._state, self._notice = pill(), Banner()
+        self._preview = button(_("View as student"), "coursework.preview", on_click=self._open_preview)
+        self._live = button(_("Live class view"), "coursework.live", on_click=partial(self._open, "live"))
+        self._grade = button(_("&Grade"), "coursework.grade", on_click=partial(self._open, "grading"))
+        self._actions = FlowLayout(self._preview, self._live, self._grade)
+        self.tabs, self._footer = CourseworkTabs(), vbox()
+        self.tabs.currentChanged.connect(self._mark_primary_action)
+        if route.name != "coursework":
+            self.tabs.setCurrentIndex(Tab.DETAILS)
+        self._heading = vbox(self._title, hbox(self._state, self._summary, stretch=1), gap=4)
+        header = hbox(self._heading, self._actions, gap=16, stretch=0)
+        self.set_content(
+            wrap_layout(
+                vbox(header, self._notice, self.tabs, self._footer, margins=(24, 16, 24, 12), stretch=2)
+            )
+        )
+
+    async def _find(self) -> Coursework:
+        route, is_new = self._route, self._route.name.startswith("new_")
+        if self.work is not None:
+            course, item = self.work.course, self.work.plan_id
+        elif is_new or route.item:
+            course, item = route.key, self._place.plan_id if is_new else route.item
+        else:
+            course, item = (await get_assignment(self.session, route.key)).course, route.key
+        if work := await find_coursework(self.session, course, item):
+            return work
+        if is_new:
+            return Coursework.new(course, item, self.context.zone, is_quiz=route.name == "new_quiz")
+        raise InvalidInputError(
+            _("This item is not available."), hint=_("It was deleted, or is still syncing.")
+        )
+
+    async def load(self) -> None:
+        work = await self._find()
+        course = await get_course(self.session, work.course)
+        data = await EditorData.load(self.session, work) if course.is_staff and not course.archived else None
+        self._bank = self._bank or ItemBank(self.session, work.course)
+        if data and work.is_quiz and work.row is None:
+            await self._bank.load()
+        if self.editor is not None and self.editor.is_saving:
+            self._show_header(work, course, data)
+            return
+        if self._was_saved:
+            if not await self.session.uncommitted_ids():
+                self._needs_new_editor = True
+            elif work.row is None and self.work == work:  # It cannot be edited again until it syncs.
+                self.context.navigate(Route("course", work.course))
+                return
+        self._show(work, course, data)
+        if self._history is not None:
+            await self._history.load(work.record)
+        if self.results is not None:
+            await self.results.load()
+
+    def _show(self, work: Coursework, course: CourseRow, data: EditorData | None) -> None:
+        before, self.work, self.course_id, self._was_saved = self.work, work, work.course, False
+        if not work.is_new:
+            self.rerouted.emit(Route("coursework", work.course, course.content.title, work.plan_id))
+        self._show_header(work, course, data)
+        if (assignment := work.row.assignment if work.row else None) != self.assignment_id:
+            self.assignment_id, self._needs_new_editor = assignment, True
+            self._build_result_tabs(work)
+        editor = self.editor
+        is_idle = editor is None or not (editor.has_changes or QApplication.activeModalWidget())
+        if self._needs_new_editor or (is_idle and data != (editor and editor.data)):
+            self._build_editor(data)
+        if self.editor is not None and (self.editor is not editor or work != before):
+            self.editor.show_actions(work)
+        self.tabs.hide_empty(*self.editor.hidden_tabs if self.editor else ())
+        if before is None and work.is_new and self.editor is not None:
+            QTimer.singleShot(0, self.editor, self.editor.details.title.setFocus)
+
+    def _show_header(self, work: Coursework, course: CourseRow, data: EditorData | None) -> None:
+        content, zone = work.content, self.context.zone
+        self._title.setText(content.title or (_("New quiz") if work.is_quiz else _("New assignment")))
+        facts, notice = [course.content.title], ""
+        if content.due:
+            facts.append(format_due(content.due, zone, now_ms()))
+        if work.record:
+            facts.append(format_grading(content))
+        if content.selected_only:
+            facts.append(_("for selected students"))
+            if data and work.record and not data.audience.assigned:
+                notice = _("This is assigned to nobody. Select students on the Assign tab.")
+        self._summary.setText("  ·  ".join(facts))
+        self._notice.set_message(
+            _("The course is archived, so this cannot be edited.") if course.archived else notice, "warning"
+        )
+        text, tone = _describe_state(work, zone)
+        self._state.setText(text)
+        restyle(self._state, tone=tone)
+        self._preview.setVisible(work.row is not None or (work.is_quiz and data is not None))
+        self._live.setVisible(work.row is not None and not work.is_quiz)
+        self._grade.setVisible(work.row is not None)
+
+    def _build_result_tabs(self, work: Coursework) -> None:
+        if self.roster is not None:
+            self.roster.close_page()
+        self.roster = (
+            RosterPage(self.context, Route("roster", work.record, work.content.title)) if work.row else None
+        )
+        self.tabs.fill(Tab.SUBMISSIONS, self.roster)
+        self.tabs.fill(Tab.HISTORY, None)
+        self._history = None
+        if self.roster is None:
+            return
+        self.roster.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+        self.roster.refresh()
+        self._history = VersionHistory(self.context, self.tasks, Assignment)
+        self.tabs.fill_scrolling(Tab.HISTORY, self._history)
+        if work.is_quiz:
+            self.results = results = QuizResultTabs(self, work.record)
+            self.tabs.fill(Tab.ATTEMPTS, results.students)
+            self.tabs.fill(Tab.ANALYSIS, results.questions)
+            self.tabs.fill_scrolling(Tab.SCORES, results.scores, None)
+            self._heading.addLayout(hbox(results.counts, results.progress, stretch=0))
+            self._actions.addWidget(results.release)
+
+    def _build_editor(self, data: EditorData | None) -> None:
+        if self.editor is not None:
+            self.editor.stop()
+        clear_layout(self._footer)
+        for tab in EDIT_TABS:
+            self.tabs.fill(tab, None)
+        self.editor, self._needs_new_editor = None, False
+        if data is not None:
+            assert self._bank is not None
+            arguments = self, self.tabs, data, self._place
+            self.editor = (
+                QuizEditor(*arguments, self._bank) if data.work.is_quiz else AssignmentEditor(*arguments)
+            )
+            self.editor.saved.connect(self._on_saved)
+            self.editor.discarded.connect(self._on_discarded)
+            self._footer.addWidget(self.editor)
+            self.editor.update_bar()
+
+    def _on_saved(self, is_published: bool) -> None:
+        self._was_saved = True
+        if is_published:
+            self.tabs.setFocus()
+            self.tabs.setCurrentIndex(Tab.ATTEMPTS)  # or else the first tab that it has
+        self.refresh()
+
+    def _on_discarded(self, restorers: Sequence[Callable[[], object]]) -> None:
+        def undo() -> None:
+            for restore in restorers:
+                restore()
+            if isValid(self):
+                self._reset_editor()
+
+        self._reset_editor()
+        self.messages.info(_("Changes discarded"), action=ToastAction(_("Undo"), undo))
+
+    def _reset_editor(self) -> None:
+        self._needs_new_editor = True
+        self.refresh()
+
+    def _mark_primary_action(self, tab: int) -> None:
+        restyle(self._grade, kind="primary" if tab == Tab.SUBMISSIONS else "")
+
+    def _open(self, screen: str) -> None:
+        assert self.work is not None
+        self.context.navigate(Route(screen, self.work.record, self.work.content.title))
+
+    def _open_preview(self) -> None:
+        if isinstance(editor := self.editor, QuizEditor) and editor.work.row is None:
+            editor.tasks.start(editor.preview(), busy=self._preview, on_error=editor.show_error)
+        else:
+            self._open("assignment_preview")
+
+    def refresh(self) -> None:
+        super().refresh()
+        if self.roster is not None:
+            self.roster.refresh()
+
+    def on_changes(self, changes: ChangeSet) -> None:
+        super().on_changes(changes)
+        if self.roster is not None:
+            self.roster.on_changes(changes)
+
+    async def apply_changes(self, changes: ChangeSet) -> None:
+        """Students' work changes only the results."""
+        if changes.students is None or changes.select(Changes.COURSES | Changes.PEOPLE):
+            await self.load()
+        elif self.results is not None:
+            await self.results.load()
+
+    def close_page(self) -> None:
+        for part in filter(None, (self.editor, self.results)):
+            part.stop()
+        if self.roster is not None:
+            self.roster.close_page()
+        self.editor = None
+        super().close_page()
+
+
+def _describe_state(work: Coursework, zone: str) -> tuple[str, str]:
+    """Return a label and its colour tone."""
+    if work.scheduled_at is not None:
+        return _("Scheduled for {time}").format(
+            time=format_datetime(work.scheduled_at, zone, now_ms())
+        ), "accent"
+    if work.row is None:
+        return _("Draft"), ""
+    if work.row.archived:
+        return _("Archived"), ""
+    return (_("Closed"), "warning") if work.row.closed else (_("Published"), "success")

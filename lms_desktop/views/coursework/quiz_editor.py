@@ -1,0 +1,96 @@
+"""Edits a quiz: its settings and, until it is published, its questions."""
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.grading_scheme import GradeItemRule
+from lms_desktop.assessment.quiz import MAX_QUESTIONS, QuizKey, QuizPlan
+from lms_desktop.client.courses.placement import Placement
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import (
+    as_assignment,
+    build_key,
+    publish_quiz_draft,
+    save_quiz_draft,
+)
+from lms_desktop.client.quizzes.publishing import edit_quiz_settings
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.views.coursework.editor import CourseworkEditor, EditorData
+from lms_desktop.views.coursework.forms import QuizSettingsForm
+from lms_desktop.views.coursework.tabs import CourseworkTabs, Tab
+from lms_desktop.views.grade_changes.preview import confirm_publication
+from lms_desktop.views.quizzes.bank.browser import notify_saved
+from lms_desktop.views.quizzes.bank.quiz_entries import QuizEntriesField
+from lms_desktop.views.quizzes.bank.quiz_preview import QuizPreviewDialog
+from lms_desktop.views.quizzes.monitor.dialogs import confirm_rescoring, send
+from lms_desktop.views.screen.page import Page
+
+
+class QuizEditor(CourseworkEditor):
+    """Adds the quiz settings and Questions. `bank` must be loaded unless the quiz is published."""
+
+    def __init__(
+        self, page: Page, tabs: CourseworkTabs, data: EditorData, place: Placement, bank: ItemBank
+    ) -> None:
+        super().__init__(page, tabs, data, place)
+        row, record = data.work.row, data.work.quiz_draft
+        self._bank, self._original = bank, record.content if record else QuizDraft("")
+        self.settings = QuizSettingsForm(
+            row.quiz if row and row.quiz else self._original.plan.settings, is_published=row is not None
+        )
+        self.add_settings(self.settings)
+        if row is None:
+            self.questions = QuizEntriesField(self.context, bank, self._original.plan.entries)
+            tabs.fill(Tab.QUESTIONS, self.questions)
+            self.autosave(self.questions)
+
+    def _plan(self) -> QuizPlan:
+        if len(self.questions.entries) > MAX_QUESTIONS:
+            raise InvalidInputError(_("Select 1 to {limit} questions.").format(limit=MAX_QUESTIONS))
+        return replace(
+            self._original.plan, entries=tuple(self.questions.entries), settings=self.settings.value()
+        )
+
+    async def _build_key(self) -> QuizKey:
+        with self.tabs.showing_errors(Tab.QUESTIONS):
+            return await build_key(self._bank, self._plan())
+
+    async def preview(self) -> None:
+        """Let the user take the unpublished quiz as it is in the form."""
+        QuizPreviewDialog(self, self.context, await self._build_key()).open()
+
+    async def save_own_tabs(self) -> None:
+        if self.is_edited(self.settings):
+            results, settings = await QuizScorer(self.session, self.work.record).load(), self.settings.value()
+            await confirm_rescoring(self, self.page, results, results.with_settings(settings))
+            await send(self.page, edit_quiz_settings(self.session, results.quiz, settings))
+
+    async def save_unpublished(self, content: Assignment, rule: GradeItemRule, *, as_draft: bool) -> None:
+        draft = replace(
+            self._original,
+            title=content.title,
+            text=content.text,
+            due=content.due,
+            points=content.points,
+            plan=self._plan(),
+            selected_only=content.selected_only,
+            students=self.audience.selection or (),
+        )
+        if not as_draft:
+            published = as_assignment(draft, await self._build_key(), self.context.zone)
+            await confirm_publication(
+                self, self.context, self.work.course, published, rule, None, draft.students
+            )
+        await self.save_rule(rule)
+        if as_draft:
+            notify_saved(
+                self.context,
+                await save_quiz_draft(self._bank, self.work.plan_id, draft, self.place),
+                _("Draft saved"),
+            )
+        else:
+            await publish_quiz_draft(self._bank, self.work.plan_id, draft, self.place)
+            self.messages.success(_("“{title}” published").format(title=draft.title))

@@ -1,0 +1,93 @@
+"""The tabs of an assignment or quiz."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from enum import IntEnum
+
+from PySide6.QtWidgets import QSizePolicy, QTabWidget, QWidget
+
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.i18n import N_, _
+from lms_desktop.views.widgets.common import LayoutItem, ScrollPage, clear_layout, named, vbox, wrap_layout
+
+
+class Tab(IntEnum):
+    """In display order. Each page shows only those that apply."""
+
+    ATTEMPTS = 0
+    ANALYSIS = 1
+    SCORES = 2
+    SUBMISSIONS = 3
+    DETAILS = 4
+    QUESTIONS = 5
+    RUBRIC = 6
+    TESTS = 7
+    ASSIGN = 8
+    SETTINGS = 9
+    HISTORY = 10
+
+
+_TITLES = (
+    N_("Attempts"),
+    N_("Questions"),
+    N_("Scores"),
+    N_("Submissions"),
+    N_("Details"),
+    N_("Questions"),
+    N_("Rubric"),
+    N_("Python tests"),
+    N_("Assign"),
+    N_("Settings"),
+    N_("History"),
+)
+EDIT_TABS = frozenset(tab for tab in Tab if Tab.DETAILS <= tab <= Tab.SETTINGS)
+
+
+class CourseworkTabs(QTabWidget):
+    """Every `Tab` keeps its index, so that the selection survives a reload and going back."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        named(self, "coursework.tabs", _("Tabs"))
+        named(self.tabBar(), "coursework.tab_bar", _("Tabs"))
+        for title in _TITLES:
+            self.addTab(wrap_layout(vbox()), _(title))
+        self.currentChanged.connect(self._fit_current)
+        self._fit_current(0)
+
+    def _fit_current(self, current: int) -> None:
+        """Keep a wide tab from making the others scroll."""
+        for tab in Tab:
+            policy = QSizePolicy.Policy.Preferred if tab == current else QSizePolicy.Policy.Ignored
+            self.widget(tab).setSizePolicy(policy, policy)
+
+    def fill(self, tab: Tab, content: QWidget | None) -> None:
+        """Replace a tab's content. Call `hide_empty` afterwards."""
+        clear_layout(box := self.widget(tab).layout())
+        if content is not None:
+            box.addWidget(content)
+
+    def fill_scrolling(self, tab: Tab, *items: LayoutItem, width: int = 0) -> None:
+        """Like `fill`, for a column of at most `width` pixels that scrolls."""
+        page = ScrollPage(*items, padding=0, width=width)
+        page.body.setContentsMargins(0, 16, 8, 0)
+        self.fill(tab, page)
+
+    def hide_empty(self, *also: Tab) -> None:
+        """Show only the tabs that have content, except `also`."""
+        shown = [tab for tab in Tab if self.widget(tab).layout().count() and tab not in also]
+        current = self.currentIndex()
+        for tab in Tab:
+            if self.isTabVisible(tab) != (tab in shown):
+                self.setTabEnabled(tab, tab in shown)  # Ctrl+Tab would reach a tab that is only hidden
+                self.setTabVisible(tab, tab in shown)
+        self.setCurrentIndex(current if current in shown else min(shown, default=current))
+
+    @contextmanager
+    def showing_errors(self, tab: Tab) -> Iterator[None]:
+        """Open `tab` if the block finds its input invalid."""
+        try:
+            yield
+        except InvalidInputError:
+            self.setCurrentIndex(tab)
+            raise

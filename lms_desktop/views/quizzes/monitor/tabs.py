@@ -1,0 +1,115 @@
+"""The tabs on which staff run a quiz and see its results."""
+
+import asyncio
+from collections.abc import Mapping
+from statistics import fmean, median
+
+from PySide6.QtCore import QTimer
+
+from lms_desktop.client.grading.grades import preview_release
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.quiz_scoring import QuizResults
+from lms_desktop.i18n import _
+from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
+from lms_desktop.views.quizzes.monitor.questions import ItemAnalysisTab
+from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
+from lms_desktop.views.quizzes.monitor.students import StudentMonitor
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.widgets.bar_chart import BarChart, percent_histogram
+from lms_desktop.views.widgets.common import Card, button, label
+
+POLL_MS = 3_000
+
+
+class QuizResultTabs:
+    """The widgets of a published quiz. While they exist, attempts are collected when overdue, and scored."""
+
+    def __init__(self, page: Page, assignment: int) -> None:
+        self._page, self._assignment = page, assignment
+        self.session, self.tasks = page.session, page.tasks
+        self._scoring = BackgroundScoring(page, assignment)
+        self.progress, self.counts = self._scoring.progress, label("", "muted", wrap=True)
+        self.release = button(
+            _("&Release ..."),
+            "monitor.release",
+            icon_name="send",
+            on_click=lambda: self.tasks.start(self._prepare_release(), busy=self.release),
+        )
+        self.students, self.questions = StudentMonitor(page), ItemAnalysisTab(page, self._scoring.scorer)
+        self._summary, self._scores = (
+            label("", "muted", wrap=True),
+            BarChart("monitor.scores", _("Scores (%)")),
+        )
+        self._scores.setMinimumHeight(260)
+        self.scores = Card(label(_("Scores (%)"), "section"), self._summary, self._scores)
+        self._timer = QTimer(page, interval=POLL_MS)
+        self._timer.timeout.connect(self._poll)
+
+    async def load(self) -> None:
+        results = await self._scoring.scorer.load()
+        totals = await asyncio.to_thread(_totals, results)
+        self._show_summary(results, totals)
+        self.questions.show_results(results, await asyncio.to_thread(results.analyse))
+        await self.students.show_results(results, totals)
+        self._scoring.request()
+        if not self._timer.isActive():
+            self._timer.start()
+
+    def _show_summary(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
+        rows, points = results.roster.rows, [total for total in totals.values() if total is not None]
+        drafts = sum(row.has_unreleased_changes and totals.get(row.student, 0) is not None for row in rows)
+        text = _("{submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} to release")
+        self.counts.setText(
+            text.format(
+                submitted=len(results.histories),
+                count=sum(row.is_listed for row in rows),
+                waiting=len(totals) - len(points),
+                drafts=drafts,
+            )
+        )
+        self.release.setEnabled(drafts > 0)
+        possible = results.roster.row.content.points or results.key.points
+        self._scores.set_bars(percent_histogram(100 * total / max(possible, 1) for total in points))
+        self._summary.setText(
+            _("Mean {mean} and median {median}, out of {possible} points").format(
+                mean=format_points(round(fmean(points))),
+                median=format_points(round(median(points))),
+                possible=format_points(possible),
+            )
+            if points
+            else _("No attempt is fully graded yet.")
+        )
+
+    def _poll(self) -> None:
+        if not self.tasks.is_running("poll"):
+            self.tasks.start(self.students.poll(), key="poll")
+
+    async def _prepare_release(self) -> None:
+        await self._scoring.finish()
+        preview = await preview_release(self.session, assignment=self._assignment)
+        rows = [line.row for line in preview.lines]
+        released = {row.student for row in rows if row.released and not row.has_unreleased_changes}
+        dialog = ReleaseDialog(self._page, self._page.context, preview, released, self._page.refresh)
+        await self._scoring.add_warnings(dialog)
+        dialog.open()
+
+    def stop(self) -> None:
+        """Stop polling."""
+        self._timer.stop()
+
+
+def _totals(results: QuizResults) -> dict[int, int | None]:
+    """Return each student's points, with any adjustment. Nobody grades the essays of a practice quiz."""
+    counted = results.all_counted()
+    if results.quiz.settings.practice:
+        return {student: attempt.graded_total for student, attempt in counted.items()}
+    grades = {
+        row.student: row.saved_grade.points
+        for row in results.roster.rows
+        if row.saved_grade and not row.is_outdated
+    }
+    scale = results.roster.row.content.scale
+    return {
+        student: grades.get(student, attempt.total and scale.apply(attempt.total))
+        for student, attempt in counted.items()
+    }

@@ -1,0 +1,32 @@
+"""Opens the staff page of an assignment or quiz."""
+
+from typing import Any
+
+from lms_desktop.views.coursework.tabs import Tab
+from lms_desktop.views.screen.page import Route
+from tests.views.actor import Actor
+
+
+def open_coursework(actor: Actor, assignment: int, tab: Tab = Tab.DETAILS) -> Any:
+    """Open a published item and return its editor."""
+    actor.window.shell.navigate(Route("coursework", assignment))
+    return switch_to(actor, tab)
+
+
+def open_new(actor: Actor, course: int, kind: str = "assignment") -> Any:
+    actor.window.shell.navigate(Route(f"new_{kind}", course))
+    return switch_to(actor, Tab.DETAILS)
+
+
+def switch_to(actor: Actor, tab: Tab) -> Any:
+    actor.settle()
+    assert actor.page.tabs.isTabVisible(tab)
+    actor.page.tabs.setCurrentIndex(tab)
+    actor.settle()
+    return actor.page.editor
+
+
+def save_and_return(actor: Actor) -> None:
+    actor.press("coursework.ok")
+    assert not actor.page.editor.error_banner.text()
+    actor.press("header.back")
