@@ -1,4 +1,4 @@
-"""Publishes, unpublishes, archives and deletes the items of a course plan, many at a time."""
+"""Publishes, schedules, posts, archives and deletes the items of a course plan, many at a time."""
 
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from contextlib import suppress
@@ -7,11 +7,13 @@ from dataclasses import dataclass, field
 from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.audience import load_audience
+from lms_desktop.client.courses.copy import shift_by_days
 from lms_desktop.client.courses.course import get_assignment, get_material
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.materials import get_section
 from lms_desktop.client.courses.plan import Plan, PlanItem
 from lms_desktop.client.courses.scheme import load_scheme
+from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import (
     CannotDecryptError,
     CommandRejectedError,
@@ -31,10 +33,11 @@ from lms_desktop.school.deadlines import has_passed
 
 @dataclass(slots=True)
 class BulkResult:
-    """The items that a bulk action changed, and (title, reason) for each that it could not."""
+    """The items that a bulk action changed, and (title, message) for failures and for things to check."""
 
     done: list[PlanItem] = field(default_factory=list)
     failed: list[tuple[str, str]] = field(default_factory=list)
+    notes: list[tuple[str, str]] = field(default_factory=list)
 
 
 async def apply_to_each(
@@ -82,6 +85,68 @@ async def publish_items(
     return await apply_to_each(todo, publish, on_progress)
 
 
+async def schedule_items(
+    session: Session,
+    plan: Plan,
+    items: Sequence[PlanItem],
+    publish_at: int,
+    on_progress: Callable[[int, int], None],
+) -> BulkResult:
+    """Schedule drafts for `publish_at` (Unix ms), except quizzes, solutions and work that is due earlier."""
+
+    async def schedule(item: PlanItem) -> None:
+        if item.solves:
+            raise InvalidInputError(_("Solutions are released separately, from their own menu."))
+        if not isinstance(item.draft, Draft):
+            raise InvalidInputError(_("Quizzes cannot be scheduled. Publish it when the time comes."))
+        _require_due_after(item.due, publish_at)
+        await drafts.save_draft(
+            session,
+            course=plan.course.course,
+            content=item.draft.content,
+            draft=item.draft,
+            publish_at=publish_at,
+        )
+
+    return await apply_to_each(items, schedule, on_progress)
+
+
+async def post_items(
+    session: Session,
+    plan: Plan,
+    items: Sequence[PlanItem],
+    course: int,
+    days: int,
+    on_progress: Callable[[int, int], None],
+) -> BulkResult:
+    """Post items to another course with their dates `days` later. Safe to cancel and to repeat."""
+    now, notes = await session.now_ms(), []
+
+    async def post(item: PlanItem) -> None:
+        due, publish_at = shift_by_days(item.due, days, session.zone)[0], None
+        if isinstance(item.draft, Draft) and item.draft.row.scheduled_at is not None:
+            publish_at = shift_by_days(item.draft.row.scheduled_at, days, session.zone)[0]
+            if publish_at <= now:
+                raise InvalidInputError(_("This time is in the past. Choose a later time or publish now."))
+        if item.record or publish_at:
+            _require_due_after(due, publish_at or now)
+        if note := await post_to_course(
+            session, course=plan.course.course, item=item.plan_id, target=PostTarget(course, due, publish_at)
+        ):
+            notes.append((item.title, note))
+
+    result = await apply_to_each(items, post, on_progress)
+    result.notes = notes
+    return result
+
+
+def _require_due_after(due: int, publish_at: int) -> None:
+    if has_passed(due, publish_at):
+        raise InvalidInputError(
+            _("It would be overdue as soon as it is published."), hint=_("Choose a later due date.")
+        )
+
+
 async def overdue_edits(session: Session, plan: Plan, items: Sequence[PlanItem]) -> list[Edit]:
     """Return what publishing the overdue assignments and quizzes among `items` does to the gradebook."""
     course, now = plan.course.course, await session.now_ms()
@@ -123,6 +188,25 @@ async def unpublish_item(session: Session, plan: Plan, item: PlanItem) -> None:
     else:
         content = (await get_assignment(session, item.record)).content
     await drafts.unpublish(session, course=course, item_id=item.record, content=content)
+
+
+async def unpublish_items(
+    session: Session, plan: Plan, items: Sequence[PlanItem], on_progress: Callable[[int, int], None]
+) -> BulkResult:
+    """Unpublish items, which are in plan order. A section stays published while any of its contents do."""
+    visible = {
+        item.plan_id: item.section
+        for item in plan.items
+        if item.record and not (item.archived or item.row.is_section)
+    }
+
+    async def unpublish(item: PlanItem) -> None:
+        if item.plan_id in visible.values():
+            raise InvalidInputError(_("It still contains published items."))
+        await unpublish_item(session, plan, item)
+        visible.pop(item.plan_id, None)
+
+    return await apply_to_each(items[::-1], unpublish, on_progress)
 
 
 async def archive_items(session: Session, items: Sequence[PlanItem], *, archived: bool) -> None:

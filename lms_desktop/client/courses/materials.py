@@ -118,7 +118,7 @@ async def publish(
     """Upload and publish several materials. Nothing is published if any file is unreadable.
 
     Args:
-        place: Where they go in the plan. Each gets a new plan ID.
+        place: Where they go in the plan. The first gets its plan ID.
 
     Returns:
         The ids of the new materials, and the result of the writes.
@@ -145,7 +145,8 @@ async def publish(
         )
         done += material.size
         label = _("Material “{title}”").format(title=material.title)
-        plan_id, content = new_plan_id(), Material(material.title, files)
+        plan_id = new_plan_id() if writes or place is None else place.plan_id
+        content = Material(material.title, files)
         if place is not None:
             writes.append(
                 BatchWrite(PlanMove(course, (plan_id,), place.section, place.before), label, material.title)

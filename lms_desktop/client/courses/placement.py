@@ -49,7 +49,7 @@ async def reserve(session: Session, course: int, place: Placement | None) -> int
 
 
 async def match_placement(session: Session, place: Placement, *, source: int, target: int) -> Placement:
-    """Translate a placement to a parallel course: into its copy of the section, or one of the same title."""
+    """Translate a placement to a parallel course: into the section with the same title, or else plan ID."""
     sections = await session.query(list_sections, source)
     titles = {row.content.title.casefold() for row in sections if row.plan_id == place.section}
     for row in await session.query(list_sections, target):

@@ -9,6 +9,7 @@ from collections.abc import Collection
 from typing import Annotated, Any
 
 from msgspec import Meta
+from msgspec.structs import replace
 
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
@@ -620,6 +621,10 @@ class CourseRow(Row):
     def teaches(self) -> bool:
         """Whether the person is an instructor or teaching assistant in the course."""
         return self.is_staff or self.is_assistant
+
+    def as_visitor(self) -> "CourseRow":
+        """Return the course without the person's teaching role, for the student view."""
+        return replace(self, is_staff=False, is_assistant=False)
 
 
 class MemberRow(Row):

@@ -144,7 +144,7 @@ class CoursePage(Page):
         header = await courses_api.load_course_header(self.session, self._course)
         self._row = course = header.row
         if self._is_student_view:
-            course = replace(course, is_staff=False, is_assistant=False, is_student=True)
+            course = replace(course.as_visitor(), is_student=True)
         taught = (
             _("Taught by {names}").format(names=", ".join(header.instructors)) if header.instructors else ""
         )

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from PySide6.QtWidgets import QProgressBar
 from shiboken6 import isValid
 
 from lms_desktop.client import bulk_publishing as bulk
@@ -18,6 +17,7 @@ from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.materials import get_section, remove_section
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import Plan, PlanItem, load_plan, load_solved_assignments
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.changes import set_archived
 from lms_desktop.i18n import _, ngettext
@@ -36,11 +36,11 @@ from lms_desktop.views.courses.posting import PostedItem, post_to_courses
 from lms_desktop.views.courses.publishing import PublishDialog, cancel_schedule, format_release_warning
 from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.grade_changes.preview import confirm_edits
+from lms_desktop.views.plan.bulk_dialogs import BulkAction, BulkDialog, BulkPostDialog, BulkScheduleDialog
 from lms_desktop.views.plan.section_dialog import SectionDialog
 from lms_desktop.views.screen.item_routes import item_route
 from lms_desktop.views.screen.page import Page, Route
-from lms_desktop.views.widgets.common import label, named, relabel
-from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
 from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.lists import MenuActions
 from lms_desktop.views.widgets.notifications import ToastAction
@@ -52,57 +52,10 @@ _DIALOGS: dict[ItemKind, Callable[..., PublishDialog]] = {
     ItemKind.FILE: EditFilesDialog,
     ItemKind.LINK: LinkDialog,
 }
-BulkAction = Callable[[Callable[[int, int], None]], Awaitable[bulk.BulkResult]]
-
-
-class BulkDialog(Dialog):
-    """Confirms an action on several items, shows its progress and lists the items for which it failed."""
-
-    def __init__(self, page: Page, prompt: ConfirmPrompt, action: BulkAction) -> None:
-        super().__init__(
-            page,
-            "bulk_dialog",
-            prompt.title,
-            prompt.confirm_text,
-            page.messages,
-            risk="danger" if prompt.danger else "visible",
-        )
-        self._action = action
-        self._message = label(prompt.message, wrap=True, selectable=True)
-        self._progress = named(QProgressBar(textVisible=False), "bulk_dialog.progress", prompt.title)
-        self._progress.hide()
-        self.setAccessibleDescription(prompt.message)
-        self.add(self._message)
-        self.add_status(self._progress)
-
-    def submit(self) -> None:
-        self.tasks.start(self._apply(), busy=self.submit_button, on_error=self.show_error)
-
-    def _show_progress(self, done: int, total: int) -> None:
-        self._progress.setRange(0, total)
-        self._progress.setValue(done)
-        self._progress.show()
-
-    async def _apply(self) -> None:
-        result = await self._action(self._show_progress)
-        summary = _("{done} of {total} done").format(
-            done=len(result.done), total=len(result.done) + len(result.failed)
-        )
-        if not result.failed:
-            self.messages.success(summary)
-            self.accept()
-            return
-        report = "\n\n".join((summary, *(f"{title}\n{reason}" for title, reason in result.failed)))
-        self._message.setText(report)
-        self._progress.hide()
-        self.submit_button.hide()
-        relabel(self.cancel_button, _("Close"))
-        self.cancel_button.setAccessibleDescription(report)
-        self.cancel_button.setFocus()
 
 
 class PlanActions:
-    """Commands on one loaded plan. `on_bulk_done` is called when one has succeeded for several items."""
+    """Commands on one loaded plan. `on_bulk_done` is called when one has finished for several items."""
 
     def __init__(self, page: Page, plan: Plan, on_bulk_done: Callable[[], None] = lambda: None) -> None:
         self._page, self._plan, self._on_bulk_done = page, plan, on_bulk_done
@@ -190,6 +143,18 @@ class PlanActions:
         commands = (
             (_("&Publish now"), self.publish, [item for item in items if item.draft and not item.solves]),
             (
+                _("&Schedule ..."),
+                self._schedule,
+                [item for item in items if item.draft]
+                if any(isinstance(item.draft, Draft) and not item.solves for item in items)
+                else [],
+            ),
+            (
+                _("Post to another course ..."),
+                self._post,
+                [item for item in items if not item.archived and (len(items) > 1 or item.is_heading)],
+            ),
+            (
                 _("&Unpublish"),
                 self.unpublish,
                 published if len(items) > 1 or items[0].kind is not ItemKind.QUIZ else [],
@@ -219,11 +184,11 @@ class PlanActions:
         action = partial(bulk.publish_items, session, self._plan, todo)
         has_quiz = any(item.kind is ItemKind.QUIZ for item in todo)
         if len(todo) > 1 or has_quiz:
-            note = (
-                _("Students will see them at once. Quizzes cannot be unpublished.")
-                if has_quiz
-                else _("Students will see them at once.")
-            )
+            note = _("Students will see them at once.")
+            if any(isinstance(item.draft, Draft) and item.draft.row.scheduled_at for item in todo):
+                note += " " + _("This includes items that are scheduled for later.")
+            if has_quiz:
+                note += " " + _("Quizzes cannot be unpublished.")
             self._confirm(
                 todo,
                 ngettext("Publish {n} item?", "Publish {n} items?", len(todo)),
@@ -247,6 +212,15 @@ class PlanActions:
         elif todo:
             self._notify(_("“{title}” published").format(title=todo[0].title), undo)
 
+    async def _schedule(self, items: Sequence[PlanItem]) -> None:
+        self._open_bulk(BulkScheduleDialog(self._page, self._plan, items))
+
+    async def _post(self, items: Sequence[PlanItem]) -> None:
+        courses = await courses_api.list_courses(self._session)
+        if not (others := [row for row in courses if row.is_staff and row.course != self._course]):
+            raise InvalidInputError(_("You teach no other current course."))
+        self._open_bulk(BulkPostDialog(self._page, self._plan, items, others))
+
     async def _release(self, draft: Draft[Material]) -> None:
         title = draft.content.title
         current = await load_solved_assignments(self._session, self._plan)
@@ -266,15 +240,18 @@ class PlanActions:
         confirm(self._page, "course.release_ask", question, self._page.messages, release)
 
     async def unpublish(self, items: Sequence[PlanItem]) -> None:
-        unpublish = partial(bulk.unpublish_item, self._session, self._plan)
         if len(items) == 1:
-            await unpublish(items[0])
+            await bulk.unpublish_item(self._session, self._plan, items[0])
             self._notify(format_unpublished_message(items[0].title))
             return
         title = ngettext("Unpublish {n} item?", "Unpublish {n} items?", len(items))
         note = _("They become drafts. Quizzes, and items that students have already used, stay published.")
         self._confirm(
-            items, title, note, _("&Unpublish"), partial(bulk.apply_to_each, items[::-1], unpublish)
+            items,
+            title,
+            note,
+            _("&Unpublish"),
+            partial(bulk.unpublish_items, self._session, self._plan, items),
         )
 
     async def archive(self, items: Sequence[PlanItem]) -> None:
@@ -321,9 +298,11 @@ class PlanActions:
         danger: bool = False,
     ) -> None:
         message = f"{summarize_names([item.title for item in items])}\n\n{note}"
-        dialog = BulkDialog(
-            self._page, ConfirmPrompt(title.format(n=len(items)), message, verb, danger), action
+        self._open_bulk(
+            BulkDialog(self._page, ConfirmPrompt(title.format(n=len(items)), message, verb, danger), action)
         )
+
+    def _open_bulk(self, dialog: BulkDialog) -> None:
         dialog.accepted.connect(self._on_bulk_done)
         dialog.open()
 

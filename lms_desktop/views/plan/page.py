@@ -7,7 +7,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
-from msgspec.structs import replace
 from PySide6.QtCore import Qt, QTimer
 from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent
 from PySide6.QtWidgets import QApplication, QCheckBox, QMenu
@@ -92,9 +91,9 @@ class PlanPage(Page):
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self.course_id = self._course = route.key
-        self._is_student_view = route.name == "student_view"
         self._is_first_visit = route.key not in context.plan_views
         self._state = context.plan_views.setdefault(route.key, PlanViewState())
+        self._state.is_student_view = route.name == "student_view"
         if isinstance(route.item, PlanItem):
             self._state.focus, self._state.position = route.item.plan_id, (route.item.plan_id, 0)
         self._moves: list[_Move] = []  # shown, but perhaps not committed yet
@@ -219,13 +218,11 @@ class PlanPage(Page):
         if self._moves:
             queued = await session.uncommitted_ids()
             self._moves = [step for step in self._moves if step.command is None or step.command in queued]
-        if self._is_student_view:
-            plan = await load_published_plan(
-                session, replace(await get_course(session, self._course), is_staff=False, is_assistant=False)
-            )
+        if self._state.is_student_view:
+            plan = await load_published_plan(session, (await get_course(session, self._course)).as_visitor())
         else:
             plan = await load_plan(session, self._course)
-        labels = PlanLabels(plan, session.zone, plan.course.is_student or self._is_student_view)
+        labels = PlanLabels(plan, session.zone, plan.course.is_student or self._state.is_student_view)
         if labels.shows_progress:
             labels.next_item = plan.next_item(now_ms())
         if plan.course.is_staff:

@@ -15,7 +15,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.views.plan.labels import KINDS, PlanLabels, item_icon
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.viewer.rich_text_label import RichTextLabel
+from lms_desktop.views.viewer.content_label import ContentLabel
 from lms_desktop.views.widgets.common import (
     RowButton,
     add_to_layout,
@@ -73,7 +73,7 @@ class PlanRow(QWidget):
         self._is_first = self._is_last = self._is_selected = False
         self._colour = "accent"
         self._shown_badges: list[tuple[str, str]] = []
-        self._summary: RichTextLabel | None = None
+        self._summary: ContentLabel | None = None
         self._icon, self._done = IconLabel("page", size=22), IconLabel("circle", size=20)
         self._title = label(
             "", "section" if self._is_section else "subheading" if item.is_heading else "strong", wrap=True
@@ -168,7 +168,7 @@ class PlanRow(QWidget):
 
     def _show_summary(self, course: int, text: str) -> None:
         if text and self._summary is None:
-            self._summary = RichTextLabel(f"{self.name}.summary", _("Summary"))
+            self._summary = ContentLabel(self._context, course, f"{self.name}.summary", _("Summary"))
             self._summary.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
             self._summary_box = wrap_layout(
                 hbox(

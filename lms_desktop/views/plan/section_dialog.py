@@ -11,9 +11,10 @@ from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.sections import Section, SectionRow
 from lms_desktop.views.courses.publishing import PublishDialog
+from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.dialogs import form_field, line_edit, text_edit
+from lms_desktop.views.widgets.dialogs import form_field, line_edit
 
 
 class SectionDialog(PublishDialog):
@@ -41,13 +42,13 @@ class SectionDialog(PublishDialog):
         self._initial = initial = old.content if old else Section("", is_subheading=is_subheading)
         self.title = line_edit("section_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
         self.title.setPlaceholderText(_("Homework") if is_subheading else _("Week 1"))
-        self.text = text_edit("section_dialog.text", _("Summary"), initial.text, 120)
+        self.text = ContentEditor(context, course, "section_dialog.text", _("Summary"), initial.text)
         self.add(form_field(_("&Title"), self.title), form_field(_("Summary (optional)"), self.text))
         FormAutosave(self, context, f"{self.autosave_key}/{is_subheading:d}")
 
     async def submit_form(self) -> None:
         content = replace(
-            self._initial, title=self.require_text(self.title, _("a title")), text=self.text.toPlainText()
+            self._initial, title=self.require_text(self.title, _("a title")), text=self.text.value()
         )
         if isinstance(self._old, SectionRow):
             await edit_section(self.session, section=self._old, content=content)

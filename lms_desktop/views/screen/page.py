@@ -53,6 +53,7 @@ class PlanViewState:
     """How the user left a course's plan: a `VirtualList.position`, and plan IDs."""
 
     position: tuple[int, int] | None = None
+    is_student_view: bool = False
     focus: int = 0
     collapsed: set[int] = field(default_factory=set)
 

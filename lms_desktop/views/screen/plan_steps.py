@@ -28,7 +28,9 @@ class PlanSteps(QWidget):
     async def load(self, course: int, record: int) -> None:
         """Show the links for a published material or assignment."""
         session = self._context.session
-        plan = await load_published_plan(session, await get_course(session, course))
+        row, state = await get_course(session, course), self._context.plan_views.get(course)
+        is_student_view = state is not None and state.is_student_view
+        plan = await load_published_plan(session, row.as_visitor() if is_student_view else row)
         item = next((item for item in plan.items if item.record == record), None)
         section, title = plan.find(item.section) if item else None, plan.course.content.title
         previous, following = plan.neighbours(record)
@@ -37,7 +39,7 @@ class PlanSteps(QWidget):
             (
                 _("Back to the plan"),
                 section.title if section else title,
-                Route("course", course, title, item),
+                Route("student_view" if is_student_view else "course", course, title, item),
             ),
             (_("Next"), following.title, item_route(plan, following)) if following else None,
         ]

@@ -178,6 +178,17 @@ class GuiDriver:
         await xdotool("mousemove", str(middle.x()), str(middle.y()), "click", "1")
         await asyncio.sleep(0.05)
 
+    async def click_menu_item(self, button: str, text: str) -> None:
+        """Open a button's menu and click one of its items."""
+        menu = (await self.find(button)).menu()
+        menu.popup(self.window.geometry().center())  # a click would block this task until the menu closes
+        await eventually(lambda: menu.windowHandle().isExposed(), "the menu")
+        action = next(action for action in menu.actions() if action.text() == text)
+        point = menu.mapToGlobal(menu.actionGeometry(action).center())
+        await xdotool("mousemove", str(point.x()), str(point.y()), "sleep", "0.1", "click", "1")
+        await eventually(lambda: QApplication.activePopupWidget() is None, "the menu to close")
+        await self.settle()
+
     async def drag(self, name: str, onto: str) -> None:
         """Drag a widget to the top edge of another."""
         source, target = await self.find(name), await self.find(onto)

@@ -106,14 +106,14 @@ class StarterFileScenario:
         await omar.click("nav.courses")
         await omar.settle()
         await omar.click_row("Testing")
-        await omar.click("course.add_assignment")
-        await omar.fill("assignment_dialog.title", lesson.title)
-        await omar.fill("assignment_dialog.requirements", lesson.name)
-        await omar.click("assignment_dialog.file.choose")
+        await omar.click_menu_item("course.add", "Assignment")
+        await omar.fill("coursework.title", lesson.title)
+        await omar.fill("coursework.requirements", lesson.name)
+        await omar.click("coursework.file.choose")
         await omar.choose_file(starter)
-        (await omar.find("assignment_dialog")).activateWindow()
-        await omar.settle()  # The dialog may grow to fit the attachment.
-        await omar.click("assignment_dialog.ok")
+        await omar.activate()
+        await omar.settle()  # The form may grow to fit the attachment.
+        await omar.click("coursework.ok")
         await omar.wait_for_text(lesson.title)
         await omar.sign_out_and_close()
 

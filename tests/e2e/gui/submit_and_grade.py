@@ -15,7 +15,6 @@ import sys
 import time
 from pathlib import Path
 
-from msgspec.structs import replace
 from PySide6.QtWidgets import QDialog
 
 from lms_desktop.client.people import people
@@ -80,16 +79,16 @@ class SubmitAndGradeScenario:
         await omar.wait_for_text("ALG-1")
         await omar.settle()
 
-        await self._click_tab(omar, 3)
+        await self._click_tab(omar, 4)
         await omar.click("course.enrol")
         await eventually(lambda: omar.count("enrol_dialog.list") == 3, "three students to enrol")
         await omar.click("enrol_dialog.all")
         await omar.click("enrol_dialog.ok")
-        await eventually(lambda: len(omar.page.people.table.rows.rows) == 4, "everyone in the course")
+        await eventually(lambda: len(omar.page.table.rows.rows) == 4, "everyone in the course")
         await omar.settle()
 
-        await self._click_tab(omar, 1)
-        await omar.click("course.add_material")
+        await self._click_tab(omar, 0)
+        await omar.click_menu_item("course.add", "File")
         await omar.click("material_dialog.file.choose")
         await omar.choose_file(MATERIAL)
         await self._activate_dialog(omar, "material_dialog")
@@ -100,25 +99,21 @@ class SubmitAndGradeScenario:
         await omar.click("course.add_section")
         await omar.fill("section_dialog.title", "Week 1")
         await omar.click("section_dialog.ok")
-        await eventually(lambda: omar.page.materials._outline[-1].content.title == "Week 1", "the section")
+        await eventually(lambda: omar.page.plan.items[-1].title == "Week 1", "the section")
         await omar.settle()
-        reading, week = omar.page.materials._outline
-        await omar.drag(f"course.section.{week.section}", f"course.material.{reading.material}")
-        await eventually(
-            lambda: omar.page.materials._outline[0] == replace(week, sort_order=reading.sort_order),
-            "the new order",
-        )
+        reading, week = omar.page.plan.items
+        await omar.drag(f"course.material.{reading.record}", f"course.section.{week.record}")
+        await eventually(lambda: omar.page.plan.items[1].plan_id == reading.plan_id, "the new order")
         await omar.settle()
 
-        await self._click_tab(omar, 0)
-        await omar.click("course.add_assignment")
-        await omar.fill("assignment_dialog.title", TITLE)
-        await omar.fill("assignment_dialog.text", "Submit one PDF.")
-        await omar.fill("assignment_dialog.points", "20")
-        await omar.click("assignment_dialog.file.choose")
+        await omar.click_menu_item("course.add", "Assignment")
+        await omar.fill("coursework.title", TITLE)
+        await omar.fill("coursework.text", "Submit one PDF.")
+        await omar.fill("coursework.points", "20")
+        await omar.click("coursework.file.choose")
         await omar.choose_file(INSTRUCTIONS_PDF)
-        await self._activate_dialog(omar, "assignment_dialog")
-        await omar.click("assignment_dialog.ok")
+        await omar.activate()
+        await omar.click("coursework.ok")
         await omar.wait_for_text(TITLE)
         await omar.sign_out_and_close()
 
@@ -262,10 +257,11 @@ class SubmitAndGradeScenario:
         await mia.wait_for_text("19 points")
 
     async def _click_tab(self, driver: GuiDriver, number: int) -> None:
-        bar = driver.page.tabs.tabBar()
+        bar = await driver.find("course.tab_bar")
         center = bar.mapToGlobal(bar.tabRect(number).center())
         await xdotool("mousemove", str(center.x()), str(center.y()), "click", "1")
-        await eventually(lambda: driver.page.tabs.currentIndex() == number, f"tab {number}")
+        await eventually(lambda: bar.currentIndex() == number, f"tab {number}")
+        await driver.settle()
 
     async def _activate_dialog(self, driver: GuiDriver, name: str) -> None:
         dialog = await driver.find(name)

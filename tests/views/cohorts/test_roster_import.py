@@ -16,13 +16,14 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.course_page import open_tab
 
 
 def open_course_people(actor: Actor) -> int:
     course = actor.run(list_courses(actor.window.session))[0].course
     actor.window.shell.navigate(Route("course", course))
     actor.settle()
-    actor.page.tabs.setCurrentWidget(actor.page.people)
+    open_tab(actor, "people")
     return course
 
 
@@ -96,7 +97,7 @@ def test_instructor_enrols_students_from_a_roster(open_app, tmp_path: Path) -> N
     omar, path = open_app("A").sign_in("omar"), tmp_path / "class.csv"
     course, session = open_course_people(omar), omar.window.session
     student = next(row for row in omar.run(session.query(list_members, course)) if not row.staff)
-    omar.page.people.table.select(student.person)
+    omar.page.table.select(student.person)
     omar.press("course.unenrol")
     omar.press("grade_changes.ok")
     path.write_text(f"Name,Email\n{student.name},a@x.org\nNils Holm,b@x.org\n", "utf-8")

@@ -198,10 +198,11 @@ def test_student_view_hides_drafts_and_cannot_submit(grader: Actor, scenario: Gr
     grader.run(drafts.save_draft(room.instructor, course=room.course, content=JOURNAL))
     go(grader, "course", room.course)
     grader.wait_for_text("Journal")
-    choose(grader, "course.more", "Student view")
+    grader.press("course.student_view")
     assert "Journal" not in grader.visible_text()
-    for name in ("course.add_assignment", "course.gradebook", "course.edit"):
-        assert not grader.page.findChild(QWidget, name).isVisible()
+    for name in ("course.add", "course.tutor", "course.more"):
+        assert not grader.window.shell.page.findChild(QWidget, name).isVisible()
+    assert [grader.find("course.tabs").isTabVisible(tab) for tab in range(5)] == [True] * 2 + [False] * 3
     grader.press(f"course.assignment.{room.assignment}")
     assert not grader.find("submission.drop").isEnabled()
     assert grader.visible_text().count("Europe/Oslo") == 1, "the due date appears once"

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QFileDialog, QLabel, QMenu
+from PySide6.QtWidgets import QFileDialog, QLabel, QPushButton
 
 from lms_desktop.client.courses import announcements as announcements_api
 from lms_desktop.client.courses import course as courses_api
@@ -26,7 +26,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.formatting import format_due, now_ms
 from tests.views.accessibility import find_accessibility_problems, find_label_problems
 from tests.views.actor import Actor
-from tests.views.course_page import course_details, open_tab
+from tests.views.course_page import course_details, open_tab, trigger_menu_item
 from tests.views.coursework.pages import open_coursework, open_new, save_and_return, switch_to
 
 MATERIAL = resource("courses", "reefs.pdf")
@@ -56,13 +56,6 @@ def new_course(actor: Actor, title: str) -> int:
     actor.window.shell.navigate(Route("course", course_id, title))
     actor.settle()
     return course_id
-
-
-def trigger_menu_item(actor: Actor, menu: str, text: str) -> None:
-    """Trigger the item of a button's menu whose label contains `text`."""
-    (popup,) = (entry for entry in actor.window.findChildren(QMenu, f"{menu}.menu"))
-    (action,) = (entry for entry in popup.actions() if text in entry.text().replace("&", ""))
-    action.trigger()
 
 
 def wait_for_loaded_dialog(actor: Actor, name: str) -> Any:
@@ -206,7 +199,7 @@ def test_due_date_conflict_shows_new_value_before_retry(omar: Actor, open_app) -
 
 def test_announcement_is_marked_seen_only_in_active_window(omar: Actor, open_app) -> None:
     course = new_course(omar, "Announcing")
-    omar.page.tabs.setCurrentIndex(2)
+    open_tab(omar, "announcements")
     omar.press("announcements.new", settle=False)
     omar.type("announcement_dialog.title", "<b>Bring</b> pencils & paper")
     omar.press("announcement_dialog.ok", settle=False)
@@ -237,7 +230,10 @@ def test_announcement_is_marked_seen_only_in_active_window(omar: Actor, open_app
         if entry.content.title
     )
     omar.wait_until(
-        lambda: omar.page.details.announcements and omar.page.details.announcements[0].readers == 1
+        lambda: (
+            "Seen by 1 "
+            in omar.page.findChild(QPushButton, f"announcement.{item.announcement}.readers").text()
+        )
     )
     omar.press(f"announcement.{item.announcement}.readers")
     omar.page.filter.setCurrentIndex(1)
@@ -246,7 +242,7 @@ def test_announcement_is_marked_seen_only_in_active_window(omar: Actor, open_app
 
 def test_instructor_reinvites_student_from_course_page(omar: Actor) -> None:
     new_course(omar, "Invitations")
-    omar.page.tabs.setCurrentIndex(3)
+    open_tab(omar, "people")
     table = omar.find("course.people")
     table.select(next(row.person for row in table.rows.rows if row.username == "yusuf"))
     omar.press("course.invitation", settle=False)
@@ -291,11 +287,11 @@ def test_add_instructor_and_copy_course(omar: Actor, open_app) -> None:
     course = new_course(omar, "Handing over")
     omar.run(
         extensions.close_assignment(
-            omar.window.session, assignment=omar.page.details.assignments[0].assignment
+            omar.window.session, assignment=course_details(omar).assignments[0].assignment
         )
     )
     omar.wait_for_text("Closed")
-    omar.page.tabs.setCurrentIndex(3)
+    open_tab(omar, "people")
     omar.press("course.staff", settle=False)
     wait_for_loaded_dialog(omar, "staff_dialog")
     assert not omar.find("staff_dialog.ok").isEnabled()
@@ -313,10 +309,10 @@ def test_add_instructor_and_copy_course(omar: Actor, open_app) -> None:
     omar.press("copy_dialog.ok", settle=False)
     omar.wait_until_closed("copy_dialog")
     omar.wait_for_text("T-2")
-    omar.wait_until(lambda: omar.page.details is not None and len(omar.page.details.assignments) == 1)
-    assert omar.page.details.assignments[0].content.due == row.content.due
-    assert not omar.page.details.assignments[0].closed
-    assert omar.page.details.row.course != course
+    assert len(course_details(omar).assignments) == 1
+    assert course_details(omar).assignments[0].content.due == row.content.due
+    assert not course_details(omar).assignments[0].closed
+    assert omar.page.course_id != course
 
     ines: Actor = open_app("A").sign_in("ines")
     first = next(
@@ -326,7 +322,7 @@ def test_add_instructor_and_copy_course(omar: Actor, open_app) -> None:
     )
     ines.window.shell.navigate(Route("course", first.course))
     ines.settle()
-    ines.page.tabs.setCurrentIndex(3)
+    open_tab(ines, "people")
     ines.press("course.staff", settle=False)
     dialog = wait_for_loaded_dialog(ines, "staff_dialog")
     ines.press("staff_dialog.all", settle=False)

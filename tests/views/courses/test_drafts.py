@@ -12,12 +12,6 @@ from tests.views.course_page import add_item, course_details
 from tests.views.coursework.pages import switch_to
 
 
-def trigger_menu_item(actor: Actor, button_name: str, text: str) -> None:
-    """Trigger the item with this text in a row's menu."""
-    entries = actor.find(button_name).menu().actions()
-    next(entry for entry in entries if entry.text().replace("&", "") == text).trigger()
-
-
 @pytest.mark.smoke
 def test_draft_can_be_saved_scheduled_published_and_unpublished(open_app) -> None:
     omar: Actor = open_app("C").sign_in("omar")

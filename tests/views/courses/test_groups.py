@@ -22,6 +22,7 @@ from lms_desktop.views.screen.page import Route
 from tests.support.polling import eventually
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
+from tests.views.course_page import open_tab
 
 WORK: Path = resource("courses", "sample-halving-1.pdf")
 ASSIGNMENT = Assignment("Lab report", "Hand in a PDF.", None, due_in_days(3, "12:00"), "Europe/Oslo", 1000)
@@ -59,7 +60,7 @@ def test_assistant_views_grades_and_answers_only_own_group(
 
     omar.window.shell.navigate(Route("course", course))
     omar.settle()
-    omar.page.tabs.setCurrentWidget(omar.page.people)
+    open_tab(omar, "people")
     omar.choose_menu_item("course.groups", "course.groups.new")
     omar.type("group_dialog.name", "Monday")
     check_person(omar, "group_dialog.students", "Mia")
@@ -67,7 +68,7 @@ def test_assistant_views_grades_and_answers_only_own_group(
     assert find_accessibility_problems(omar.window) == []
     omar.press("group_dialog.ok", settle=False)
     omar.wait_until_closed("group_dialog")
-    groups = {row.name: row.group for row in omar.page.people.table.rows.rows if not row.staff}
+    groups = {row.name: row.group for row in omar.page.table.rows.rows if not row.staff}
     assert bool(groups["Mia Larsen"]) > bool(groups["Yusuf Demir"])
 
     assignment = omar.run(courses_api.add_assignment(instructor, course=course, content=ASSIGNMENT)).record_id
@@ -83,13 +84,14 @@ def test_assistant_views_grades_and_answers_only_own_group(
     tilda: Actor = open_app("A").sign_in(assistant)
     tilda.window.shell.navigate(Route("course", course))
     tilda.wait_for_text("You are a teaching assistant for Monday")
-    assert [row.name for row in tilda.page.people.table.rows.rows] == [
+    assert [row.name for row in open_tab(tilda, "people").table.rows.rows] == [
         "Omar Haddad",
         "Tilda Moe",
         "Mia Larsen",
     ]
-    for name in ("course.edit", "course.more", "course.add_assignment", "course.enrol", "course.groups"):
+    for name in ("course.more", "course.enrol", "course.groups"):
         assert not [item for item in tilda.window.findChildren(QWidget, name) if item.isVisible()], name
+    assert open_tab(tilda, "plan").findChild(QWidget, "course.add").isHidden()
     tilda.press(f"course.assignment.{assignment}")
     assert [row.name for row in tilda.page.list.rows.rows] == ["Mia Larsen"]
     tilda.wait_for_text("Could not open the submission")

@@ -11,7 +11,7 @@ from lms_desktop.views.courses.material_dialogs import PageDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.formatting import now_ms
 from tests.e2e.lab import DAY_MS
-from tests.views.courses.test_drafts import trigger_menu_item
+from tests.views.course_page import course_details, trigger_menu_item
 
 
 @pytest.mark.parametrize("is_early", [True, False])
@@ -41,10 +41,9 @@ def test_solutions_are_private_until_they_are_released(open_app, is_early: bool)
     omar.dialog("schedule_dialog").reject()
     omar.press("page_dialog.ok")
     omar.wait_until_closed("page_dialog")
-    (draft,) = omar.page.details.drafts
-    assert omar.page.details.materials == ()
+    (draft,) = course_details(omar).drafts
+    assert course_details(omar).materials == ()
 
-    omar.page.tabs.setCurrentWidget(omar.page.materials)
     omar.wait_for_text("Solutions for “Sheet 3”")
     if is_early:
         trigger_menu_item(omar, f"course.draft.{draft.number}.more", "Release solutions ...")
@@ -55,7 +54,7 @@ def test_solutions_are_private_until_they_are_released(open_app, is_early: bool)
     assert warning in omar.visible_text(omar.dialog("course.release_ask"))
     omar.press("course.release_ask.ok")
     omar.wait_until_closed("course.release_ask")
-    (material,) = omar.page.details.materials
+    (material,) = course_details(omar).materials
     assert material.content.solutions.opened is not is_early
 
 
@@ -73,7 +72,9 @@ def test_marking_a_scheduled_page_as_solutions_warns_about_its_release(open_app)
     omar.window.shell.navigate(Route("course", number, "Sums"))
     omar.settle()
 
-    dialog = PageDialog(omar.page, omar.page.context, number, omar.page.details.drafts[0], omar.page.refresh)
+    dialog = PageDialog(
+        omar.page, omar.page.context, number, course_details(omar).drafts[0], omar.page.refresh
+    )
     dialog.open()
     omar.wait_until(lambda: dialog.solutions.assignment.count() == 2)
     dialog.solutions.assignment.setCurrentIndex(1)
@@ -81,6 +82,6 @@ def test_marking_a_scheduled_page_as_solutions_warns_about_its_release(open_app)
     assert "Students have until" in omar.visible_text(omar.dialog("schedule_dialog"))
     omar.press("schedule_dialog.ok")
     omar.wait_until_closed("page_dialog")
-    (draft,) = omar.page.details.drafts
+    (draft,) = course_details(omar).drafts
     assert draft.row.scheduled_at
     assert draft.content.solutions

@@ -8,6 +8,7 @@ from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.views.screen.page import Route
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.course_page import open_tab
 
 
 def go(actor: Actor, route: Route) -> None:
@@ -52,7 +53,7 @@ def test_former_student_keeps_their_work_and_their_grades_follow(open_app) -> No
     omar.press("course_grades.transfer")
     omar.find("offer.course").setCurrentText("Science 8C (Ines Dahl)")
     assert find_label_problems(omar.dialog("offer")) == []
-    ines.press("course.gradebook")
+    open_tab(ines, "gradebook")
     omar.press("offer.ok")
 
     ines.choose_menu_item("gradebook.offers", "gradebook.offers.0")

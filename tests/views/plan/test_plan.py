@@ -14,7 +14,8 @@ from lms_desktop.client.courses.placement import move
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
-from lms_desktop.demo.school import submit_file
+from lms_desktop.demo.plan import seed_light_week
+from lms_desktop.demo.school import due_in_days, submit_file
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
@@ -156,9 +157,35 @@ def test_bulk_publishing_reports_what_it_could_not_publish(omar: Actor, open_app
     mia.wait_until(lambda: outline(mia) == "ONE a b TWO d")
     undo(omar)
     mia.wait_until(lambda: outline(mia) == "ONE a b")
+    row_of(omar, "ONE").controls["select"].click()
     trigger_menu_item(omar, "course.selection", "Delete drafts")
     submit(omar, "bulk_dialog")
     assert outline(omar) == "ONE a b TWO c d"
+
+
+def test_week_is_posted_to_a_parallel_class_with_later_dates(omar: Actor) -> None:
+    session, course = omar.window.session, omar.page.course_id
+    other = omar.run(courses_api.create_course(session, Course("Parallel", "8C", ""))).record_id
+    omar.run(seed_light_week(session, course, due_in_days(4, "17:00")))
+    fill(omar, "later", drafts.save_draft)
+    week, expected = f"{row_of(omar, 'Week 1: Light in the sea').name}.more", outline(omar)
+    trigger_menu_item(omar, week, "Schedule")
+    submit(omar, "bulk_dialog")
+    trigger_menu_item(omar, week, "Post to another course")
+    omar.find("bulk_dialog.course").setCurrentText("Parallel (8C)")
+    omar.find("bulk_dialog.days").setValue(2)
+    submit(omar, "bulk_dialog")
+    assert outline(visit(omar, other)) == expected
+    *_, quiz, later = omar.page.plan.items
+    assert (quiz.due, later.draft.row.scheduled_at) == (due_in_days(6, "17:00"), due_in_days(3, "08:00"))
+    trigger_menu_item(omar, f"{row_of(omar, 'Week 1: Light in the sea').name}.more", "Unpublish")
+    omar.press("bulk_dialog.ok")
+    submit(omar, "bulk_dialog", "cancel")
+    omar.press("course.student_view")
+    assert outline(omar) == "WEEK 1: LIGHT IN THE SEA Light and depth"
+    omar.press("course.continue")
+    omar.press("steps.plan")
+    omar.find("course.leave_student_view")
 
 
 def test_progress_follows_a_student_to_another_computer(omar: Actor, open_app) -> None:

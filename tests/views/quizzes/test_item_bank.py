@@ -27,6 +27,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.wire import encode
 from tests.support.quiz_items import ITEMS
 from tests.views.actor import Actor
+from tests.views.course_page import open_tab
 from tests.views.coursework.pages import open_new, switch_to
 from tests.views.school import open_session
 
@@ -46,7 +47,7 @@ def bank(school, run) -> ItemBank:
 def omar(open_app, bank) -> Actor:
     omar = open_app("A").sign_in("omar")
     omar.window.shell.navigate(Route("course", bank.course))
-    omar.press("course.bank")
+    open_tab(omar, "item_bank")
     return omar
 
 

@@ -17,6 +17,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.formatting import HOUR_MS, now_ms
 from tests.e2e.lab import submit_file
 from tests.views.actor import Actor
+from tests.views.course_page import course_details, open_tab
 from tests.views.school import open_session
 
 
@@ -43,8 +44,10 @@ def test_student_activity_updates_one_row_in_place(open_app, school, run, tmp_pa
     outstanding = run(mia.query(list_outstanding_assignments, mia.person.number, now_ms()))
     status = next(row for row in outstanding if row.course == material.course)
     omar = open_course(open_app("A").sign_in("omar"), status.course)
-    page, session = omar.page, omar.window.session
-    model, changed = page.people.table.rows, set()
+    planner = open_course(open_app("B").sign_in("omar"), status.course)
+    row = planner.find(f"course.material.{material.material}")
+    page, session = open_tab(omar, "people"), omar.window.session
+    model, changed = page.table.rows, set()
     model.dataChanged.connect(lambda first, *_: changed.add(model.row_at(first.row()).person))
     model.modelReset.connect(lambda: changed.add("all"))
     buttons, before = page.findChildren(QPushButton), page.details.progress[mia.person.number]
@@ -57,10 +60,9 @@ def test_student_activity_updates_one_row_in_place(open_app, school, run, tmp_pa
 
     assert changed == {mia.person.number}
     assert page.findChildren(QPushButton) == buttons
-    assert page.people.details == run(courses_api.load_course_details(session, course=status.course))
+    assert page.details.progress == course_details(omar).progress
     assert omar.window.shell.inbox == run(load_inbox(session))
-    page.tabs.setCurrentWidget(page.materials)
-    row = omar.find(f"course.material.{material.material}")
+    planner.settle()
     assert f"Read by {material.readers + 1} of" in omar.visible_text(row)
 
 

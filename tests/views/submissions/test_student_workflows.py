@@ -323,7 +323,7 @@ def test_search_palette_finds_people(open_app, username: str, query: str, route_
     actor.wait_until_closed("palette")
     assert actor.window.shell._route.name == route_name
     if username != "mia":
-        table = actor.page.people.table if route_name == "course" else actor.page.table
+        table = actor.page.table
         actor.wait_until(lambda: table.selected_row() is not None)
         assert table.selected_row().name.startswith("Mia")
 

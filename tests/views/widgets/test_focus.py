@@ -15,7 +15,8 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.screen.page import Route
 from tests.views.actor import Actor
-from tests.views.courses.test_course_management import new_course, trigger_menu_item, wait_for_loaded_dialog
+from tests.views.course_page import open_tab, row_of, trigger_menu_item
+from tests.views.courses.test_course_management import new_course, wait_for_loaded_dialog
 
 MATERIAL = resource("courses", "reefs.pdf")
 
@@ -56,33 +57,33 @@ def test_focus_advances_through_course_setup(omar: Actor) -> None:
     omar.wait_until_closed("material_dialog")
     assert focused_name(omar) == "course.setup.assignment", "focus must move to the next step"
     press_with_keyboard(omar, "course.setup.assignment")
-    omar.type("assignment_dialog.title", "Candles")
-    press_with_keyboard(omar, "assignment_dialog.ok")
-    omar.wait_until_closed("assignment_dialog")
-    assert focused_name(omar) == "course.setup.enrol"
+    omar.type("coursework.title", "Candles")
+    press_with_keyboard(omar, "coursework.ok")
+    omar.settle()
+    omar.press("header.back")
     QGuiApplication.clipboard().setText("mia\nzofia\nyusuf")
     press_with_keyboard(omar, "course.setup.enrol")
     omar.wait_until(omar.find("enrol_dialog.list").count)
     press_with_keyboard(omar, "enrol_dialog.paste")
     press_with_keyboard(omar, "enrol_dialog.ok")
     omar.wait_until_closed("enrol_dialog")
-    assert focused_name(omar) == "course.tab_bar", "focus must move below the completed checklist"
-
-    omar.page.tabs.setCurrentWidget(omar.page.people)
-    omar.page.people.table.select(
-        next(item.person for item in omar.page.details.members if item.username == "mia")
+    assert focused_name(omar) == f"{row_of(omar, 'reefs').name}.select", (
+        "focus must move below the completed checklist"
     )
+
+    open_tab(omar, "people")
+    omar.page.table.select(next(item.person for item in omar.page.details.members if item.username == "mia"))
     press_with_keyboard(omar, "course.unenrol")
     press_with_keyboard(omar, "grade_changes.ok")
     omar.wait_until_closed("grade_changes")
     assert focused_name(omar) == "course.people", "focus must move from the disabled button to the list"
 
-    omar.page.tabs.setCurrentWidget(omar.page.assignments)
-    press_with_keyboard(omar, "course.add_assignment")
-    omar.type("assignment_dialog.title", "Flames")
-    press_with_keyboard(omar, "assignment_dialog.ok")
-    omar.wait_until_closed("assignment_dialog")
-    assert focused_name(omar) == "course.add_assignment"
+    open_tab(omar, "plan")
+    press_with_keyboard(omar, "course.add_section")
+    omar.type("section_dialog.title", "Flames")
+    press_with_keyboard(omar, "section_dialog.ok")
+    omar.wait_until_closed("section_dialog")
+    assert focused_name(omar) == row_of(omar, "Flames").name
 
 
 def test_focus_survives_remote_list_change_even_behind_dialog(omar: Actor, open_app) -> None:
@@ -91,33 +92,33 @@ def test_focus_survives_remote_list_change_even_behind_dialog(omar: Actor, open_
     other: Actor = open_app("A").sign_in("omar")
 
     def add(title: str) -> int:
-        due = page.details.assignments[0].content.due
+        due = page.plan.items[0].due
         work = courses_api.add_assignment(
             other.window.session,
             course=course_id,
             content=Assignment(title, "", None, due, other.window.session.zone, 1000),
         )
         number = other.run(work).record_id
-        omar.wait_until(lambda: number in [item.assignment for item in page.details.assignments])
+        omar.wait_until(lambda: number in [item.record for item in page.plan.items])
         return number
 
-    row = f"course.assignment.{page.details.assignments[0].assignment}"
+    row = f"course.assignment.{page.plan.items[0].record}"
     omar.find(row).setFocus()
     second = add("Second")
     assert focused_name(omar) == row
     omar.find(f"course.assignment.{second}.more").setFocus()
-    trigger_menu_item(omar, f"course.assignment.{second}.more", "Change due date")
-    wait_for_loaded_dialog(omar, "due_dialog")
+    trigger_menu_item(omar, f"course.assignment.{second}.more", "Link", submenu="Insert above")
+    wait_for_loaded_dialog(omar, "link_dialog")
     omar.run(courses_api.archive_course(session, course=course_id))  # Archiving rebuilds the rows.
-    omar.wait_until(lambda: page.details.row.archived)
-    omar.dialog("due_dialog").reject()
+    omar.wait_until(lambda: page.plan.course.archived)
+    omar.dialog("link_dialog").reject()
     assert focused_name(omar) == f"course.assignment.{second}.more"
 
 
 def test_removed_row_passes_focus_to_next_row(omar: Actor, open_app) -> None:
     course_id = new_course(omar, "Fewer")
     session = omar.window.session
-    due = omar.page.details.assignments[0].content.due
+    due = omar.page.plan.items[0].due
     second, last = (
         omar.run(
             courses_api.add_assignment(
@@ -132,15 +133,11 @@ def test_removed_row_passes_focus_to_next_row(omar: Actor, open_app) -> None:
     mia.window.shell.navigate(Route("course", course_id, "Fewer"))
     mia.settle()
     for archived, expected in ((second, f"course.assignment.{last}"), (last, "")):
-        mia.wait_until(
-            lambda archived=archived: archived in [item.assignment for item in mia.page.details.assignments]
-        )
+        mia.wait_until(lambda archived=archived: archived in [item.record for item in mia.page.plan.items])
         mia.find(f"course.assignment.{archived}").setFocus()
         omar.run(courses_api.archive_assignment(session, assignment=archived))
         mia.wait_until(
-            lambda archived=archived: (
-                archived not in [item.assignment for item in mia.page.details.assignments]
-            )
+            lambda archived=archived: archived not in [item.record for item in mia.page.plan.items]
         )
         focused = focused_name(mia)
         assert focused == expected or (not expected and focused.startswith("course.assignment."))

@@ -83,7 +83,7 @@ class ItemBankPage(Page):
         self.browser.table.row_activated.connect(self._edit)
         self.browser.table.row_selected.connect(self._update_buttons)
         self.set_content(
-            wrap_layout(vbox(self._build_toolbar(), self.browser, self._empty, margins=(24, 12, 24, 20)))
+            wrap_layout(vbox(self._build_toolbar(), self.browser, self._empty, margins=(0, 10, 0, 16)))
         )
 
     def _build_toolbar(self) -> QHBoxLayout:

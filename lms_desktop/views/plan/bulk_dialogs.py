@@ -1,0 +1,128 @@
+"""Dialogs that act on several items of a plan."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+
+from PySide6.QtWidgets import QProgressBar, QSpinBox
+
+from lms_desktop.client import bulk_publishing as bulk
+from lms_desktop.client.courses.plan import Plan, PlanItem
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.blobs import Progress
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.widgets.common import label, named, relabel
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, form_field
+from lms_desktop.views.widgets.due_date_edit import DueDateEdit, default_publish_time, zone_hint
+from lms_desktop.views.widgets.fields import DropDown
+
+BulkAction = Callable[[Progress], Awaitable[bulk.BulkResult]]
+
+
+class BulkDialog(Dialog):
+    """Confirms an action on several items, shows its progress and lists the items for which it failed."""
+
+    def __init__(self, page: Page, prompt: ConfirmPrompt, action: BulkAction) -> None:
+        super().__init__(
+            page,
+            "bulk_dialog",
+            prompt.title,
+            prompt.confirm_text,
+            page.messages,
+            risk="danger" if prompt.danger else "visible",
+        )
+        self._action = action
+        self._message = label(prompt.message, wrap=True, selectable=True)
+        self._progress = named(QProgressBar(textVisible=False), "bulk_dialog.progress", prompt.title)
+        self._progress.hide()
+        self.setAccessibleDescription(prompt.message)
+        self.add(self._message)
+        self.add_status(self._progress)
+
+    def submit(self) -> None:
+        if self.submit_button.isVisible():  # Ctrl+Enter also reaches a hidden button
+            self.tasks.start(self._apply(), busy=self.submit_button, on_error=self.show_error)
+
+    def _show_progress(self, done: int, total: int) -> None:
+        self._progress.setRange(0, total)
+        self._progress.setValue(done)
+        self._progress.show()
+
+    async def _apply(self) -> None:
+        result = await self._action(self._show_progress)
+        summary = _("{done} of {total} done").format(
+            done=len(result.done), total=len(result.done) + len(result.failed)
+        )
+        if not (result.failed or result.notes):
+            self.messages.success(summary)
+            self.accept()
+            return
+        report = "\n\n".join(
+            (summary, *(f"{title}\n{reason}" for title, reason in (*result.failed, *result.notes)))
+        )
+        self._message.setText(report)
+        self._progress.hide()
+        self.submit_button.hide()
+        relabel(self.cancel_button, _("Close"))
+        self.cancel_button.clicked.disconnect()
+        self.cancel_button.clicked.connect(self.accept)
+        self.cancel_button.setAccessibleDescription(report)
+        self.cancel_button.setFocus()
+
+
+class BulkScheduleDialog(BulkDialog):
+    """Schedules drafts for one time."""
+
+    def __init__(self, page: Page, plan: Plan, items: Sequence[PlanItem]) -> None:
+        prompt = ConfirmPrompt(
+            _("Schedule publication"), summarize_names([item.title for item in items]), _("&Schedule")
+        )
+        super().__init__(page, prompt, self._schedule)
+        self._context, self._plan, self._items, zone = page.context, plan, items, page.context.zone
+        self._at = DueDateEdit("bulk_dialog.at", _("Publish on"), zone, default_publish_time(zone))
+        self.add(form_field(_("&Publish on"), self._at, zone_hint(zone)))
+        FormAutosave(self, page.context, f"schedule/{plan.course.course}/{items[0].plan_id}")
+
+    async def _schedule(self, on_progress: Progress) -> bulk.BulkResult:
+        publish_at = self._at.validated_timestamp()
+        if self._at.is_past():
+            raise InvalidInputError(_("This time is in the past. Choose a later time or publish now."))
+        return await bulk.schedule_items(
+            self._context.session, self._plan, self._items, publish_at, on_progress
+        )
+
+
+class BulkPostDialog(BulkDialog):
+    """Posts items, such as a whole week, to a parallel course."""
+
+    def __init__(
+        self, page: Page, plan: Plan, items: Sequence[PlanItem], courses: Sequence[CourseRow]
+    ) -> None:
+        prompt = ConfirmPrompt(
+            _("Post to another course"), summarize_names([item.title for item in items]), _("&Post")
+        )
+        super().__init__(page, prompt, self._post)
+        self._context, self._plan, self._items = page.context, plan, items
+        self._target = DropDown("bulk_dialog.course", _("Course"))
+        for row in courses:
+            self._target.addItem(f"{row.content.title} ({row.content.code})", row.course)
+        self._days = named(QSpinBox(minimum=-999, maximum=999), "bulk_dialog.days", _("Days to add to dates"))
+        hint = _("Published items are published there too, and drafts stay drafts.")
+        self.add(
+            form_field(_("C&ourse"), self._target, hint), form_field(_("Days to add to dates"), self._days)
+        )
+        FormAutosave(self, page.context, f"post/{plan.course.course}/{items[0].plan_id}")
+
+    async def _post(self, on_progress: Progress) -> bulk.BulkResult:
+        return await bulk.post_items(
+            self._context.session,
+            self._plan,
+            self._items,
+            self._target.currentData(),
+            self._days.value(),
+            on_progress,
+        )
