@@ -11,6 +11,7 @@ from lms_desktop.client.courses.copy import shift_by_days
 from lms_desktop.client.courses.course import get_assignment, get_material
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.materials import get_section
+from lms_desktop.client.courses.placement import Placement, match_placement
 from lms_desktop.client.courses.plan import Plan, PlanItem
 from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
@@ -123,6 +124,12 @@ async def post_items(
     now, notes = await session.now_ms(), []
 
     async def post(item: PlanItem) -> None:
+        if item.row.is_section:
+            place = await match_placement(
+                session, Placement(section=item.plan_id), source=plan.course.course, target=course
+            )
+            if place.section != item.plan_id:
+                return  # Its items join the section of the same title.
         due, publish_at = shift_by_days(item.due, days, session.zone)[0], None
         if isinstance(item.draft, Draft) and item.draft.row.scheduled_at is not None:
             publish_at = shift_by_days(item.draft.row.scheduled_at, days, session.zone)[0]

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from lms_desktop.client.courses.course import get_assignment, open_assignment, open_material
+from lms_desktop.client.courses.course import get_assignment, get_material, open_assignment, open_material
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.session import Session
 from lms_desktop.formats.file_types import file_extension, is_paginated
@@ -63,12 +63,15 @@ async def list_documents(session: Session, *, course: int) -> list[DocumentRow]:
 async def open_document(session: Session, *, source: Source) -> tuple[str, bytes]:
     """Return the name and contents of the file that contains a passage, or its stored PDF preview.
 
-    For an assignment's own title and instructions, the name is empty.
+    For an assignment's own title and instructions, or a file's description, the name is empty.
 
     Raises:
         InvalidFileError: The file has been removed from the document.
     """
     if source.kind is DocumentKind.MATERIAL:
+        material = (await get_material(session, source.document)).content
+        if material.files and material.text and not source.page:
+            return "", f"{material.title}\n\n{material.text}".encode()
         files = await open_material(session, material=source.document)
     elif source.page:
         files = await open_assignment(session, assignment=source.document)

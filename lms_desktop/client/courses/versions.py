@@ -112,7 +112,7 @@ def get_stored_files(session: Session, content: Assignment | Material) -> Stored
         ContentErasedError: The material has been purged.
     """
     if isinstance(content, Material):
-        if content.text:
+        if content.text and not content.files:
             return MarkdownPageFiles(session, content)
         if not content.files and not content.link:
             raise ContentErasedError

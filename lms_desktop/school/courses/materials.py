@@ -105,7 +105,7 @@ class Solutions(Record):
 
 
 class Material(Record):
-    """The content of a material: files, a Markdown page or an external link."""
+    """The content of a material: a Markdown page, or files or a link that ``text`` describes."""
 
     title: Title
     files: Files = None

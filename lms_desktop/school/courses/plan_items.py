@@ -53,7 +53,7 @@ def summarise(content: Section | Material | Assignment) -> ItemSummary:
         )
     if content.link:
         return ItemSummary(ItemKind.LINK, title, content.link)
-    if content.text or content.files is None:
+    if content.files is None:
         return ItemSummary(ItemKind.PAGE, title)
     files = content.files.files
     largest = max(files, key=lambda file: file.size)

@@ -237,6 +237,8 @@ class MaterialFilesDialog(PublishDialog):
 class EditFilesDialog(PublishDialog):
     """Edits the title and files of a published or draft material."""
 
+    WIDTH = 760
+
     def __init__(
         self,
         parent: QWidget,
@@ -254,8 +256,14 @@ class EditFilesDialog(PublishDialog):
         self.files = FilesField(self, "material_dialog.file", _("Attachments"), old.content.files)
         hint = _("New files replace the current ones. Earlier files remain in the version history.")
         self.solutions = SolutionsField(self, course, old.content.solutions)
+        self.text = ContentEditor(
+            context, course, "material_dialog.text", _("Description"), old.content.text, lines=2
+        )
         self.add(
-            form_field(_("&Title"), self.title), form_field(_("Files"), self.files, hint), self.solutions
+            form_field(_("&Title"), self.title),
+            form_field(_("Files"), self.files, hint),
+            form_field(_("Description"), self.text),
+            self.solutions,
         )
         FormAutosave(self, context, self.autosave_key)
 
@@ -264,12 +272,16 @@ class EditFilesDialog(PublishDialog):
         if not (self.files.existing or self.files.paths):
             raise InvalidInputError(_("Choose at least one file."))
         solutions = self.solutions.value
-        content = replace(old.content, title=title, files=self.files.existing, solutions=solutions)
+        content = replace(
+            old.content, title=title, text=self.text.value(), files=self.files.existing, solutions=solutions
+        )
         await save_material(self, old, content, self.files.paths)
 
 
 class LinkDialog(PublishDialog):
     """Creates or edits a link material."""
+
+    WIDTH = 760
 
     def __init__(
         self,
@@ -288,9 +300,13 @@ class LinkDialog(PublishDialog):
         self.title = line_edit("link_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
         hint = _("Students see the address before it opens in their browser.")
         self.solutions = SolutionsField(self, course, initial.solutions)
+        self.text = ContentEditor(
+            context, course, "link_dialog.text", _("Description"), initial.text, lines=2
+        )
         self.add(
             form_field(_("Web &address"), self.link, hint),
             form_field(_("&Title"), self.title),
+            form_field(_("Description"), self.text),
             self.solutions,
         )
         FormAutosave(self, context, self.autosave_key)
@@ -303,6 +319,7 @@ class LinkDialog(PublishDialog):
             self._initial,
             title=self.require_text(self.title, _("a title")),
             link=link,
+            text=self.text.value(),
             solutions=self.solutions.value,
         )
         await save_material(self, self._old, content)

@@ -31,6 +31,8 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.layouts import MAX_TEXT_WIDTH
 
+DESCRIPTION_HEIGHT = 110  # pixels above a file; a longer description scrolls
+
 
 class ArticleView(RichTextView):
     """A page's text, centred at a readable line length."""
@@ -87,8 +89,9 @@ class MaterialPage(FilesPage):
         self._steps = PlanSteps(context)
         header = wrap_layout(hbox(self._title, self._page_tools, self._edit, stretch=0))
         self.body.insertWidget(0, header)
-        header.lower()  # tab order follows stacking order
-        self.body.addWidget(self._page, 1)
+        self.body.insertWidget(1, self._page, 1)
+        for widget in (self._page, header):
+            widget.lower()  # tab order follows stacking order
         self.body.addWidget(self._link, 1)
         self.body.addWidget(self._steps)
         self.body.setContentsMargins(20, 4, 20, 6)
@@ -114,9 +117,15 @@ class MaterialPage(FilesPage):
     async def _show_revision(self, row: MaterialRow) -> None:
         content = row.content
         self._title.set_full_text(content.title)
-        shown = self._link if content.link else self._page if content.text else self.file
-        for widget in (self._link, self._page, self.file):
+        shown = self._link if content.link else self.file if content.files else self._page
+        for widget in (self._link, self.file):
             widget.setVisible(widget is shown)
+        self._page.setVisible(bool(content.text))
+        self.article.setAccessibleName(content.title if shown is self._page else _("Description"))
+        self.article.update_content(render_content(content.text))
+        if shown is self.file:
+            self.article.setMaximumHeight(DESCRIPTION_HEIGHT)
+            self.body.setStretchFactor(self._page, 0)
         self._page_tools.setVisible(shown is self._page)
         if shown is self.file:
             self._stored = None
@@ -131,8 +140,6 @@ class MaterialPage(FilesPage):
             self._browse.setFocus()
         else:
             self._page_file = stored.files[0].name, lambda: stored.read(stored.files[0])
-            self.article.setAccessibleName(content.title)
-            self.article.update_content(render_content(content.text))
             self.article.setFocus()
 
     async def _open_form(self) -> None:

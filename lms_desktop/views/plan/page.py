@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from functools import partial
 
 from PySide6.QtCore import Qt, QTimer
-from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent
 from PySide6.QtWidgets import QApplication, QCheckBox, QMenu
 from shiboken6 import isValid
 
@@ -53,6 +52,7 @@ from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.lists import add_menu_actions, attach_lazy_menu
+from lms_desktop.views.widgets.screen_reader import announce
 
 LONG_PLAN = 30
 """With more items than this, a student's finished sections start collapsed."""
@@ -378,7 +378,7 @@ class PlanPage(Page):
                 count=len(siblings),
                 title=(section or self.plan.course.content).title,
             )
-            QAccessible.updateAccessibility(QAccessibleAnnouncementEvent(self, text))
+            announce(self, text)
 
     # Menus
 

@@ -235,6 +235,28 @@ def test_long_plan_builds_few_rows_and_reopens_where_it_was_left(omar: Actor) ->
     assert outline(omar) == "W0 p8"
 
 
+def test_file_opens_below_its_description(omar: Actor, tmp_path: Path) -> None:
+    (tmp_path / "notes.txt").write_text("Notes")
+    content = Material("notes", text="Read this first")
+    omar.run(
+        courses_api.add_material(
+            omar.window.session, course=omar.page.course_id, content=content, paths=[tmp_path / "notes.txt"]
+        )
+    )
+    omar.press(row_of(omar, "notes").name)
+    assert (omar.find("page.rich").plain_text().strip(), omar.run(omar.page.file.data())) == (
+        content.text,
+        b"Notes",
+    )
+    omar.press("reader.edit")
+    omar.type("material_dialog.text", "Optional")
+    submit(omar, "material_dialog")
+    assert (omar.find("page.rich").plain_text().strip(), omar.run(omar.page.file.data())) == (
+        "Optional",
+        b"Notes",
+    )
+
+
 def test_back_returns_to_the_tab(omar: Actor) -> None:
     open_tab(omar, "gradebook")
     omar.press("course.tutor")
