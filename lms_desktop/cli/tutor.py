@@ -27,7 +27,7 @@ from lms_desktop.tutor.llm.loader import missing_requirement
 from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo
 from lms_desktop.tutor.llm.remote import activate_endpoint, probe_endpoint, read_endpoint_config
 from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, MINILM, PinnedModel
-from lms_desktop.tutor.retrieval.bert import Checkpoint
+from lms_desktop.tutor.retrieval.bert import SearchModel
 from lms_desktop.tutor.retrieval.encoder import ENCODER, EncoderError
 from lms_desktop.tutor.retrieval.reranker import RERANKER
 from lms_desktop.tutor.standalone import Trial, TrialError, TrialResult, load_trial_course
@@ -116,24 +116,24 @@ def _run_subcommand(options: argparse.Namespace, tutor_dir: Path) -> None:
 def _get_search_models(mirror: str) -> None:
     """Install the reranker first, because a waiting worker starts as soon as it finds the encoder."""
     try:
-        _get_checkpoint(RERANKER, mirror)
+        _install(RERANKER, mirror)
     except ModelError:
-        _get_checkpoint(ENCODER, mirror)  # the tutor works without the reranker
+        _install(ENCODER, mirror)  # the tutor works without the reranker
         raise
-    _get_checkpoint(ENCODER, mirror)
+    _install(ENCODER, mirror)
 
 
-def _get_checkpoint(checkpoint: Checkpoint, mirror: str) -> None:
-    if checkpoint.is_installed():
+def _install(model: SearchModel, mirror: str) -> None:
+    if model.is_installed():
         return
-    progress = _announce_download(checkpoint.published, mirror)
-    staging_dir = checkpoint.folder.with_suffix(".part")
+    progress = _announce_download(model.published, mirror)
+    staging_dir = model.folder.with_suffix(".part")
     staging_dir.parent.mkdir(parents=True, exist_ok=True)
     with FileLock(f"{staging_dir.parent}-lock"):  # a running demo may be downloading it
-        if not checkpoint.is_installed():
-            download.download_files(checkpoint.published, staging_dir, mirror=mirror, progress=progress)
+        if not model.is_installed():
+            download.download_files(model.published, staging_dir, mirror=mirror, progress=progress)
             progress.finish()
-            checkpoint.install(staging_dir)
+            model.install(staging_dir)
             filesystem.remove_folder(staging_dir)
 
 

@@ -42,6 +42,7 @@ def test_response_is_good(trial: Trial, row: dict[str, str]) -> None:
     [
         ("what is a restriction enzyme", "", "not_in_material"),
         ("what is a restriction enzyme", "what is osmosis", "not_in_material"),
+        ("explain osmosis briefly", "", "on_topic"),
         ("wats osmossis", "", "on_topic"),
         ("pourquoi les cellules musculaires ont beaucoup de mitochondries", "", "on_topic"),
         ("what is my grade", "", "grade"),

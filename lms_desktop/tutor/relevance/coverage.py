@@ -19,6 +19,7 @@ from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.queries import ASKS_FOR_WEIGHT, COMMON_WORD_RANK, rewrite_query
 from lms_desktop.tutor.retrieval.text_analysis import content_words, refers_back
 
+CERTAIN_LOGIT: Final = 6.0  # even if the course uses other words
 ANSWERS_LOGIT: Final = 1.0
 DOUBTFUL_LOGIT: Final = -2.5
 UNRELATED_LOGIT: Final = -4.3
@@ -38,8 +39,9 @@ _NAMED_TERM: Final = re.compile(
     r"(?P<term>(?: [\w'-]+){1,3}?)(?: do| mean| say| work)?[ ?.]*"
 )
 _ASPECT: Final = re.compile(  # these ask about a topic without naming one
-    r"(?:main|key|basic|exactly|actually|called|(?:dis)?advantage|drawback|downside|benefit|formula|equation|unit"
-    r"|definition|reason|result|step|stage|type|example|purpose|point|idea|concept|theory|significance)s?"
+    r"(?:main|key|basic|\w+ly|meant|called|vs|(?:dis)?advantage|drawback|downside|benefit|formula|equation|unit"
+    r"|definition|reason|result|step|stage|type|example|purpose|point|idea|concept|theory|significance"
+    r"|versus|teacher|professor)s?"
 )
 _POLICY: Final = re.compile(
     r"\b(?:syllabus|policy|grading|(?:course|class) (?:is )?(?:graded|assessed)"
@@ -83,7 +85,11 @@ def check_coverage(
     is_short, is_formal = len(query.split()) <= _MAX_SEARCH_WORDS, bool(_FORMAL_QUESTION.fullmatch(question))
     is_plain = is_formal or bool(_PLAIN_QUESTION.fullmatch(query))
     named = None if refers_back(query) else _NAMED_TERM.fullmatch(query)
-    has_new_term = named is not None and not _is_mentioned(_topic_words(named["term"]), course)
+    has_new_term = (
+        named is not None
+        and evidence.logit < CERTAIN_LOGIT
+        and not _is_mentioned(_topic_words(named["term"]), course)
+    )
     has_new_word = is_plain and any(
         dictionary.get(word, COMMON_WORD_RANK) >= COMMON_WORD_RANK and not _is_mentioned([word], course)
         for word in _topic_words(query)
@@ -114,7 +120,7 @@ def check_coverage(
 
 
 def _topic_words(text: str) -> list[str]:
-    words = content_words(fold_accents(text).replace("'s", ""))
+    words = content_words(re.sub(r"'s\b|\w*\d\w*", "", fold_accents(text)))
     return [word for word in words if word.isalpha() and not _ASPECT.fullmatch(word)]
 
 

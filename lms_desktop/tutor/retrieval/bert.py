@@ -41,7 +41,7 @@ class EncoderError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Checkpoint:
+class SearchModel:
     """The installed form of a published model. `sha256` is that of the weights that `install` writes."""
 
     published: PinnedModel

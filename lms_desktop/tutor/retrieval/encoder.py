@@ -22,7 +22,7 @@ from lms_desktop.tutor.retrieval.bert import FloatArray as FloatArray
 
 EMBEDDING_DIM: Final = 384
 MAX_TOKENS: Final = 128  # texts are truncated to the sequence length used in training
-ENCODER: Final = bert.Checkpoint(MINILM, "49a7a8eadcd823d68be23c10651ee04c2bb7b098febe807adcf01ed013515ee4")
+ENCODER: Final = bert.SearchModel(MINILM, "49a7a8eadcd823d68be23c10651ee04c2bb7b098febe807adcf01ed013515ee4")
 VOCABULARY_FILE: Final = "sentencepiece.bpe.model"
 QUERY_ADAPTER_FILE: Final = "adaptation.safetensors"  # LoRA weights from `tests.tutor.tools.fit_encoder`
 GRAPH_FILE: Final = "encoder.onnx"  # has no weights; from `tests.tutor.tools.export_encoder`

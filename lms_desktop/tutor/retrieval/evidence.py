@@ -4,7 +4,7 @@ Hybrid search proposes passages. In English, the reranker reorders them and then
 best ones. It treats other languages as unrelated text, so for them the order of the search stands.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from dataclasses import replace
 from typing import Final, NamedTuple
 
@@ -17,7 +17,7 @@ from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.queries import ASKS_FOR_WEIGHT, rewrite_query
 from lms_desktop.tutor.retrieval.reranker import Reranker
 from lms_desktop.tutor.retrieval.search import MAX_QUOTES, Hit, quotable_sentences, retrieve, select_quotes
-from lms_desktop.tutor.retrieval.text_analysis import detect_language
+from lms_desktop.tutor.retrieval.text_analysis import content_words, detect_language
 
 RETRIEVAL_DEPTH: Final = 8
 _MAX_QUERY_CHARS: Final = 300  # the reranker reads the query again for every sentence
@@ -28,7 +28,7 @@ _MAX_LOGIT_GAP: Final = 8.0  # a passage that is further behind the best one is 
 class Evidence(NamedTuple):
     """The best passages, in order. `logit` is the reranker's highest score, or None if it did not run."""
 
-    hits: Sequence[Hit]
+    hits: list[Hit]
     logit: float | None = None
 
     @property
@@ -52,11 +52,7 @@ def find_evidence(
     hits = [hit for hit in hits if quotable_sentences(hit.passage)] or hits
     sentences = [_sentence_texts(hit) for hit in hits]
     texts = [" ".join(passage.values()) for passage in sentences]
-    if (
-        reranker is None
-        or not any(texts)
-        or {*map(detect_language, (query, texts[0], " ".join(texts)))} != {"en"}
-    ):
+    if reranker is None or not any(texts) or not all(map(_is_english, (query, texts[0], " ".join(texts)))):
         return Evidence(hits)
     query = rewrite_query(query[-_MAX_QUERY_CHARS:], course.lexical.words, reranker.vocabulary)
     logits = reranker.score(query, texts)
@@ -78,3 +74,9 @@ def _sentence_texts(hit: Hit) -> dict[int, str]:
     return {
         index: normalize_for_index(hit.passage.sentence(index)) for index in quotable_sentences(hit.passage)
     }
+
+
+def _is_english(text: str) -> bool:
+    """Bare keywords have no stop words to judge by, so with accents they count as another language."""
+    has_accents = any(letter.isalpha() and not letter.isascii() for letter in text)
+    return detect_language(text) == "en" and not (has_accents and content_words(text) == text.lower().split())

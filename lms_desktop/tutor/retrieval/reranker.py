@@ -16,7 +16,7 @@ from lms_desktop.tutor.model_catalog import MS_MARCO
 from lms_desktop.tutor.retrieval import bert
 from lms_desktop.tutor.retrieval.bert import FloatArray
 
-RERANKER: Final = bert.Checkpoint(
+RERANKER: Final = bert.SearchModel(
     MS_MARCO, "0ed2c12834419d7e5d884d811f930bb943f75abc7e62871df10f032baafc9bc2"
 )
 GRAPH_FILE: Final = "reranker.onnx"  # has no weights; from `tests.tutor.tools.export_encoder`

@@ -19,7 +19,7 @@ from lms_desktop.tutor.ingest.chunking import normalize_for_index, normalize_whi
 from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.model_catalog import MINILM
 from lms_desktop.tutor.retrieval import index as under_test
-from lms_desktop.tutor.retrieval.bert import Checkpoint
+from lms_desktop.tutor.retrieval.bert import SearchModel
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import (
     BuildProgress,
@@ -399,7 +399,7 @@ def test_format_or_encoder_change_resets_index(
     build(index, COURSE, Document(1, "assignment", "Essay", "About tides."))
     index.close()
     if changed == "encoder":
-        monkeypatch.setattr(under_test, "ENCODER", Checkpoint(MINILM, "another"))
+        monkeypatch.setattr(under_test, "ENCODER", SearchModel(MINILM, "another"))
     else:
         monkeypatch.setattr(under_test, "_FORMAT_VERSION", 99)
     index = open_index(path, encoder)
