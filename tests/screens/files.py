@@ -137,8 +137,11 @@ async def file_screens(camera: Camera, window: AppWindow) -> None:
         camera.capture(f"file-{file.name.rpartition('.')[2]}", window)
 
 
-async def video_screen(camera: Camera, window: AppWindow) -> None:
-    """Capture the video that the current page shows."""
+async def video_screen(camera: Camera, window: AppWindow, route: Route) -> None:
+    """Capture the demo's video near its end."""
+    assert window.shell is not None
+    window.shell.navigate(route)
+    await wait_for_render(window)
     player = current_page(window).findChild(MediaView)
     assert player is not None
     await wait_until_shown(lambda: not player.surface.image.isNull())

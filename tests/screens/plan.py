@@ -13,6 +13,7 @@ from lms_desktop.school.courses.sections import Section
 from lms_desktop.views.screen.item_routes import item_route
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
+from tests.screens.files import video_screen
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_window, sign_in
@@ -32,6 +33,7 @@ async def plan_screens(camera: Camera, school: DemoSchool, window: AppWindow) ->
     await sign_in(school, student, "mia")
     await camera.capture_page("plan-page", student, item_route(plan, plan.items[1]))
     await camera.capture_page("plan-student", student, Route("course", course))
+    await video_screen(camera, student, item_route(plan, plan.items[2]))
     await student.shutdown()
     student.close()
 

@@ -9,19 +9,21 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from PySide6.QtWidgets import QDialog, QWidget
+from PySide6.QtWidgets import QDialog, QScrollArea, QWidget
 
+from lms_desktop.client.session import Role
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.shell import PAGES
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.focus import tab_order
 from tests.screens import capture
-from tests.views.accessibility import find_accessibility_problems, find_elided_titles
+from tests.views.accessibility import find_accessibility_problems, find_clipped_widgets, find_elided_titles
 from tests.views.camera import Camera
 from tests.views.runner import Runner
 
 SMALL = (960, 540)  # 1920x1080 at 200 %
+TINY = (683, 384)  # 1366x768 at 200 %
 LARGE = (1920, 1080)
 TOUR_TIMEOUT_S = 1500.0  # three times what the tour takes on a busy computer; each wait has its own limit
 
@@ -75,6 +77,22 @@ class ElisionInspector(Inspector):
         return find_elided_titles(root)
 
 
+class SidewaysInspector(Inspector):
+    """Checks that no page that a student sees scrolls sideways or cuts off a control."""
+
+    def capture(self, name: str, widget: QWidget, dialog: QDialog | None = None) -> None:
+        session = widget.session if isinstance(widget, AppWindow) else None
+        if session is None or session.person.role is Role.STUDENT:
+            super().capture(name, widget, dialog)
+
+    def find_problems(self, root: QWidget) -> list[str]:
+        return find_clipped_widgets(root) + [
+            f"{root.windowTitle()!r} is {excess} pixels too wide"
+            for area in root.findChildren(QScrollArea)
+            if area.isVisible() and (excess := area.horizontalScrollBar().maximum())
+        ]
+
+
 def format_problems(inspector: Inspector) -> str:
     return "\n".join(f"{name}: {problem}" for problem, name in inspector.problems.items())
 
@@ -111,7 +129,7 @@ def test_no_title_is_elided_in_large_window(school: DemoSchool, run: Runner, tmp
 def test_tiny_window_scrolls_instead_of_clipping(school: DemoSchool, run: Runner) -> None:
     """Simulate a 1366x768 display at 200% scale."""
     inspector = Inspector()
-    inspector.size = (683, 384)
+    inspector.size = TINY
 
     async def visit_pages() -> None:
         window = capture.open_window(school, "C", inspector.size)
@@ -124,4 +142,20 @@ def test_tiny_window_scrolls_instead_of_clipping(school: DemoSchool, run: Runner
         window.close()
 
     run(visit_pages(), timeout_s=TOUR_TIMEOUT_S)
+    assert not inspector.problems, format_problems(inspector)
+
+
+@pytest.mark.usefixtures("cluster", "tutor_host")
+def test_no_student_page_scrolls_sideways_at_double_size(school: DemoSchool, run: Runner) -> None:
+    inspector = SidewaysInspector(TINY)
+
+    async def read_week(camera: Camera, school: DemoSchool) -> None:
+        window = capture.open_window(school, "A", TINY)
+        await capture.sign_in(school, window, "omar")
+        await capture.plan_screens(camera, school, window)
+        await window.shutdown()
+        window.close()
+
+    for tour in (capture.capture_student, read_week, capture.capture_attempt, capture.quiz_result_screens):
+        run(tour(inspector, school), timeout_s=TOUR_TIMEOUT_S)
     assert not inspector.problems, format_problems(inspector)

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from lms_desktop.client.courses.course import get_assignment, get_material, open_assignment, open_material
 from lms_desktop.client.errors import InvalidFileError
+from lms_desktop.client.files.recordings import read_subtitles, recording_of
 from lms_desktop.client.session import Session
 from lms_desktop.formats.file_types import file_extension, is_paginated
 from lms_desktop.formats.subtitles import format_offset
@@ -86,6 +87,22 @@ async def open_document(session: Session, *, source: Source) -> tuple[str, bytes
         )
     file = files.files[source.file]
     return file.name, await files.read_preview(file) or await files.read(file)
+
+
+async def open_recording(session: Session, *, source: Source) -> tuple[bytes, dict[str, bytes]] | None:
+    """Return the recording whose subtitles are cited and its subtitles, the cited ones first, or None."""
+    if source.start_ms is None:
+        return None
+    if source.kind is DocumentKind.MATERIAL:
+        files = await open_material(session, material=source.document)
+    else:
+        files = await open_assignment(session, assignment=source.document)
+    if (recording := recording_of(files.files, source.name)) is None:
+        return None
+    subtitles = await read_subtitles(files, recording.name)
+    return await files.read(recording), dict(
+        sorted(subtitles.items(), key=lambda pair: pair[0] != source.name)
+    )
 
 
 def build_source(

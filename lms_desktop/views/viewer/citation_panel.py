@@ -18,6 +18,7 @@ from lms_desktop.documents.preview.sanitizer import render_content
 from lms_desktop.documents.text_search import locate_quote
 from lms_desktop.formats.file_types import FileType, file_type, is_paginated
 from lms_desktop.i18n import _
+from lms_desktop.views.viewer.media_view import MediaView
 from lms_desktop.views.viewer.pdf_viewer import PdfViewer
 from lms_desktop.views.viewer.rich_text_view import RichTextView
 from lms_desktop.views.widgets.common import (
@@ -44,6 +45,8 @@ class CitationPanel(QWidget):
         self, area: str, session: Session, tasks: TaskScope, *, margins: Margins = (0, 0, 0, 0)
     ) -> None:
         super().__init__()
+        self._area = area
+        self._player: MediaView | None = None
         self._session = session
         self._tasks = tasks
         self._loaded_file: tuple[int, int] | None = None  # (document, file) in the PDF viewer
@@ -73,6 +76,14 @@ class CitationPanel(QWidget):
         self._tasks.start(self._load(source), key="cited", on_error=self._on_error)
 
     async def _load(self, source: Source) -> None:
+        self._close_player()
+        if recording := await api.open_recording(self._session, source=source):
+            self._player = MediaView(f"{self._area}.cited", *recording)
+            self._player.seek(source.start_ms)
+            self._stack.addWidget(self._player)
+            self._stack.setCurrentWidget(self._player)
+            self._player.surface.setFocus()
+            return
         file_key, page = (source.document, source.file), source.page or 1
         if source.page and file_key == self._loaded_file:
             self._stack.setCurrentWidget(self.reader)
@@ -87,6 +98,13 @@ class CitationPanel(QWidget):
         await self.reader.open_bytes(data, name=name, page=page, quote=source.quote)
         self._loaded_file = file_key
         self.reader.view.setFocus()
+
+    def _close_player(self) -> None:
+        if self._player is not None:
+            self._stack.setCurrentWidget(self.reader)
+            self._stack.removeWidget(self._player)
+            self._player.deleteLater()
+            self._player = None
 
     async def _show_text(self, name: str, data: bytes, quote: str) -> None:
         content: PreviewContent | None
@@ -135,6 +153,7 @@ class CitationPanel(QWidget):
     def clear(self) -> None:
         """Unload the document and release its data."""
         self._loaded_file = None
+        self._close_player()
         self.reader.close_document()
         self.text.update_content(RichText(()))
 

@@ -18,7 +18,8 @@ from lms_desktop.assessment.interchange.reader import read_questions
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.people import people
-from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
+from lms_desktop.demo.plan import seed_light_week
+from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool, due_in_days
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.people.people import list_people
 from tests.e2e.gui.driver import run_in_qt_loop
@@ -59,7 +60,7 @@ class Orca:
     def _read(self, reader: int) -> None:
         with os.fdopen(reader, errors="replace") as log:
             for line in log:
-                if said := re.search(r"SPEECH OUTPUT: '(.*?)'\s*(voice=\w+)?\s*\{", line):
+                if said := re.search(r"SPEECH OUTPUT: '(.*?)('\s*(voice=|\{|\[|None)|$)", line):
                     print(said[1], flush=True)
                     self.speech += f"{said[1]} "
 
@@ -114,7 +115,27 @@ async def sign_in(mia: BlindStudent, code: str) -> None:
     await mia.settle()
 
 
+async def read_week(mia: BlindStudent) -> None:
+    await mia.press("F6")
+    await mia.choose("Course Science")
+    await mia.settle()
+    await mia.press("F6")
+    await mia.move_to("Week 1")
+    await mia.move_to("How light fades")
+    await mia.press("Return")
+    await mia.settle()
+    await mia.move_to("Image: The sea fades.*I equals I sub 0.*Coast, 0.15")
+    await mia.press("Down")
+    await mia.move_to("e to the power minus k d", "Down")
+    await mia.choose("Next")
+    await mia.settle()
+    await mia.choose("Play or pause")
+    await mia.move_to("Pause push button")
+
+
 async def take_quiz(mia: BlindStudent) -> None:
+    await mia.press("ctrl+1")
+    await mia.settle()
     await mia.choose("Midterm")
     await mia.settle()
     await mia.move_to("Answer all questions")
@@ -127,10 +148,6 @@ async def take_quiz(mia: BlindStudent) -> None:
     await mia.hear("Correct")
     await mia.choose("Next")
     await mia.hear("Work out 7 squared")
-    await mia.move_to("Flag")
-    await mia.move_to("7 squared")
-    await mia.press("Right", "ctrl+Home")
-    await mia.hear("7 squared")
     await mia.move_to("Your answer")
     await mia.write("49")
     await mia.choose("Next")
@@ -154,6 +171,7 @@ async def prepare(school: DemoSchool) -> str:
     course = (await courses.create_course(omar, Course("Science", "SCI", ""))).record_id
     [mia] = [row.person for row in await omar.query(list_people) if row.username == "mia"]
     await courses.enrol(omar, course=course, students=(mia,))
+    await seed_light_week(omar, course, due_in_days(4, "17:00"))
     bank = dict(enumerate(row.item for row in read_questions(QUESTIONS) if row.item))
     plan = QuizPlan(tuple(map(FixedQuestion, bank)), QuizSettings(practice=True))
     await open_exam(omar, course, key=build_quiz(plan, bank, b"seed"))
@@ -169,6 +187,7 @@ async def play(folder: Path) -> None:
         mia.orca = orca
         await mia.activate()
         await sign_in(mia, code)
+        await read_week(mia)
         await take_quiz(mia)
         await mia.sign_out_and_close()
     finally:

@@ -12,10 +12,12 @@ from PySide6.QtTest import QTest
 
 from lms_desktop.client.courses import materials
 from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.sources import Source
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.documents.media.messages import VideoFrame
 from lms_desktop.resources import resource
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.viewer.citation_panel import CitationPanel
 from lms_desktop.views.viewer.media_view import MediaView
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
@@ -136,7 +138,7 @@ def test_frame_with_too_few_pixels_is_rejected() -> None:
         msgspec.convert({"width": 2, "height": 2, "pixels": bytes(4)}, VideoFrame)
 
 
-def test_course_video_has_its_subtitles_and_stops_when_the_app_locks(
+def test_course_video_opens_at_a_citation_and_stops_when_the_app_locks(
     school: DemoSchool, open_app: Callable[..., Actor], run: Runner
 ) -> None:
     omar = run(open_session(school, "omar"))
@@ -144,6 +146,13 @@ def test_course_video_has_its_subtitles_and_stops_when_the_app_locks(
     prepared, _errors = run(materials.prepare_materials([SUBTITLES, VIDEO]))
     [material], _result = run(materials.publish(omar, course=course, materials=prepared))
     mia = open_app("A").sign_in("mia")
+    panel = CitationPanel("ask", omar, mia.page.tasks)
+    panel.show_source(Source(material, 1, "Blue light", file=1, name=SUBTITLES.name, start_ms=15_000))
+    run.until(lambda: panel.findChild(MediaView))
+    run.until(lambda: find(panel, "ask.cited.picture").subtitle.startswith("Blue light"))
+    panel.close_panel()
+    run.until(lambda: not decoders())
+
     mia.window.shell.navigate(Route("material", material, "Light", course))
     surface = mia.find("reader.picture")
     run.until(lambda: surface.subtitle.startswith("Sunlight"))
