@@ -125,7 +125,7 @@ async def read_week(mia: BlindStudent) -> None:
     await mia.press("Return")
     await mia.settle()
     await mia.move_to("Image: The sea fades.*I equals I sub 0.*Coast, 0.15")
-    await mia.press("Down")
+    await mia.press("ctrl+Home")
     await mia.move_to("e to the power minus k d", "Down")
     await mia.choose("Next")
     await mia.settle()
