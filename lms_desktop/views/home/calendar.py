@@ -191,7 +191,7 @@ class CalendarPage(Page):
     def _open(self, entry: CalendarEntry) -> None:
         course, row = entry.course, entry.row
         if course.teaches:
-            self.context.navigate(Route("roster", row.assignment, row.content.title))
+            self.context.navigate(Route("coursework", row.assignment, course.content.title))
         else:
             self.context.navigate(Route("assignment", row.assignment, course.content.title))
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from PySide6.QtCore import Qt, Signal
-from PySide6.QtGui import QTextCursor
+from PySide6.QtGui import QResizeEvent, QTextCursor
 from PySide6.QtWidgets import QSplitter, QStackedWidget, QWidget
 from shiboken6 import isValid
 
@@ -34,6 +34,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.tasks import TaskScope
 
 MAX_CITED_CHARS = 100_000
+NARROW_WIDTH = 900  # pixels of the window
 
 
 class CitationPanel(QWidget):
@@ -145,10 +146,10 @@ class CitationPanel(QWidget):
         had_focus = self.isAncestorOf(self.window().focusWidget() or self.window())
         self.hide()
         self.clear()
+        self.closed.emit()
         previous_focus, self._previous_focus = self._previous_focus, None
         if had_focus and previous_focus is not None and isValid(previous_focus):
             previous_focus.setFocus()
-        self.closed.emit()
 
     def clear(self) -> None:
         """Unload the document and release its data."""
@@ -169,7 +170,8 @@ def _around_quote(content: PlainText, quote: str) -> RichText:
 class CitationSplitter(QSplitter):
     """A horizontal splitter with a `CitationPanel` to the right of the other panes.
 
-    The `collapsible` pane, if there is one, is hidden while a source is open.
+    The `collapsible` pane, if there is one, is hidden while a source is open. In a narrow window the panes
+    are stacked, and a source takes the place of all of them.
     """
 
     def __init__(
@@ -183,15 +185,24 @@ class CitationSplitter(QSplitter):
         self.setChildrenCollapsible(False)
         self._cited = cited
         self._collapsible = collapsible
-        if collapsible is not None:
-            cited.closed.connect(collapsible.show)
+        self._parts = parts
+        cited.closed.connect(self._arrange)
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        super().resizeEvent(event)
+        self._arrange()
+
+    def _arrange(self) -> None:
+        is_narrow = self.window().width() < NARROW_WIDTH
+        self.setOrientation(Qt.Orientation.Vertical if is_narrow else Qt.Orientation.Horizontal)
+        for part in self._parts:
+            part.setVisible(self._cited.isHidden() or not (is_narrow or part is self._collapsible))
 
     def open_source(self, source: Source) -> None:
         """Show a source in the panel. If the panel was hidden, it takes half of the width."""
         was_hidden = not self._cited.isVisible()
-        if self._collapsible is not None:
-            self._collapsible.hide()
         self._cited.show_source(source)
+        self._arrange()
         if was_hidden:
             half = self.width() // 2
             self.setSizes([0] * (self.count() - 2) + [half, half])

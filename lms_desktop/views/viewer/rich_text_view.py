@@ -14,6 +14,7 @@ from PySide6.QtCore import QEvent, QMimeData, Qt, QUrl, Signal
 from PySide6.QtGui import (
     QAccessible,
     QColor,
+    QFocusEvent,
     QImage,
     QTextBlockFormat,
     QTextCharFormat,
@@ -52,6 +53,7 @@ from lms_desktop.views.viewer.external_links import confirm_open_link
 from lms_desktop.views.viewer.spoken_words import insert_spoken_words, spoken_positions
 from lms_desktop.views.viewer.text_view import TOKEN_ROLES, apply_highlights
 from lms_desktop.views.widgets.common import find_ancestor, named, plain_tooltip
+from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import CODE_FONTS, FORMULA_HTML, IMAGE_HTML, SPACER_HTML, theme
 
@@ -156,6 +158,11 @@ class RichTextView(QTextBrowser):
     def loadResource(self, kind: int, url: QUrl | str) -> Any:
         """Answer every request with a blank image. Given None, Qt would read the file itself."""
         return transparent_image(1, 1)
+
+    def focusInEvent(self, event: QFocusEvent) -> None:
+        super().focusInEvent(event)
+        if event.reason() == Qt.FocusReason.OtherFocusReason:  # Orca can miss the focus on newly loaded text
+            announce(self, self.accessibleName())
 
     def changeEvent(self, event: QEvent) -> None:
         super().changeEvent(event)

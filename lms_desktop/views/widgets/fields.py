@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
@@ -86,6 +87,8 @@ class DropDown(QComboBox):
     def __init__(self, object_name: str, accessible_name: str) -> None:
         super().__init__()
         named(self, object_name, accessible_name)
+        if sys.platform == "linux":  # Qt reports the selected item as the name there
+            self.setAccessibleDescription(self.accessibleName())
 
     def replace_items(self, entries: Iterable[tuple[str, object]]) -> None:
         """Replace all items but the first with (text, data) pairs, keeping the selection.

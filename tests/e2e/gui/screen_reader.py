@@ -124,13 +124,12 @@ async def read_week(mia: BlindStudent) -> None:
     await mia.move_to("How light fades")
     await mia.press("Return")
     await mia.settle()
-    await mia.move_to("Image: The sea fades.*I equals I sub 0.*Coast, 0.15")
-    await mia.press("ctrl+Home")
-    await mia.move_to("e to the power minus k d", "Down")
-    await mia.choose("Next")
+    await mia.hear("Image: The sea fades.*I equals I sub 0.*Coast, 0.15")
+    await mia.move_to(r"^\s*I equals I sub 0, e to the power minus k d", "Down")
+    await mia.choose("Next: Colours")
     await mia.settle()
-    await mia.choose("Play or pause")
-    await mia.move_to("Pause push button")
+    await mia.choose("Play push button")
+    await mia.hear("Pause")
 
 
 async def take_quiz(mia: BlindStudent) -> None:
@@ -152,9 +151,11 @@ async def take_quiz(mia: BlindStudent) -> None:
     await mia.write("49")
     await mia.choose("Next")
     await mia.hear("Match the values")
-    for prompt, answer in (("3 squared", r"\b9"), ("2 cubed", r"\b8"), ("1 minus 2", "minus 1")):
-        await mia.move_to(f"{prompt}.*combo box")
-        await mia.move_to(answer, "Down")
+    answers = {"3 squared": "9", "2 cubed": "8", "1 minus 2": "minus 1"}
+    while answers:  # the prompts are shuffled
+        await mia.move_to(f"combo box.*({'|'.join(answers)})")
+        prompt = await mia.hear("|".join(answers))
+        await mia.move_to(f": {answers.pop(prompt)}", "Down")
     await mia.choose("Submit quiz")
     await mia.hear("You cannot change your answers")
     await mia.press("Return")

@@ -75,7 +75,8 @@ class OptionInput(ClosedWheelDropDown):
             self.changed.connect(self._describe_choice)
 
     def _describe_choice(self) -> None:
-        self.setAccessibleDescription(self.currentData(Qt.ItemDataRole.AccessibleTextRole) or "")
+        choice = self.currentData(Qt.ItemDataRole.AccessibleTextRole) or ""
+        self.setAccessibleDescription(f"{self.accessibleName()}: {choice}")
 
     def value(self) -> str:
         return self.currentData()
