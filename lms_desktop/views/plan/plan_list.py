@@ -87,15 +87,18 @@ class PlanList(QWidget):
             if item.row.is_section or item.section not in hidden
         }
         self._card_ends = set({item.section: key for key, item in self._shown.items()}.values())
-        focused = self.view.focused_key
+        focused, old_keys = self.view.focused_key, self.view.keys
         for key, row in list(self.view.rows.items()):
             if key in self._shown and row.name == row_name(self._shown[key]):
                 self._fill_row(row, self._shown[key])
             else:
                 self.view.discard_row(key)
         self.view.set_keys(dict.fromkeys(self._shown, ROW_HEIGHT))
-        if focused in self.view.rows and self.view.focused_key is None:  # it was published or unpublished
-            self.view.rows[focused].main.setFocus()
+        if focused is not None and self.view.focused_key is None and (keys := self.view.keys):
+            # Its row was rebuilt or removed.
+            self.focus_item(
+                focused if focused in self._shown else keys[min(old_keys.index(focused), len(keys) - 1)]
+            )
         self.changed.emit()
 
     def _create_row(self, key: int) -> PlanRow:

@@ -89,7 +89,7 @@ def test_setup_checklist_guides_new_course(omar: Actor) -> None:
     omar.wait_until_closed("enrol_dialog")
     assert len(course_details(omar).members) == 3
     omar.settle()
-    assert not omar.page._setup.isVisible()
+    assert "Set up this course" not in omar.visible_text()
 
 
 def test_publish_shows_audience_size_and_can_be_undone(omar: Actor, open_app) -> None:
