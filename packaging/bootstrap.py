@@ -45,8 +45,8 @@ TORCH_CPU_WHEELS = "https://download.pytorch.org/whl/cpu/torch/"
 PROGRAM = ("python", "-P", "-m", "lms_desktop")
 MEGABYTE = 1_000_000
 # Approximate sizes by extra; "" is the application. On Linux, PyPI's torch includes CUDA.
-DOWNLOAD_MB = {"": 220, "dev": 30, "tutor": 35, "gpu": 3_000, "served": 10}
-DISK_MB = {"": 1_700, "dev": 200, "tutor": 150, "gpu": 6_000, "served": 50}
+DOWNLOAD_MB = {"": 400, "dev": 30, "tutor": 35, "gpu": 3_000, "served": 10}
+DISK_MB = {"": 2_200, "dev": 200, "tutor": 150, "gpu": 6_000, "served": 50}
 FULL_TIER_PACKAGES = {
     # Real windows on a virtual display
     "xvfb": "/usr/bin/Xvfb",

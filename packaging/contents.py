@@ -42,6 +42,8 @@ EXCLUDED_QT_FILES = (
     "PySide6/opengl32sw.dll",
     "plugins/egldeviceintegrations/*",
     "plugins/generic/*",
+    "plugins/imageformats/*qpdf*",
+    "plugins/multimedia/windowsmedia*",
     "plugins/networkinformation/*",
     "plugins/platforminputcontexts/*virtualkeyboard*",
     "plugins/platforms/*direct2d*",
@@ -68,7 +70,7 @@ SYSTEM_LIBRARIES = (
     "libstdc++.so*", "libgcc_s.so*",
     "libGL.so*", "libGLX.so*", "libGLdispatch.so*", "libEGL.so*", "libOpenGL.so*", "libdrm.so*", "libgbm.so*",
     "libX11.so*", "libX11-xcb.so*", "libxcb.so*", "libwayland-*.so*",
-    "libfontconfig.so*", "libfreetype.so*", "libdbus-1.so*", "libcups.so*",
+    "libfontconfig.so*", "libfreetype.so*", "libdbus-1.so*", "libcups.so*", "libpulse*.so*",
 )  # fmt: skip
 
 

@@ -25,6 +25,7 @@ from lms_desktop.client.files.pdf_conversion import convert_to_pdf
 from lms_desktop.config import Provisioning
 from tests.packaging import tutor_sample
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
+from tests.packaging.video_sample import assert_plays_video
 from tests.support.programs import EXPECTED_REPORT, write_class
 
 ROOT = Path(__file__).parents[2]
@@ -173,6 +174,10 @@ def shadowed_libraries(bundle: Path, process: int) -> set[str]:
     return {str(path) for path in loaded if path.name in bundled and not path.is_relative_to(bundle)}
 
 
+def test_frozen_subprocess_plays_video(bundle: Path, tmp_path: Path) -> None:
+    assert_plays_video([str(bundle / "lms-desktop")], minimal_environment(tmp_path))
+
+
 def test_frozen_subprocess_converts_files_to_pdf(
     bundle: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -232,8 +237,10 @@ def test_bundle_includes_x11_libraries_and_excludes_qml(bundle: Path) -> None:
     assert {"libqxcb.so", "libqoffscreen.so", "model.safetensors", "words.txt", "qtbase_fr.qm"} <= files
     assert {"global.dat", "root.dat", "en.dat", "fr.dat"} <= files, "Babel needs these to format dates"
     for unwanted in (
-        "*Qml*",
-        "*Quick*",
+        "QtQml*",  # Qt's FFmpeg plugin links to the libraries, but needs no bindings or QML files
+        "QtQuick*",
+        "*.qml",
+        "*WebEngine*",
         "*VirtualKeyboard*",
         "*eglfs*",
         "*qvnc*",

@@ -28,6 +28,7 @@ from lms_desktop.school.courses.assignments import get_assignment
 from tests.e2e.gui.driver import x_server
 from tests.e2e.lab import COURSE, Classroom, create_classroom
 from tests.packaging import tutor_sample
+from tests.packaging.video_sample import assert_plays_video
 from tests.support.polling import eventually
 from tests.support.programs import EXPECTED_REPORT, write_class
 from tests.windows.computer import ROOT, Computer, Screen, windows_path
@@ -303,7 +304,7 @@ def test_tutor_add_on_generates_answers(
     assert status == 0, log
 
 
-def test_installed_program_autogrades(
+def test_installed_program_autogrades_and_plays_video(
     release_files: list[Path], computer: Computer, options: str, tmp_path: Path
 ) -> None:
     status, log = computer.msiexec(f"/i {windows_path(release_files[0])} {options}")
@@ -314,6 +315,7 @@ def test_installed_program_autogrades(
     result = computer.run(program, "autograde", tests, submissions, "--json", report)
     assert result.returncode == 0, result.stdout
     assert json.loads((tmp_path / "out").read_bytes()) == EXPECTED_REPORT
+    assert_plays_video(computer.command(program), computer.environment())
 
 
 async def title(classroom: Classroom) -> str:
