@@ -196,6 +196,11 @@ class Passage:
         start, end = self.sentences[index]
         return self.text[start:end]
 
+    def sentences_with_lines(self) -> list[str]:
+        """Return the sentences with their line breaks. A short heading is the first line of its sentence."""
+        text = "\n".join(filter(None, map(normalize_whitespace, (self.layout or self.text).split("\n"))))
+        return [text[start:end] for start, end in self.sentences]
+
     def markdown(self, start: int, end: int) -> str:
         """Format `text[start:end]` as a quote, with its code blocks, lists and tables."""
         return to_markdown(excerpt(self.layout or self.text, self.text, start, end))

@@ -65,7 +65,7 @@ def mark_non_answers(passages: Iterable[Passage]) -> Iterator[Passage]:
     """Yield the passages, which must be in reading order, with their `non_answers` filled in."""
     for _, group in groupby(passages, lambda passage: (passage.document, passage.file)):
         file = list(group)
-        sentences = [sentence for passage in file for sentence in _sentences_with_lines(passage)]
+        sentences = [sentence for passage in file for sentence in passage.sentences_with_lines()]
         pages = [passage.page for passage in file for _ in passage.sentences]
         marked = {*_find_overviews(sentences, pages), *_find_exercises(sentences)}
         for order in (range(len(sentences)), range(len(sentences))[::-1]):
@@ -82,13 +82,6 @@ def mark_non_answers(passages: Iterable[Passage]) -> Iterator[Passage]:
                 passage, non_answers=frozenset(index for index in indices if first + index in marked)
             )
             first += len(indices)
-
-
-def _sentences_with_lines(passage: Passage) -> list[str]:
-    """Return the sentences with their line breaks, because a short heading joins the sentence after it."""
-    lines = (" ".join(line.split()) for line in (passage.layout or passage.text).split("\n"))
-    text = "\n".join(filter(None, lines))
-    return [text[start:end] for start, end in passage.sentences]
 
 
 def _find_overviews(sentences: Sequence[str], pages: Sequence[int]) -> Iterator[int]:

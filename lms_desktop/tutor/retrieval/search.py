@@ -27,6 +27,7 @@ _STD_EPSILON: Final = 0.01  # stabilises z-scores when there are very few passag
 _SENTENCE_WEIGHT: Final = 0.7  # the whole-passage embedding gets the remainder
 _CENTROID_WEIGHT: Final = 0.5  # fraction of the course centroid subtracted from the query
 _MIN_QUOTE_CHARS: Final = 300  # about two sentences of a textbook
+_HEADING: Final = re.compile(r"(?:[\d.]+ )?[A-Z](?:[^.\n=]{2,60}[a-zA-Z]$|[\w ]{4,18}\n[A-Z])")
 _CONTINUATION: Final = re.compile(r"(?:It|They|This|These|That|Such|He|She|Thus|Therefore|Cela|Dies|Esto)\b")
 
 
@@ -157,8 +158,16 @@ def _extract_quote(hit: Hit) -> QuotedPassage:
     passage, spans = hit.passage, hit.passage.sentences
     quotable = quotable_sentences(passage) or range(len(spans))
     first = last = best = max(quotable, key=hit.sentence_scores.__getitem__)
+    texts = passage.sentences_with_lines()
+    headings = [
+        index
+        for index in range(1, len(spans))
+        if texts[index - 1].endswith(".") and _HEADING.match(texts[index])
+    ]
 
     def fits(first: int, last: int, limit: int = MAX_QUOTE_CHARS) -> bool:
+        if any(first < heading <= last for heading in headings):
+            return False
         return first in quotable and last in quotable and spans[last][1] - spans[first][0] <= limit
 
     if _CONTINUATION.match(passage.sentence(best)) and fits(first - 1, last):

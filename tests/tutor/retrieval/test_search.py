@@ -48,6 +48,12 @@ def test_quote_starts_at_the_best_sentence_and_continues(reef: Passage) -> None:
     assert (source.document, source.page, source.score) == (7, 3, 800)
 
 
+def test_quote_stays_within_its_section() -> None:
+    light = "Red light is absorbed first. A red shrimp is therefore nearly invisible."
+    (passage,) = chunk_page(1, 1, f"{light}\n\nTemperature\n\nSunlight warms only the surface.")
+    assert select_quotes([make_hit(passage, 0.1, 0.9, 0.2)])[0].quote == light
+
+
 def test_short_quote_is_extended_regardless_of_similarity(reef: Passage) -> None:
     (source,) = select_quotes([make_hit(reef, 0.0, 0.1, 0.2, 0.0, 0.9)])
     assert source.quote.startswith("Reef-building corals")
