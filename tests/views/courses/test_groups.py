@@ -93,6 +93,7 @@ def test_assistant_views_grades_and_answers_only_own_group(
         assert not [item for item in tilda.window.findChildren(QWidget, name) if item.isVisible()], name
     assert open_tab(tilda, "plan").findChild(QWidget, "course.add").isHidden()
     tilda.press(f"course.assignment.{assignment}")
+    tilda.press("coursework.grade")
     assert [row.name for row in tilda.page.list.rows.rows] == ["Mia Larsen"]
     tilda.wait_for_text("Could not open the submission")
     omar = open_app("C").sign_in("omar")

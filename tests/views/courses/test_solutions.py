@@ -49,7 +49,7 @@ def test_solutions_are_private_until_they_are_released(open_app, is_early: bool)
         trigger_menu_item(omar, f"course.draft.{draft.number}.more", "Release solutions ...")
     else:
         row = omar.find(f"course.draft.{draft.number}")
-        omar.wait_until(lambda: row.height() >= row.minimumSizeHint().height())
+        omar.wait_until(lambda: row.height() >= row.heightForWidth(row.width()))
         omar.press(f"course.draft.{draft.number}.release")
     assert warning in omar.visible_text(omar.dialog("course.release_ask"))
     omar.press("course.release_ask.ok")
