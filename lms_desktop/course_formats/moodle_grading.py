@@ -6,6 +6,8 @@ from itertools import groupby
 from math import ceil
 from typing import Final
 
+from msgspec.structs import replace
+
 from lms_desktop.assessment.grading_scheme import (
     HUNDRED_PERCENT,
     MAX_LABEL_LENGTH,
@@ -95,7 +97,7 @@ def read_quiz(entry: Entry, quiz: Element, questions: QuestionIndex) -> None:
         key=lambda slot: integer(slot, "slot", layout.get(child_text(slot, "question"), 0)),
     )
     entry.groups = [  # Consecutive random slots from one pool are one draw.
-        group._replace(count=group.count and len(list(run)))
+        replace(group, count=group.count and len(list(run)))
         for group, run in groupby(map(questions.group, slots))
     ]
     points, method = hundredths(quiz, "grade"), integer(quiz, "grademethod", _HIGHEST_ATTEMPT)

@@ -13,6 +13,9 @@ from html import unescape
 from typing import Final, NamedTuple
 from urllib.parse import unquote
 
+from msgspec import Struct
+from msgspec.structs import replace
+
 from lms_desktop.assessment.interchange.aiken import AIKEN_ANSWER, read_aiken
 from lms_desktop.assessment.interchange.conversion import (
     ConvertedItem,
@@ -40,7 +43,7 @@ class QuestionFileError(UserFacingError):
     """A file has no readable questions."""
 
 
-class QuizGroup(NamedTuple):
+class QuizGroup(Struct, frozen=True):
     """One question of a quiz, or a group from which it draws.
 
     Attributes:
@@ -273,7 +276,7 @@ def _source(item: Element) -> str:
 
 def _worth(group: QuizGroup, points: str) -> QuizGroup:
     quantity = parse_quantity(points)
-    return group._replace(points=round(quantity.value * 100)) if quantity else group
+    return replace(group, points=round(quantity.value * 100)) if quantity else group
 
 
 def _resolve(document: str, url: str) -> str:
