@@ -3,6 +3,7 @@
 import ctypes
 import os
 
+from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.i18n import _
@@ -36,15 +37,18 @@ def rescale(window: QWidget, percent: int) -> bool:
         set_factor = ctypes.PyDLL(_LIBRARY)[_SET_GLOBAL_FACTOR]
     except (OSError, AttributeError):
         return False
-    geometry, before = window.geometry(), window.screen().devicePixelRatio()
+    geometry, before = window.normalGeometry(), window.screen().devicePixelRatio()
     origin, focused = window.screen().geometry().topLeft(), window.focusWidget()
     state, was_visible = window.windowState(), window.isVisible()
     window.hide()
+    window.destroy()  # only the native window, which caches its scale
+    window.setWindowState(Qt.WindowState.WindowNoState)
     set_factor(ctypes.c_double(float(os.environ.get("QT_SCALE_FACTOR") or 1) * percent / 100))
     ratio = before / window.screen().devicePixelRatio()
     geometry.moveTopLeft(origin + (geometry.topLeft() - origin) * ratio)
     geometry.setSize(geometry.size() * ratio)
     window.setGeometry(geometry)
+    window.create()
     window.setWindowState(state)
     window.setVisible(was_visible)
     window.activateWindow()

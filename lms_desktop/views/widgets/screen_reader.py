@@ -1,6 +1,7 @@
 """Speaks messages, and makes static text reachable by keyboard, while a screen reader is running."""
 
 import sys
+from typing import Any, cast
 
 from PySide6.QtCore import QEvent, QObject, Qt, QTimer
 from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent
@@ -47,13 +48,13 @@ class _SpokenDescription(QObject):
         widget.installEventFilter(self)
 
     def say(self, text: str) -> None:
-        widget = self.parent()
+        widget = cast(QWidget, self.parent())
         if widget.accessibleDescription() != self._message:
             self._original = widget.accessibleDescription()
         self._message = f"{text} " if text == self._message else text  # an unchanged one is not spoken
         widget.setAccessibleDescription(self._message)
 
-    def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+    def eventFilter(self, watched: Any, event: QEvent) -> bool:
         if event.type() == QEvent.Type.FocusIn and watched.accessibleDescription() == self._message:
             watched.setAccessibleDescription(self._original)
         return False
