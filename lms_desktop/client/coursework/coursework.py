@@ -83,4 +83,6 @@ async def find_coursework(session: Session, course: int, item: int) -> Coursewor
             return Coursework(
                 course, entry.plan_id, draft.content, False, draft=cast(Draft[Assignment], draft)
             )
+    if entry not in await session.query(list_plan_entries, course):  # saved or published meanwhile
+        return await find_coursework(session, course, entry.plan_id)
     raise CannotDecryptError(_("Draft not available"), hint=_("Try again when syncing has finished."))

@@ -85,11 +85,16 @@ class CourseworkPage(Page):
         self.tabs.currentChanged.connect(self._mark_primary_action)
         if route.name != "coursework":
             self.tabs.setCurrentIndex(Tab.DETAILS)
-        self._heading = vbox(self._title, hbox(self._state, self._summary, stretch=1), gap=4)
-        header = hbox(self._heading, self._actions, gap=16, stretch=0)
+        self._heading = vbox(
+            hbox(self._title, self._actions, gap=16, stretch=0),
+            hbox(self._state, self._summary, stretch=1),
+            gap=4,
+        )
         self.set_content(
             wrap_layout(
-                vbox(header, self._notice, self.tabs, self._footer, margins=(24, 16, 24, 12), stretch=2)
+                vbox(
+                    self._heading, self._notice, self.tabs, self._footer, margins=(24, 16, 24, 12), stretch=2
+                )
             )
         )
 
@@ -194,6 +199,7 @@ class CourseworkPage(Page):
             self.tabs.fill_scrolling(Tab.SCORES, results.scores, None)
             self._heading.addLayout(hbox(results.counts, results.progress, stretch=0))
             self._actions.addWidget(results.release)
+            results.release.stackUnder(self.tabs)  # `tab_order` follows the order of children
 
     def _build_editor(self, data: EditorData | None) -> None:
         if self.editor is not None:

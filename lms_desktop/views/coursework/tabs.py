@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from enum import IntEnum
 
+from PySide6.QtCore import QSize
 from PySide6.QtWidgets import QSizePolicy, QTabWidget, QWidget
 
 from lms_desktop.client.errors import InvalidInputError
@@ -40,6 +41,7 @@ _TITLES = (
     N_("Settings"),
     N_("History"),
 )
+MIN_HEIGHT = 290  # pixels; in a lower window the whole page scrolls
 EDIT_TABS = frozenset(tab for tab in Tab if Tab.DETAILS <= tab <= Tab.SETTINGS)
 
 
@@ -54,6 +56,9 @@ class CourseworkTabs(QTabWidget):
             self.addTab(wrap_layout(vbox()), _(title))
         self.currentChanged.connect(self._fit_current)
         self._fit_current(0)
+
+    def minimumSizeHint(self) -> QSize:
+        return super().minimumSizeHint().expandedTo(QSize(0, MIN_HEIGHT))
 
     def _fit_current(self, current: int) -> None:
         """Keep a wide tab from making the others scroll."""

@@ -194,6 +194,7 @@ class RubricPanel(QWidget):
             )
             section.selected.connect(partial(self._on_selected, section.criterion))
             self._criteria.addWidget(section)
+        self._single.raise_()  # `tab_order` follows the order of children
         self._single.setVisible(len(criteria) > 1)
         self.setVisible(rubric is not None)
         self.show_scores(self._assessment.scores)

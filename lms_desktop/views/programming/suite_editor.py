@@ -95,7 +95,6 @@ class CaseListEditor(QWidget):
             "suite.list", _("Python tests"), columns, identity=lambda row: row[0], sortable=False
         )
         self._table.row_selected.connect(self._show)
-        self._table.setFixedWidth(460)
         self._remove = button(_("Remove"), "suite.remove", on_click=self._remove_selected)
         self._name = line_edit("suite.name", _("Name"), "", MAX_PATH_LENGTH)
         self._script = line_edit("suite.case_script", _("File to run"), "", MAX_PATH_LENGTH)

@@ -2,7 +2,6 @@
 
 from typing import Any
 
-from lms_desktop.views.courses.course import AssignmentsTab
 from msgspec.structs import fields, replace
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
@@ -180,13 +179,11 @@ def test_quiz_keeps_its_category_and_later_edits_in_a_course_copy(omar) -> None:
 def test_archiving_is_previewed_and_graded_work_cannot_be_unpublished(omar) -> None:
     row = graded(omar).assignment
     assert row is not None
-    omar.window.shell.navigate(Route("course", row.course))
-    omar.settle()
-    actions = omar.page.findChild(AssignmentsTab)._build_availability_actions(row)
-    actions["&Unpublish"]()
+    open_coursework(omar, row.assignment, Tab.SETTINGS)
+    omar.press("coursework.unpublish")
     omar.wait_for_text("already counts in students' grades")
     for answer, archived in (("cancel", False), ("ok", True)):
-        actions["&Archive"]()
+        omar.press("coursework.archive")
         assert previewed(omar) == ("18 / 20", "–", "88% (B)", "80% (B)")
         omar.press(f"grade_changes.{answer}")
         assert omar.run(course.get_assignment(omar.window.session, row.assignment)).archived == archived

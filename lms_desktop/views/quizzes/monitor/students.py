@@ -27,7 +27,8 @@ from lms_desktop.views.quizzes.monitor.dialogs import (
     send,
 )
 from lms_desktop.views.screen.page import Page, Route
-from lms_desktop.views.widgets.common import Banner, button, hbox, label, vbox
+from lms_desktop.views.widgets.common import Banner, button, label, vbox
+from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Column, Table
 
 
@@ -181,8 +182,15 @@ class StudentMonitor(QWidget):
         )
         self._offline, self._lost = Banner(), Banner(action=self._refund)
         self._hint = label("", "small", wrap=True)
-        actions = hbox(
-            self._start, self._add, self._set_extra, self._collect, self._end, self._reopen, None, self._clear
+        actions = FlowLayout(
+            self._start,
+            self._add,
+            self._set_extra,
+            self._collect,
+            self._end,
+            self._reopen,
+            self._clear,
+            align_left=True,
         )
         self.setLayout(
             vbox(actions, self._offline, self._lost, self.table, self._hint, margins=(0, 12, 0, 0), stretch=3)
