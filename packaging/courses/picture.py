@@ -14,9 +14,9 @@ def draw() -> Image.Image:
     image = Image.new("RGB", (WIDTH, HEIGHT), "#dff0fb")
     pen, font = ImageDraw.Draw(image), ImageFont.truetype(resource("fonts", "Inter-SemiBold.otf"), 26)
     pen.ellipse((1060, 12, 1160, 112), "#ffc933")
-    for y in range(SURFACE_Y, HEIGHT):
-        light = math.exp((SURFACE_Y - y) / 120)
-        pen.line((0, y, WIDTH, y), (round(20 * light), round(125 * light), round(15 + 185 * light)))
+    for row in range(SURFACE_Y, HEIGHT):
+        light = math.exp((SURFACE_Y - row) / 120)
+        pen.line((0, row, WIDTH, row), (round(20 * light), round(125 * light), round(15 + 185 * light)))
     pen.text((30, 30), "Sunlight left in the clearest ocean", "#1a2130", font, anchor="lm")
     for metres in (20, 50, 100, 150, 200):
         y, left = SURFACE_Y + metres * PIXELS_PER_M, math.exp(-ATTENUATION_PER_M * metres)

@@ -46,7 +46,7 @@ def measure(quick: bool) -> Mapping[str, float]:
 
 
 async def _measure(folder: Path, rounds: int) -> dict[str, float]:
-    metrics = {}
+    metrics: dict[str, float] = {}
     async with temporary_classroom(folder, ("A",)) as room:
         published, unpublished = [
             [await _create_course(room, weeks, is_draft=is_draft) for weeks in (1, 40)]

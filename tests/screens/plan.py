@@ -10,6 +10,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
+from lms_desktop.views.plan.page import PlanPage
 from lms_desktop.views.screen.item_routes import item_route
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
@@ -26,7 +27,9 @@ async def plan_screens(camera: Camera, school: DemoSchool, window: AppWindow) ->
     course = await _ensure_course(window.session)
     plan = await load_plan(window.session, course)
     await camera.capture_page("plan-staff", window, Route("course", course))
-    current_page(window).list.select(plan.items[-1].section, True)
+    page = current_page(window)
+    assert isinstance(page, PlanPage)
+    page.list.select(plan.items[-1].section, True)
     await wait_for_render(window)
     camera.capture("plan-selection", window)
     student = open_window(school, "B", camera.size)
