@@ -124,7 +124,7 @@ class ImportLine:
 
 
 @dataclass(frozen=True, slots=True)
-class ImportPreview:
+class GradeImportPlan:
     """The changes that an import would make. `absent` counts the students missing from the file."""
 
     assignment: int
@@ -137,7 +137,7 @@ class ImportPreview:
         return tuple(line for line in self.lines if line.state is ImportState.CHANGE)
 
 
-async def preview_import(session: Session, *, assignment: int, path: Path) -> ImportPreview:
+async def preview_import(session: Session, *, assignment: int, path: Path) -> GradeImportPlan:
     """Validate a CSV file of grades and report what importing it would change, without writing.
 
     Raises:
@@ -154,7 +154,7 @@ async def preview_import(session: Session, *, assignment: int, path: Path) -> Im
         )
         for (number, line), candidates in zip(lines, matches, strict=True)
     )
-    return ImportPreview(assignment, results, len(roster.rows) - len(row_counts))
+    return GradeImportPlan(assignment, results, len(roster.rows) - len(row_counts))
 
 
 def _match_students(line: dict[str, str], people: PersonMatcher[GradingRow]) -> tuple[GradingRow, ...]:
@@ -170,7 +170,7 @@ def _match_students(line: dict[str, str], people: PersonMatcher[GradingRow]) -> 
 
 
 async def import_grades(
-    session: Session, *, preview: ImportPreview, on_progress: Callable[[int, int], None] | None = None
+    session: Session, *, preview: GradeImportPlan, on_progress: Callable[[int, int], None] | None = None
 ) -> tuple[tuple[str, str], ...]:
     """Save the previewed changes as draft grades.
 

@@ -40,7 +40,7 @@ class GradeImportDialog(Dialog):
             parent, "grade_import", _("Import grades"), _("&Import"), context.messages, width=860
         )
         self._context = context
-        self._preview: api.ImportPreview | None = None
+        self._preview: api.GradeImportPlan | None = None
         self.summary = Banner("", "accent")
         self.bar = named(QProgressBar(), "grade_import.progress", _("Import progress"))
         self.bar.setTextVisible(False)
@@ -56,7 +56,7 @@ class GradeImportDialog(Dialog):
     async def _load_preview(self, assignment: int, path: Path) -> None:
         self.show_preview(await api.preview_import(self._context.session, assignment=assignment, path=path))
 
-    def show_preview(self, preview: api.ImportPreview) -> None:
+    def show_preview(self, preview: api.GradeImportPlan) -> None:
         """List the rows by status, with a summary."""
         self._preview = preview
         count = len(preview.changes)
