@@ -1,12 +1,11 @@
 """The base class of answer key editors, and a list of editable rows."""
 
-import re
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from msgspec.structs import astuple, replace
-from PySide6.QtCore import QSize, QTimer, Signal
-from PySide6.QtWidgets import QCheckBox, QGridLayout, QPlainTextEdit, QSizePolicy, QWidget
+from PySide6.QtCore import Signal
+from PySide6.QtWidgets import QCheckBox, QGridLayout, QWidget
 
 from lms_desktop.assessment.prompts import MAX_PARTS
 from lms_desktop.assessment.text import item_html
@@ -27,37 +26,6 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import form_field
-
-
-class GrowingTextEdit(QPlainTextEdit):
-    """A plain text field that grows with its text."""
-
-    def __init__(self, object_name: str, title: str, *, lines: int = 1) -> None:
-        super().__init__()
-        named(self, object_name, title)
-        self._lines = lines
-        self.setTabChangesFocus(True)
-        self.document().setDocumentMargin(1)
-        self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
-        self.document().documentLayout().documentSizeChanged.connect(self._on_reflow)
-        self.changed = self.textChanged
-
-    def _on_reflow(self) -> None:
-        QTimer.singleShot(0, self, self.updateGeometry)  # it has no effect during a layout pass
-
-    def sizeHint(self) -> QSize:
-        lines = min(max(round(self.document().size().height()), self._lines), 12)
-        return QSize(200, lines * (self.fontMetrics().lineSpacing() + 1) + 18)
-
-    def minimumSizeHint(self) -> QSize:
-        return self.sizeHint()
-
-    def value(self) -> str:
-        """Unlike `toPlainText`, keep no-break spaces."""
-        return re.sub("[\u2028\u2029]", "\n", self.document().toRawText()).strip(" \n")
-
-    def set_value(self, text: str) -> None:
-        self.setPlainText(text)
 
 
 class ItemTextEdit(RichTextEdit):

@@ -1,13 +1,38 @@
 """Essays."""
 
+from PySide6.QtCore import QSize, QTimer
+from PySide6.QtWidgets import QPlainTextEdit, QSizePolicy
+
 from lms_desktop.assessment.prompts import MAX_ESSAY_LENGTH
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget
-from lms_desktop.views.quizzes.items.body_editor import BodyEditor, GrowingTextEdit
-from lms_desktop.views.widgets.common import Banner, add_to_layout, label
+from lms_desktop.views.quizzes.items.body_editor import BodyEditor
+from lms_desktop.views.widgets.common import Banner, add_to_layout, label, named
 
 
-class EssayInput(GrowingTextEdit):
+class EssayInput(QPlainTextEdit):
+    """A plain text field that grows with its text."""
+
+    def __init__(self, object_name: str, title: str, *, lines: int) -> None:
+        super().__init__()
+        named(self, object_name, title)
+        self._lines = lines
+        self.setTabChangesFocus(True)
+        self.document().setDocumentMargin(1)
+        self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
+        self.document().documentLayout().documentSizeChanged.connect(self._on_reflow)
+        self.changed = self.textChanged
+
+    def _on_reflow(self) -> None:
+        QTimer.singleShot(0, self, self.updateGeometry)  # it has no effect during a layout pass
+
+    def sizeHint(self) -> QSize:
+        lines = min(max(round(self.document().size().height()), self._lines), 12)
+        return QSize(200, lines * (self.fontMetrics().lineSpacing() + 1) + 18)
+
+    def minimumSizeHint(self) -> QSize:
+        return self.sizeHint()
+
     def value(self) -> str:
         return self.toPlainText()[:MAX_ESSAY_LENGTH]
 
