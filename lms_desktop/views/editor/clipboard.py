@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from PySide6.QtCore import QBuffer, QMimeData, Qt, QUrl
-from PySide6.QtGui import QImage, QPixmap
+from PySide6.QtGui import QImage, QImageWriter, QPixmap
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.preflight import read_limited
@@ -131,5 +131,7 @@ def _read_image(source: ImageSource) -> bytes:
     if max(source.width(), source.height()) > _MAX_BITMAP_SIDE:
         modes = Qt.AspectRatioMode.KeepAspectRatio, Qt.TransformationMode.SmoothTransformation
         source = source.scaled(_MAX_BITMAP_SIDE, _MAX_BITMAP_SIDE, *modes)
-    source.save(buffer := QBuffer(), "PNG", 100)  # uncompressed
+    writer = QImageWriter(buffer := QBuffer(), b"png")
+    writer.setQuality(100)  # uncompressed
+    writer.write(source)
     return bytes(buffer.data().data())

@@ -256,6 +256,8 @@ class _Builder:
         values.setBorder(1)
         values.setBorderBrush(_BORDER)
         values.setCellPadding(5)
+        values.setTopMargin(8)
+        values.setBottomMargin(8)
         values.setWidth(_FULL_WIDTH)
         columns = max(column + width for _cell, (_row, column, _height, width) in cells)
         self._cursor.setCharFormat(QTextCharFormat())

@@ -197,7 +197,7 @@ class EditorArea(EditorHost):
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
         if not isinstance(event, QKeyEvent) or event.type() != QEvent.Type.KeyPress:
             return False
-        if step := {Qt.Key.Key_Right: 1, Qt.Key.Key_Left: -1}.get(event.key()):
+        if step := {Qt.Key.Key_Right.value: 1, Qt.Key.Key_Left.value: -1}.get(event.key()):
             buttons = [widget for widget in self._buttons.values() if widget.isEnabled()]
             self._set_tab_stop(buttons[(buttons.index(self._tab_stop) + step) % len(buttons)])
             self._tab_stop.setFocus(Qt.FocusReason.TabFocusReason)

@@ -70,7 +70,7 @@ from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import theme
 
-MAX_LINES = 18  # a taller field scrolls
+MAX_LINES = 17  # a taller field scrolls
 RELAYOUT_DELAY_MS = 30
 MAX_NOTES = 4
 _UNSTORABLE = re.compile(f"[\0-\x08\x0b-\x1f{FORBIDDEN_CHARACTERS}]")
@@ -130,7 +130,7 @@ class RichTextEdit(QTextEdit):
 
     @property
     def host(self) -> EditorHost:
-        return cast(EditorHost, find_ancestor(self, EditorHost))
+        return find_ancestor(self, EditorHost)
 
     @property
     def is_source(self) -> bool:
@@ -326,7 +326,7 @@ class RichTextEdit(QTextEdit):
     def createMimeDataFromSelection(self) -> QMimeData:
         cursor, data = self.textCursor(), QMimeData()
         if cursor.hasComplexSelection():
-            row, rows, column, columns = cursor.selectedTableCells()
+            row, rows, column, columns = cast(tuple[int, ...], cursor.selectedTableCells())
             blocks: Sequence[Block] = [
                 read_table(cursor.currentTable(), range(row, row + rows), range(column, column + columns))
             ]
@@ -419,7 +419,7 @@ class RichTextEdit(QTextEdit):
                 if is_press:
                     action()
                 return True
-            step = {Qt.Key.Key_Tab: 1, Qt.Key.Key_Backtab: -1}.get(event.key())
+            step = {Qt.Key.Key_Tab.value: 1, Qt.Key.Key_Backtab.value: -1}.get(event.key())
             if is_press and step and self.apply(partial(commands.tab, step=step)):
                 return True
         return super().event(event)

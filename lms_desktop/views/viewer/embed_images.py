@@ -10,6 +10,7 @@ from lms_desktop.documents.preview.content import FormulaImage, ImageOutput
 from lms_desktop.views.widgets.theme import theme
 
 MAX_EMBED_PIXELS = 40_000_000  # per view; later formulas stay as source text
+MAX_DEFAULT_WIDTH = 720  # fits a page, in which Qt would shrink an image without smoothing
 FORMULA_SCALE = 1.15  # STIX has a smaller x-height than the text font
 MAX_FORMULA_ZOOM = 2.0
 
@@ -18,7 +19,7 @@ def paint_embed(widget: QWidget, embed: FormulaImage | ImageOutput | None, width
     """Return the image to show in `widget`, or None if there are no valid pixels.
 
     Args:
-        width: The author's choice for an image, in pixels, or 0 for its own.
+        width: The author's choice for an image, in pixels, or 0 for the default.
     """
     match embed:
         case FormulaImage() if len(embed.alpha) == embed.width * embed.height:
@@ -28,7 +29,7 @@ def paint_embed(widget: QWidget, embed: FormulaImage | ImageOutput | None, width
                 embed.pixels, embed.width, embed.height, 4 * embed.width, QImage.Format.Format_RGB32
             )
             image = image.convertToFormat(QImage.Format.Format_RGB888)
-            if width:
+            if width := width or min(embed.width, MAX_DEFAULT_WIDTH):
                 pixels = min(round(width * widget.devicePixelRatioF()), embed.width)
                 image = image.scaledToWidth(pixels, Qt.TransformationMode.SmoothTransformation)
                 image.setDevicePixelRatio(pixels / width)

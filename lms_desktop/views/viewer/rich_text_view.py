@@ -298,7 +298,7 @@ class RichTextView(QTextBrowser):
             case FormulaImage() as formula if image := paint_embed(self, formula):
                 return self._image_html(image, embed.text, FORMULA_HTML)
             case ImageOutput() as pixels:
-                source = embed if isinstance(embed, AttachedImage) else AttachedImage("", "")
+                source = embed if isinstance(embed, AttachedImage) else AttachedImage("", "", pixels.width)
                 image = paint_embed(self, pixels, source.width)
                 return self._image_html(image, source.description) if image else ""
             case Markup(html):
