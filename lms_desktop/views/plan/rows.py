@@ -35,7 +35,7 @@ from lms_desktop.views.widgets.lists import attach_lazy_menu
 from lms_desktop.views.widgets.theme import course_role, theme
 
 CARD_GAP, CARD_RADIUS = 12, 8  # pixels
-HEADING_TINT = 0.09  # opacity of the course colour behind a section's title
+STRIPE_WIDTH = 4  # pixels of the course colour beside a section's title
 
 
 @dataclass(frozen=True, slots=True)
@@ -201,9 +201,10 @@ class PlanRow(QWidget):
             painter.setBrush(QColor(palette.accent_soft if self._is_selected else palette.surface))
             painter.drawRoundedRect(card, CARD_RADIUS, CARD_RADIUS)
             if self._is_section:
-                painter.setClipRect(0, 0, self.width(), self.main.geometry().bottom() + 3)
-                painter.setOpacity(HEADING_TINT)
-                painter.setBrush(QColor(theme.colour(self._colour)))
-                painter.drawRoundedRect(card, CARD_RADIUS, CARD_RADIUS)
+                background = palette.accent_soft if self._is_selected else palette.hover
+                for width, colour in ((self.width(), background), (STRIPE_WIDTH, theme.colour(self._colour))):
+                    painter.setClipRect(0, 0, width, self.main.geometry().bottom() + 3)
+                    painter.setBrush(QColor(colour))
+                    painter.drawRoundedRect(card, CARD_RADIUS, CARD_RADIUS)
             elif not self._is_first:
                 painter.fillRect(0, 0, self.width(), 1, QColor(palette.border))
