@@ -307,7 +307,7 @@ class CourseworkEditor(QWidget):
                 self._set_busy(False)
         # Other courses get their copies on publication, so a draft keeps that choice.
         if as_draft:
-            self._autosaves[self._courses].rename(f"{work.course}/{work.plan_id}")
+            self._autosaves[self._courses].move_to(f"{work.course}/{work.plan_id}")
         for form, autosave in self._autosaves.items():
             if not (as_draft and form is self._courses):
                 autosave.clear()

@@ -226,7 +226,7 @@ class FormAutosave(QObject):
         """Whether any field differs from its initial value."""
         return bool(self._changes())
 
-    def rename(self, name: str) -> None:
+    def move_to(self, name: str) -> None:
         """Move the draft, because what is edited now has an ID."""
         _save_soon(self._context, self._name, None)
         self._name = f"form/{self._form.objectName()}/{name}"

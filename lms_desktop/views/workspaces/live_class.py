@@ -9,8 +9,8 @@ from lms_desktop.client.workspaces.presence import StudentActivity, load_activit
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.quizzes.monitor.dialogs import send
-from lms_desktop.views.quizzes.monitor.page import POLL_MS
 from lms_desktop.views.quizzes.monitor.students import format_duration
+from lms_desktop.views.quizzes.monitor.tabs import POLL_MS
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import button, hbox, label, vbox, wrap_layout
 from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
