@@ -34,6 +34,7 @@ def measure(quick: bool) -> Mapping[str, float]:
     """Ask the questions one at a time."""
     model = Path(os.environ["LMS_BENCH_MODEL"])
     backend = loader.load_model(model)
+    backend.prefix_caches = min(1, getattr(backend, "prefix_caches", 0))  # one student needs only one
     stream, first_tokens = backend.stream, list[float]()
 
     async def timed_stream(prompt: Prompt) -> AsyncGenerator[Chunk, None]:
