@@ -18,7 +18,7 @@ import time
 import traceback
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from types import TracebackType
 from typing import Final
@@ -240,6 +240,7 @@ class IndexedCourse:
         tasks: The tasks of each assignment, by document ID.
         outline: The materials that a student can name.
         reranker: None if it is not installed.
+        review_passages: A cache for `StudyHelp`, by the set of documents that may not be quoted.
     """
 
     index: CourseIndex
@@ -249,6 +250,7 @@ class IndexedCourse:
     tasks: Mapping[int, tuple[Task, ...]]
     outline: tuple[Part, ...] = ()
     reranker: Reranker | None = None
+    review_passages: dict[frozenset[int], dict[str, QuotedPassage]] = field(default_factory=dict)
 
     @property
     def router(self) -> QuestionRouter:
@@ -712,9 +714,12 @@ def answer_study_request(request: AuthorisedQuestion, course: IndexedCourse) -> 
             return ()
         return (routed.evidence or course.router.search(question, routed.classification)).quotes
 
-    hidden = {*request.closed, *request.solutions}
+    hidden = frozenset((*request.closed, *request.solutions))
+    if hidden not in course.review_passages:
+        course.review_passages.clear()
+    cache = course.review_passages.setdefault(hidden, {})
     parts = [part for part in course.outline if part.document not in hidden]
-    return StudyHelp(course.index, course.classifier.encoder, parts, search).respond(request)
+    return StudyHelp(course.index, course.classifier.encoder, parts, search, cache).respond(request)
 
 
 def build_grounding(

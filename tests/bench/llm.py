@@ -62,6 +62,7 @@ def measure(quick: bool) -> Mapping[str, float]:
                 if first_tokens:
                     first.append(first_tokens[0] - started)
                     total.append(_cpu_seconds() - started)
+                    print(f"first token after {first[-1]:.2f} CPU seconds")
                 answers.append(result.answer)
                 print(f"{row['kind']}: {row['previous']} {row['question']} ({result.reason})")
                 print(

@@ -38,7 +38,8 @@ _EXAMPLES: Final = (
         "Wages went up because there were too few workers after the plague.",
     ),
 )
-# Small models ignore this in the system prompt, but follow it after the question.
+# Small models ignore this in the system prompt, but follow it after the question. Repeating it in the
+# examples weakens it again.
 _CHECK_PREMISE: Final = "If the question assumes something false, say so first."
 _INSTRUCTIONS: Final[Mapping[str, str]] = {
     RelevanceReason.REPHRASE: "Explain it again in new, everyday words, as if to a child.",

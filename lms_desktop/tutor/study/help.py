@@ -20,7 +20,7 @@ from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.search import retrieve
 from lms_desktop.tutor.study.outline import Part, is_ambiguous, match_parts
 from lms_desktop.tutor.study.requests import TypedRequest, parse_request
-from lms_desktop.tutor.study.review_questions import find_review_questions
+from lms_desktop.tutor.study.review_questions import ReviewQuestion, find_review_questions
 from lms_desktop.tutor.study.summaries import key_points, summarise
 
 TOPIC_PASSAGES: Final = 4
@@ -53,12 +53,14 @@ class StudyHelp:
     Attributes:
         parts: The materials that may be quoted.
         search: Returns the quotes from those that answer a question, best first; none if it is not covered.
+        review_passages: Caches each review question's passage, because a class practises the same ones.
     """
 
     index: CourseIndex
     encoder: Encoder
     parts: Sequence[Part]
     search: Callable[[str], tuple[QuotedPassage, ...]]
+    review_passages: dict[str, QuotedPassage]
 
     def respond(self, request: AuthorisedQuestion) -> StudyAnswer | None:
         """Return the answer, or None if the message is an ordinary question."""
@@ -191,9 +193,15 @@ class StudyHelp:
             ]
         sources: list[QuotedPassage] = []
         for question in questions[offset : offset + REVIEW_QUESTIONS_PER_ANSWER]:
-            asked = question.quote
-            own_page = QuotedPassage(asked.document, asked.page, "", 0, asked.file)
-            found = [question.answer] if question.answer else self.search(question.stem)
-            sources += asked, next((quote for quote in found if question.stem not in quote.quote), own_page)
+            sources += question.quote, question.answer or self._find_passage(question)
         topic_name = target if wanted.words or wanted.numbers else ""
         return StudyAnswer(RelevanceReason.PRACTICE, tuple(sources), topic_name)
+
+    def _find_passage(self, question: ReviewQuestion) -> QuotedPassage:
+        """Return the passage that best answers a question, or else its own page without a quote."""
+        stem, asked = question.stem, question.quote
+        if stem not in self.review_passages:
+            own_page = QuotedPassage(asked.document, asked.page, "", 0, asked.file)
+            quotes = (quote for quote in self.search(stem) if stem not in quote.quote)
+            self.review_passages[stem] = next(quotes, own_page)
+        return self.review_passages[stem]
