@@ -19,7 +19,7 @@ from lms_desktop.course_formats.model import Kind, about
 from lms_desktop.demo.console import report
 from lms_desktop.demo.materials import derive_question, folder_title, scan_folder
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError
-from lms_desktop.demo.school import TUTOR_QUESTION, DemoSchool, due_in_days, sample_courses
+from lms_desktop.demo.school import DemoSchool, due_in_days, sample_courses
 from lms_desktop.demo.tutoring import ask_tutor, has_encoder, host_tutor
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, OutboxItem
@@ -27,6 +27,7 @@ from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 
+TUTOR_QUESTION = "Why do corals bleach?"
 POINTS = 2_000  # hundredths of a point
 
 
@@ -51,8 +52,8 @@ class DemoCourse:
 
 
 def sample_course(question: str | None) -> DemoCourse:
-    """Load the first bundled course. Call it outside an event loop."""
-    sample = sample_courses()[0]
+    """Load the bundled biology course. Call it outside an event loop."""
+    sample = sample_courses()[1]
     assignment = sample["assignments"][0]
     chapters = [
         NewMaterial(chapter["title"], (asyncio.run(inspect_file(resource("courses", chapter["file"]))),))

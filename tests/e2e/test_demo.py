@@ -95,8 +95,8 @@ def test_headless_demo_survives_leader_failure_and_saves_artifacts(tmp_path: Pat
     assert leader != killed
     assert "Mia Larsen received 18/20" in output
     answer = output.partition("Answer, quoted from the course:")[2]
-    assert re.search(r"\[1\] Counting the Cost.*, page \d", answer)
-    assert "middle" in answer
+    assert re.search(r"\[1\] Coral Reefs.*, page \d", answer)
+    assert "too warm" in answer
 
     saved = tmp_path / "demo-output" / "run-2"
     assert output.endswith(f"{saved}\n")
