@@ -41,6 +41,13 @@ _EXAMPLES: Final = (
 # Small models ignore this in the system prompt, but follow it after the question. Repeating it in the
 # examples weakens it again.
 _CHECK_PREMISE: Final = "If the question assumes something false, say so first."
+# Asked to check a calculation's premise, they dispute its numbers instead of using them.
+_CALCULATE: Final = "Work it out in one or two short steps."
+_CALCULATION: Final = re.compile(
+    r"\b(?:how (?:many|much|long|far|fast)|calcul|compute\b|work out|combien|wie viel|cu[aá]nt)"
+    r"|\b(?:what|find).*\b\d{1,3}(?!\d)",
+    re.IGNORECASE,
+)
 _INSTRUCTIONS: Final[Mapping[str, str]] = {
     RelevanceReason.REPHRASE: "Explain it again in new, everyday words, as if to a child.",
     RelevanceReason.TRACEBACK: "Explain what the error means and which line to check.",
@@ -94,7 +101,8 @@ def build_prompts(
     # The first source for a task is the task itself.
     while len(quotes) > 1 + (reason == RelevanceReason.TASK) and sum(map(len, quotes)) > EVIDENCE_CHARS:
         del quotes[-1]
-    question, instruction = request.text, _INSTRUCTIONS.get(reason, _CHECK_PREMISE)
+    question = request.text
+    instruction = _INSTRUCTIONS.get(reason, _CALCULATE if _CALCULATION.search(question) else _CHECK_PREMISE)
     if request.attached_text:
         label = "" if reason == RelevanceReason.EXPLANATION else f"{STUDENT_WORK_LABEL} "
         question += f"\n{label}{request.attached_text[-MAX_STUDENT_WORK_CHARS:]}"

@@ -66,6 +66,12 @@ def test_only_short_evidence_and_the_question_follow_the_constant_prefix() -> No
     assert "earlier" in str(next(build_prompts(request, "follow_up", sources)).messages)
 
 
+@pytest.mark.parametrize("text", ["How many atmospheres at 350 metres?", "what current flows with 12V"])
+def test_calculation_is_worked_out_rather_than_disputed(text: str) -> None:
+    prompt = next(build_prompts(make_request(1, text), "on_topic", [SOURCE]))
+    assert prompt.messages[-1]["content"].partition(text)[2].startswith("\nWork it out")
+
+
 def test_warm_up_reaches_every_cache_at_once_and_survives_errors() -> None:
     async def scenario() -> None:
         backend = ManualBackend()
