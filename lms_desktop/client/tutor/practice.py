@@ -45,14 +45,14 @@ class QuizQuestion:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class ReviewQuestion:
+class SelfMarkedQuestion:
     """A question from a material. `passage` has no quote if the tutor found nothing that answers it."""
 
     question: Source
     passage: Source
 
 
-PracticeQuestion = QuizQuestion | ReviewQuestion
+PracticeQuestion = QuizQuestion | SelfMarkedQuestion
 
 
 class PracticeRound:
@@ -114,7 +114,7 @@ class PracticeRound:
             self.missed.add(question)
             self.queue.insert(RETRY_GAP, question)
 
-    async def _load_review_questions(self) -> list[ReviewQuestion]:
+    async def _load_review_questions(self) -> list[SelfMarkedQuestion]:
         if (offset := self._review_offset) is None:
             return []
         task = StudyTask(StudyKind.PRACTICE, offset=offset)
@@ -125,7 +125,7 @@ class PracticeRound:
         except ClientError as error:
             sources = ()
             self.problems.append(_("Review questions could not be loaded. {error}").format(error=error))
-        questions = list(map(ReviewQuestion, sources[::2], sources[1::2]))
+        questions = list(map(SelfMarkedQuestion, sources[::2], sources[1::2]))
         self._review_offset = (
             offset + len(questions) if len(questions) == REVIEW_QUESTIONS_PER_ANSWER else None
         )

@@ -4,7 +4,7 @@ from PySide6.QtWidgets import QPushButton, QWidget
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.base import FULL_CREDIT
-from lms_desktop.client.tutor.practice import PracticeRound, QuizQuestion, ReviewQuestion
+from lms_desktop.client.tutor.practice import PracticeRound, QuizQuestion, SelfMarkedQuestion
 from lms_desktop.i18n import _
 from lms_desktop.views.quizzes.attempts.review import explain_button
 from lms_desktop.views.quizzes.items.item_view import ItemView
@@ -108,7 +108,7 @@ class PracticePage(Page):
             button(_("Next"), "practice.next", kind="primary", on_click=lambda: self._advance(is_correct)),
         ]
 
-    def _show_review_question(self, review: ReviewQuestion) -> list[QPushButton]:
+    def _show_review_question(self, review: SelfMarkedQuestion) -> list[QPushButton]:
         question, passage, response = review.question, review.passage, self.round.response
         answer = text_edit("practice.answer", _("Your answer"), response.value() if response else "", 90)
         answer.setMaximumHeight(120)
