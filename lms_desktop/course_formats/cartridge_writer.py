@@ -14,6 +14,7 @@ from urllib.parse import quote
 from lxml import etree
 from lxml.builder import ElementMaker
 from msgspec import json
+from msgspec.structs import replace
 
 from lms_desktop.assessment.interchange.moodle_export import MoodleExport
 from lms_desktop.assessment.interchange.xml_tree import Element
@@ -57,7 +58,7 @@ class CartridgeWriter:
         model = self._model
         root, section = _CC.item(identifier="root"), None
         for item in model.items:
-            self.report.append(item.with_notes(*self._limitations(item)).report_row)
+            self.report.append(replace(item, draft_reason="").with_notes(*self._limitations(item)).report_row)
             if item.kind is Kind.SECTION or section is None:
                 is_section = item.kind is Kind.SECTION
                 section = (

@@ -70,7 +70,7 @@ class Package:
             self._list(source)
         else:
             self._unpack(source)
-        self._remove_wrapper()
+        self._remove_wrapper(is_archive=not source.is_dir())
 
     def __contains__(self, name: str) -> bool:
         return name in self.paths
@@ -216,10 +216,14 @@ class Package:
             if flags & _HAS_DESCRIPTOR:  # of 12 to 24 bytes
                 file.seek(file.tell() + file.read(28).index(b"PK\3\4"))
 
-    def _remove_wrapper(self) -> None:
-        """Handle an export that was unpacked into a folder and packed again."""
+    def _remove_wrapper(self, *, is_archive: bool) -> None:
+        """Drop the one folder that holds all of an archive or of an unpacked export."""
         roots = {name.partition("/")[0] + "/" for name in self.paths}
-        if len(roots) == 1 and any(min(roots) + manifest in self for manifest in MANIFESTS):
+        if len(roots) != 1:
+            return
+        if (is_archive and min(roots) == f"{self.title}/") or any(
+            min(roots) + name in self for name in MANIFESTS
+        ):
             self.paths = {name.removeprefix(min(roots)): path for name, path in self.paths.items()}
             self.rejected = {name.removeprefix(min(roots)): why for name, why in self.rejected.items()}
 

@@ -290,6 +290,10 @@ def test_a_folder_becomes_sections_and_keeps_answers_private(read: Read) -> None
     assert f"item:{find(model, 'syllabus').plan_id}" in find(model, "intro").text
 
 
+def test_a_zipped_folder_is_not_one_section(read: Read) -> None:
+    assert outline(read({"Biology/Week 1/a.txt": "A"}, "Biology.zip")) == "Week 1, a"
+
+
 @pytest.mark.skipif(sys.platform == "win32", reason="needs symbolic links")
 def test_a_folder_cannot_pull_in_outside_files(read: Read, tmp_path: Path) -> None:
     (tmp_path / "photo.png").write_bytes(png())

@@ -80,6 +80,20 @@ async def export_course(
     return report
 
 
+def _without_selection(item: CourseItem) -> CourseItem:
+    """Make a draft of work that is assigned to selected students, since they are not exported."""
+    work = item.assignment or item.quiz
+    if item.quiz:
+        item = replace(item, quiz=replace(item.quiz, selected_only=False, students=()))
+    if item.assignment:
+        item = replace(item, assignment=replace(item.assignment, selected_only=False))
+    if not (work and work.selected_only):
+        return item
+    reason = _("Draft: access to it was restricted, and restrictions are not imported.")
+    note = _("Not exported: {name}.").format(name=_("the selection of students"))
+    return replace(item, published=False, draft_reason=reason).with_notes(note)
+
+
 class _Exporter:
     def __init__(self, session: Session, plan: Plan, archive: zipfile.ZipFile, disk: Executor) -> None:
         self._session, self._plan, self._course, self._archive = session, plan, plan.course.course, archive
@@ -99,7 +113,7 @@ class _Exporter:
         items = []
         for done, entry in enumerate(self._plan.items):
             on_progress(done, len(self._plan.items))
-            items.append(await self._add_images(await self._convert(entry)))
+            items.append(await self._add_images(_without_selection(await self._convert(entry))))
         items += [await self._add_images(item) for item in await self._announcements()]
         scheme = await load_scheme(self._session, self._course)
         rules = tuple(

@@ -17,6 +17,7 @@ from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.client.session import Session
 from lms_desktop.client.transfer.exporter import export_course
 from lms_desktop.client.transfer.importer import CourseImport, ImportOptions, TransferReport
@@ -26,6 +27,7 @@ from lms_desktop.formats.import_report import ImportStatus
 from lms_desktop.formats.markdown import IMAGE_URL
 from lms_desktop.school.courses.materials import list_materials
 from lms_desktop.school.deadlines import to_local
+from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.lab import COURSE, Classroom, sign_in
 from tests.support.course_exports import DUE_S, canvas_course, moodle_course, pack, png
 from tests.support.disk_scan import find_secrets
@@ -200,6 +202,18 @@ def test_the_standard_part_of_an_export_has_whatever_was_not_reported(
                 map(Path.read_bytes, (Path(file.path) for file in item.files))
             )
             assert item.draft_reason or b"SECRET" not in content
+
+    asyncio.run(scenario())
+
+
+def test_work_for_selected_students_is_exported_without_them(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        omar, course, path = classroom.instructor, classroom.course, tmp_path / "out.imscc"
+        quiz = QuizDraft("Retake", selected_only=True, students=(classroom.students[0].person.number,))
+        await save_quiz_draft(ItemBank(omar, course), 1, quiz)
+        report = await export_course(omar, course=course, path=path)
+        assert "selection of students" in report.rows[-1].notes[0]
+        assert (await read(path)).model.items[-1].quiz == QuizDraft("Retake")
 
     asyncio.run(scenario())
 
