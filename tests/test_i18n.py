@@ -29,8 +29,8 @@ EXEMPT_FILES = {"theme.py", "icons.py"}
 PROSE = re.compile(r"[A-Za-z]{2}\S* +\S*[A-Za-z]|^&?[A-Z][a-z]+&?[a-z]*[.:!?]?$")
 """Two words, or one that begins with a capital."""
 KEYS = "Tab|Home|End|Return|Esc|Enter|Space|Delete|Del|Up|Down|Left|Right"
-NO_PROSE = re.compile(rf"(LMS Desktop ?|Factory|Row|{KEYS})$")
-"""The product name, Qt and time zone identifiers, and key names."""
+NO_PROSE = re.compile(rf"(LMS Desktop ?|Factory|Row|Python|Java|<meta [^<>]*>|{KEYS})$")
+"""The product name, Qt and time zone identifiers, programming languages, markup and key names."""
 SHORTCUT = re.compile(r"(Ctrl|Alt|Shift)\+")
 FRENCH_SPACE = re.compile(r"(?<![\u00a0\u202f\d(/])[;!?»](?!\w)|(?<![\u00a0\u202f]):(?= |$)|«(?!\u00a0)")
 

@@ -16,7 +16,13 @@ from msgspec import msgpack
 from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import MAX_CATEGORIES, GradeCategory, GradeItemRule, GradingScheme
-from lms_desktop.course_formats.entries import Entry, Resolver, SourceCourse, SourceFile, reporting_errors
+from lms_desktop.course_formats.entries import (
+    Resolver,
+    SourceCourse,
+    SourceFile,
+    SourceItem,
+    reporting_errors,
+)
 from lms_desktop.course_formats.model import (
     MAX_ITEMS,
     CourseFileError,
@@ -58,9 +64,9 @@ class _ModelBuilder:
             if not entry.is_skipped
         }
         self._subtitles = [file for file in source.files if is_subtitle(file.name) and not file.is_hidden]
-        self._file_entries: dict[str, Entry] = {}
+        self._file_entries: dict[str, SourceItem] = {}
         self._used = {file.member for file in self._owners}
-        self._links: dict[Entry, list[Entry]] = defaultdict(list)
+        self._links: dict[SourceItem, list[SourceItem]] = defaultdict(list)
         self._images: dict[str, str] = {}
 
     def build(self) -> CourseModel:
@@ -98,11 +104,11 @@ class _ModelBuilder:
         notes = tuple(dict.fromkeys(source.notes))
         return CourseModel(clean_title(source.title), tuple(items), questions, self._images, scheme, notes)
 
-    def _plan_id(self, entry: Entry, part: int = 0) -> int:
+    def _plan_id(self, entry: SourceItem, part: int = 0) -> int:
         identity = encode((self._source.identity, clean_text(self._source.title), entry.key, part))
         return (int.from_bytes(blake2b(identity, digest_size=8).digest()) >> 2) + 1
 
-    def _check_files(self, entry: Entry) -> None:
+    def _check_files(self, entry: SourceItem) -> None:
         problems = [
             about(file.name, why) for file in entry.files if (why := self._package.problem(file.member))
         ]
@@ -111,7 +117,7 @@ class _ModelBuilder:
         if problems and entry.kind is Kind.FILE and not entry.files:
             entry.skip(*problems)
 
-    def _file_entry(self, file: SourceFile) -> Entry:
+    def _file_entry(self, file: SourceFile) -> SourceItem:
         """Return the item that holds a file, creating one if necessary."""
         key = f"file/{file.member}"
         if owner := self._owners.get(file):
@@ -127,7 +133,7 @@ class _ModelBuilder:
                 for track in self._subtitles
                 if track.area == file.area and belongs_to(track.name, file.name)
             ]
-        entry = self._file_entries[key] = Entry(key, Kind.FILE, basename(file.name))
+        entry = self._file_entries[key] = SourceItem(key, Kind.FILE, basename(file.name))
         entry.files = [file._replace(name=basename(file.name)) for file in files]
         self._used.update(file.member for file in files)
         if file.is_hidden:
@@ -135,7 +141,7 @@ class _ModelBuilder:
         self._check_files(entry)
         return entry
 
-    def _convert(self, entry: Entry) -> None:
+    def _convert(self, entry: SourceItem) -> None:
         texts = []
         for html, resolve in entry.html:
             conversion = html_to_markdown(
@@ -161,7 +167,7 @@ class _ModelBuilder:
                 entry.text = escape_markdown(clean_title(entry.title))
                 entry.notes.append(_("It had only a title, which is now also its text."))
 
-    def _image(self, entry: Entry, resolve: Resolver, url: str) -> str | None:
+    def _image(self, entry: SourceItem, resolve: Resolver, url: str) -> str | None:
         path: Path | None = None
         if url.startswith("data:"):
             data = data_url_bytes(url)
@@ -183,7 +189,7 @@ class _ModelBuilder:
             self._images[placeholder] = str(path or self._package.store([data]))
         return placeholder
 
-    def _link(self, entry: Entry, resolve: Resolver, url: str) -> str | None:
+    def _link(self, entry: SourceItem, resolve: Resolver, url: str) -> str | None:
         reference = resolve(url)
         target = (
             self._file_entry(reference)
@@ -207,7 +213,7 @@ class _ModelBuilder:
                     note = _("Its link to “{title}” works once you publish that draft.")
                     entry.notes.append(note.format(title=target.title))
 
-    def _items(self, entry: Entry) -> tuple[CourseItem, ...]:
+    def _items(self, entry: SourceItem) -> tuple[CourseItem, ...]:
         item = CourseItem(
             self._plan_id(entry),
             entry.kind,
@@ -222,7 +228,7 @@ class _ModelBuilder:
                 return msgpack.decode(encode(tuple(self._parts(entry, item))), type=tuple[CourseItem, ...])
         return (item.skipped(*dict.fromkeys(entry.notes)),)
 
-    def _parts(self, entry: Entry, item: CourseItem) -> Iterator[CourseItem]:
+    def _parts(self, entry: SourceItem, item: CourseItem) -> Iterator[CourseItem]:
         """Yield the item, and then materials for the text and files that do not fit in it."""
         if entry.kind is Kind.ANNOUNCEMENT and len(entry.text) > limits.MAX_ANNOUNCEMENT_LENGTH:
             item = replace(item, kind=Kind.PAGE)
@@ -272,15 +278,15 @@ class _ModelBuilder:
         return replace(self._source.scheme, categories=tuple(categories.values()), rules=rules)
 
 
-def _with_section(key: str, title: str, entries: list[Entry]) -> list[Entry]:
+def _with_section(key: str, title: str, entries: list[SourceItem]) -> list[SourceItem]:
     listed = [entry for entry in entries if not entry.is_skipped and entry.kind is not Kind.ANNOUNCEMENT]
-    section = Entry(f"section/{key}", Kind.SECTION, title)
+    section = SourceItem(f"section/{key}", Kind.SECTION, title)
     if all(entry.draft_reason for entry in listed):
         section.keep_as_draft(_("Draft: it contains only drafts."))
     return [section, *entries] if listed else entries
 
 
-def _promote_heading(label: Entry) -> None:
+def _promote_heading(label: SourceItem) -> None:
     """Make a label's first line its title, since Moodle names a label after the start of its text."""
     first, _separator, rest = label.text.partition("\n\n")
     html = re.sub(r"</?(p|h[1-6]|strong|em|b|i|u)>", "", content_to_html(first)).strip()

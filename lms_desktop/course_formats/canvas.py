@@ -16,9 +16,9 @@ from lms_desktop.assessment.grading_scheme import (
 from lms_desktop.assessment.interchange.xml_tree import Element, child_text
 from lms_desktop.assessment.quiz import QuizPlan, QuizSettings
 from lms_desktop.course_formats.entries import (
-    Entry,
     SourceCourse,
     SourceCriterion,
+    SourceItem,
     dropped_settings,
     reporting_errors,
 )
@@ -37,7 +37,7 @@ _RESTRICTIONS = (
 )
 
 
-def read_visibility(entry: Entry, settings: Element) -> None:
+def read_visibility(entry: SourceItem, settings: Element) -> None:
     """Read the settings of a module, a module item, a page, a topic, an assignment or a quiz."""
     if (
         child_text(settings, "workflow_state", "active") not in ("active", "published")
@@ -57,7 +57,7 @@ def _due_date(settings: Element) -> int:
     return int(time.replace(tzinfo=time.tzinfo or UTC).timestamp()) * 1000
 
 
-def _read_coursework(entry: Entry, settings: Element, dropped: dict[str, object]) -> None:
+def _read_coursework(entry: SourceItem, settings: Element, dropped: dict[str, object]) -> None:
     read_visibility(entry, settings)
     is_counted = not is_set(settings, ".//omit_from_final_grade")
     entry.category = child_text(settings, ".//assignment_group_identifierref") if is_counted else None
@@ -71,7 +71,7 @@ def _read_coursework(entry: Entry, settings: Element, dropped: dict[str, object]
     )
 
 
-def read_assignment(entry: Entry, settings: Element, rubrics: Element) -> None:
+def read_assignment(entry: SourceItem, settings: Element, rubrics: Element) -> None:
     types, grading = (
         set(child_text(settings, "submission_types").split(",")),
         child_text(settings, "grading_type"),
@@ -118,7 +118,7 @@ def _read_criterion(criterion: Element) -> SourceCriterion:
     return SourceCriterion(describe(criterion), factor * hundredths(criterion, "points"), levels)
 
 
-def read_quiz(entry: Entry, meta: Element) -> None:
+def read_quiz(entry: SourceItem, meta: Element) -> None:
     kind, policy = child_text(meta, "quiz_type"), child_text(meta, "scoring_policy", "keep_highest")
     settings = QuizSettings(
         practice=kind == "practice_quiz",

@@ -16,9 +16,9 @@ from lms_desktop.assessment.interchange.xml_tree import Element, child_text
 from lms_desktop.assessment.quiz import QuizPlan, QuizSettings
 from lms_desktop.course_formats import canvas
 from lms_desktop.course_formats.entries import (
-    Entry,
     SourceCourse,
     SourceFile,
+    SourceItem,
     dropped_settings,
     reporting_errors,
 )
@@ -70,7 +70,7 @@ class _CartridgeReader:
         self._files: dict[str, SourceFile] = {}  # by member
         self._consumed: set[str] = set()  # members that became pages or questions
         self._aliases: dict[str, str] = {}  # entry keys, by member or secondary identifier
-        self._placed: dict[str, Entry] = {}
+        self._placed: dict[str, SourceItem] = {}
         self._quizzes: dict[str, tuple[QuizGroup, ...]] = {}
 
     def read(self) -> SourceCourse:
@@ -208,11 +208,11 @@ class _CartridgeReader:
             return child_text(element, "position").zfill(10)
 
         for module in sorted(modules, key=position):
-            section = Entry(_key(module), Kind.SECTION, child_text(module, "title"))
+            section = SourceItem(_key(module), Kind.SECTION, child_text(module, "title"))
             canvas.read_visibility(section, module)
             self._course.entries.append(section)
             for item in sorted(module.iterfind("items/item"), key=position):
-                entry = Entry(_key(item), Kind.LABEL, child_text(item, "title"))
+                entry = SourceItem(_key(item), Kind.LABEL, child_text(item, "title"))
                 reference = child_text(item, "identifierref")
                 match child_text(item, "content_type"):
                     case "ContextModuleSubHeader":
@@ -242,8 +242,8 @@ class _CartridgeReader:
         for item in items:
             self._read_item(item, None)
 
-    def _read_item(self, item: Element, parent: Entry | None) -> None:
-        entry = Entry(_key(item), Kind.LABEL if parent else Kind.SECTION, child_text(item, "title"))
+    def _read_item(self, item: Element, parent: SourceItem | None) -> None:
+        entry = SourceItem(_key(item), Kind.LABEL if parent else Kind.SECTION, child_text(item, "title"))
         if reference := item.get("identifierref"):
             self._place(entry, reference)
         if item.get("isvisible") == "false" or _is_for_staff(item):
@@ -270,13 +270,13 @@ class _CartridgeReader:
                 )
                 for name in members
             ):
-                entry = Entry(key, Kind.OTHER, "")
+                entry = SourceItem(key, Kind.OTHER, "")
                 self._place(entry, key)
                 if not self._is_canvas:  # Only Canvas shows these.
                     entry.keep_as_draft(_("Draft: it was not in the course's outline."))
                 self._course.unlisted.append(entry)
 
-    def _place(self, entry: Entry, key: str) -> None:
+    def _place(self, entry: SourceItem, key: str) -> None:
         """Fill an entry from a resource. If that is already listed, link to it instead."""
         preferred = child(self._resources.get(key, EMPTY), "variant").get("identifierref")
         key = preferred if preferred in self._resources else self._aliases.get(key, key)
@@ -299,7 +299,7 @@ class _CartridgeReader:
             self._read_resource(entry, self._resources[key])
         entry.title = entry.title or basename(self._resources[key].get("href", key))
 
-    def _read_resource(self, entry: Entry, resource: Element) -> None:
+    def _read_resource(self, entry: SourceItem, resource: Element) -> None:
         kind, members = resource.get("type", ""), self._members(resource)
         for key in resource.xpath("dependency/@identifierref"):
             members += self._members(self._resources.get(key, EMPTY))
@@ -340,7 +340,7 @@ class _CartridgeReader:
         else:
             entry.skip_unsupported(kind)
 
-    def _read_document(self, entry: Entry, kind: Kind, name: str) -> Element:
+    def _read_document(self, entry: SourceItem, kind: Kind, name: str) -> Element:
         """Parse a resource's XML file, and take its title, text and attachments."""
         entry.kind = kind
         root = read_xml(self._package, name)
@@ -364,11 +364,11 @@ class _CartridgeReader:
         self._add_assignment_aliases(entry, root)
         return root
 
-    def _add_assignment_aliases(self, entry: Entry, root: Element) -> None:
+    def _add_assignment_aliases(self, entry: SourceItem, root: Element) -> None:
         """Canvas also links to a graded quiz or topic by the ID of its assignment."""
         self._aliases.update(dict.fromkeys(root.xpath("assignment/@identifier"), entry.key))
 
-    def _read_html(self, entry: Entry, name: str) -> None:
+    def _read_html(self, entry: SourceItem, name: str) -> None:
         self._consumed.add(name)
         self._aliases[name] = entry.key
         html = read_text(self._package, name)
@@ -377,7 +377,7 @@ class _CartridgeReader:
         entry.html.append((html, partial(self._resolve, name)))
         canvas.read_visibility(entry, settings)
 
-    def _read_web_content(self, entry: Entry, members: list[str]) -> None:
+    def _read_web_content(self, entry: SourceItem, members: list[str]) -> None:
         files = [self._files.get(name, SourceFile(basename(name), name)) for name in members]
         is_upload = members[0].startswith("web_resources/") and self._is_canvas
         if file_type(members[0]) is FileType.HTML and not is_upload:
@@ -388,7 +388,7 @@ class _CartridgeReader:
         if any(file.is_hidden for file in (files[0], *entry.files)):
             entry.hide()
 
-    def _read_assignment(self, entry: Entry, name: str) -> None:
+    def _read_assignment(self, entry: SourceItem, name: str) -> None:
         root = self._read_document(entry, Kind.ASSIGNMENT, name)
         entry.note_dropped({_("notes for graders"): child_text(root, "instructor_text")})
         if (settings := child(root, "extensions/assignment")) is not EMPTY:
@@ -400,7 +400,7 @@ class _CartridgeReader:
         formats = root.xpath("submission_formats/format/@type")
         entry.set_assignment(round(points * 100), 0, is_typed=bool(formats) and "file" not in formats)
 
-    def _read_topic(self, entry: Entry, members: list[str]) -> None:
+    def _read_topic(self, entry: SourceItem, members: list[str]) -> None:
         self._read_document(entry, Kind.PAGE, members[0])
         meta = next((read_xml(self._package, name) for name in members[1:] if name not in self._files), EMPTY)
         assignment = child(meta, "assignment")
@@ -417,7 +417,7 @@ class _CartridgeReader:
             entry.notes.append(_("Its prompt becomes a page. Students cannot post to it."))
             entry.note_dropped({_("grading"): assignment is not EMPTY})
 
-    def _read_quiz(self, entry: Entry, members: list[str], meta: str | None) -> None:
+    def _read_quiz(self, entry: SourceItem, members: list[str], meta: str | None) -> None:
         entry.kind = Kind.QUIZ
         entry.groups = next(
             (self._quizzes[key] for key in (entry.key, *reversed(members)) if self._quizzes.get(key)), ()

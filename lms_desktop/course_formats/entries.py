@@ -72,7 +72,7 @@ class SourceCriterion(NamedTuple):
 
 
 @dataclass(eq=False, slots=True)
-class Entry:
+class SourceItem:
     """An item as the source has it. See `CourseItem` for the fields that both have.
 
     Attributes:
@@ -117,7 +117,7 @@ class Entry:
     def keep_as_draft(self, reason: str) -> None:
         self.draft_reason = self.draft_reason or reason
 
-    def inherit(self, parent: "Entry") -> None:
+    def inherit(self, parent: "SourceItem") -> None:
         """Be at most as visible as `parent`."""
         self.published &= parent.published
         self.keep_as_draft(parent.draft_reason)
@@ -200,13 +200,13 @@ class SourceCourse:
         unlisted: Entries that are in no section.
         files: Those that no entry attaches or embeds become items of their own.
         scheme: Without categories and rules.
-        categories: By `Entry.category`.
+        categories: By `SourceItem.category`.
     """
 
     title: str
     identity: str = ""
-    entries: list[Entry] = field(default_factory=list)
-    unlisted: list[Entry] = field(default_factory=list)
+    entries: list[SourceItem] = field(default_factory=list)
+    unlisted: list[SourceItem] = field(default_factory=list)
     files: list[SourceFile] = field(default_factory=list)
     questions: list[ConvertedItem] = field(default_factory=list)
     scheme: GradingScheme = field(default_factory=GradingScheme)

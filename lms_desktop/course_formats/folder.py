@@ -6,7 +6,7 @@ from posixpath import basename, dirname
 from typing import Final
 
 from lms_desktop.assessment.interchange.reader import read_questions
-from lms_desktop.course_formats.entries import Entry, SourceCourse, SourceFile, reporting_errors
+from lms_desktop.course_formats.entries import SourceCourse, SourceFile, SourceItem, reporting_errors
 from lms_desktop.course_formats.model import Kind
 from lms_desktop.course_formats.package import Package
 from lms_desktop.course_formats.parsing import QUESTION_XML, read_text, url_path
@@ -25,10 +25,10 @@ _PRIVATE_NAME: Final = re.compile(
 def read_folder(package: Package) -> SourceCourse:
     course = SourceCourse(package.title, "folder")
     subtitles = list(filter(is_subtitle, package.paths))
-    entries: dict[str, Entry] = {}
+    entries: dict[str, SourceItem] = {}
     for name in sorted((*package.paths, *package.rejected), key=_natural_order):
         title = basename(name).rpartition(".")[0].replace("_", " ") or basename(name)
-        entry = entries[name] = Entry(name, Kind.FILE, title)
+        entry = entries[name] = SourceItem(name, Kind.FILE, title)
         with reporting_errors(entry.skip):
             if problem := package.problem(name):
                 entry.skip(problem)
@@ -54,7 +54,7 @@ def read_folder(package: Package) -> SourceCourse:
         for key, kind, title in ((section, Kind.SECTION, section), (dirname(name), Kind.LABEL, subfolder)):
             if title and key not in headings and not entry.is_skipped:
                 headings.add(key)
-                course.entries.append(Entry(key, kind, title.replace("/", " / ")))
+                course.entries.append(SourceItem(key, kind, title.replace("/", " / ")))
         course.entries.append(entry)
     for entry in course.entries:
         if _PRIVATE_NAME.search(entry.key):
@@ -83,7 +83,7 @@ def _has_questions(package: Package, name: str) -> bool:
     )
 
 
-def _read_file(package: Package, entry: Entry, subtitles: list[str]) -> None:
+def _read_file(package: Package, entry: SourceItem, subtitles: list[str]) -> None:
     name = entry.key
     match file_extension(name):
         case "mbz" | "imscc":

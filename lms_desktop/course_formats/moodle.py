@@ -15,7 +15,7 @@ from lms_desktop.assessment.interchange.html_text import text_to_html
 from lms_desktop.assessment.interchange.moodle_backup import read_backup_questions
 from lms_desktop.assessment.interchange.xml_tree import Element, child_text
 from lms_desktop.course_formats import moodle_grading
-from lms_desktop.course_formats.entries import Entry, SourceCourse, SourceFile, reporting_errors
+from lms_desktop.course_formats.entries import SourceCourse, SourceFile, SourceItem, reporting_errors
 from lms_desktop.course_formats.model import Kind
 from lms_desktop.course_formats.package import Package
 from lms_desktop.course_formats.parsing import (
@@ -70,7 +70,7 @@ class _MoodleReader:
             self._backup, "*/original_course_contextid"
         )
         self._areas: dict[str, dict[str, SourceFile]] = defaultdict(dict)  # by "context/component/area/item"
-        self._area_owners: dict[str, Entry] = {}
+        self._area_owners: dict[str, SourceItem] = {}
         self._question_files: dict[tuple[str, ...], str] = {}
         self._section_keys: dict[str, str] = {}  # by section number
         self._subsections: dict[str, Element] = {}  # by the ID of the activity that stands for each
@@ -89,7 +89,7 @@ class _MoodleReader:
                 course.questions, self._bank = bank.questions, moodle_grading.QuestionIndex(bank)
         self._read_sections()
         while self._activities:
-            parent = Entry("", Kind.SECTION, "")
+            parent = SourceItem("", Kind.SECTION, "")
             if course.entries:  # otherwise this is the backup of one activity
                 parent.distrust()
             course.unlisted += self._activity(next(iter(self._activities)), parent)
@@ -171,7 +171,7 @@ class _MoodleReader:
             url_path(re.sub(r"\A(@@PLUGINFILE@@|\$@FILEPHP@\$)/", "", url), folder)
         )
 
-    def _add_text(self, entry: Entry, element: Element, tag: str, area: str, heading: str = "") -> None:
+    def _add_text(self, entry: SourceItem, element: Element, tag: str, area: str, heading: str = "") -> None:
         text = child_text(element, tag)
         match child_text(element, f"{tag}format"):
             case "0" | "2" as text_format:
@@ -181,7 +181,7 @@ class _MoodleReader:
         self._area_owners[area] = entry
         entry.html.append((f"<h2>{heading}</h2>{text}" if heading else text, partial(self._resolve, area)))
 
-    def _attach(self, entry: Entry, prefix: str) -> None:
+    def _attach(self, entry: SourceItem, prefix: str) -> None:
         for area, files in self._areas.items():
             if area.startswith(f"{prefix}/"):
                 self._area_owners[area] = entry
@@ -190,7 +190,7 @@ class _MoodleReader:
     def _read_sections(self) -> None:
         sections = []
         for key, (directory, title) in self._directories("sections").items():
-            entry = Entry(f"section/{key}", Kind.SECTION, title)
+            entry = SourceItem(f"section/{key}", Kind.SECTION, title)
             with reporting_errors(entry.skip):
                 section = read_xml(self._package, f"{directory}/section.xml")
                 if child_text(section, "component") == "mod_subsection":
@@ -208,18 +208,18 @@ class _MoodleReader:
                 entry.hide()
             self._course.entries += [entry, *self._section_contents(entry, section)]
 
-    def _section_contents(self, entry: Entry, section: Element) -> list[Entry]:
+    def _section_contents(self, entry: SourceItem, section: Element) -> list[SourceItem]:
         _read_visibility(entry, section)
         self._add_text(entry, section, "summary", f"{self._context}/course/section/{section.get('id')}")
         keys = child_text(section, "sequence").split(",")
         return [item for key in keys if key in self._activities for item in self._activity(key, entry)]
 
-    def _activity(self, key: str, section: Entry) -> list[Entry]:
+    def _activity(self, key: str, section: SourceItem) -> list[SourceItem]:
         directory, title = self._activities.pop(key)
         module = directory.removeprefix("activities/").rpartition("_")[0]
         if module == "qbank":  # Its questions are in questions.xml.
             return []
-        entry = Entry(f"activity/{key}", _KINDS.get(module, Kind.OTHER), title)
+        entry = SourceItem(f"activity/{key}", _KINDS.get(module, Kind.OTHER), title)
         entry.inherit(section)
         with reporting_errors(entry.skip):
             _read_visibility(entry, read_xml(self._package, f"{directory}/module.xml"))
@@ -239,7 +239,7 @@ class _MoodleReader:
                 self._read_material(entry, activity, prefix)
         return [entry]
 
-    def _read_coursework(self, entry: Entry, activity: Element, prefix: str, directory: str) -> None:
+    def _read_coursework(self, entry: SourceItem, activity: Element, prefix: str, directory: str) -> None:
         if entry.kind is Kind.QUIZ:
             moodle_grading.read_quiz(entry, activity, self._bank)
         else:
@@ -253,7 +253,7 @@ class _MoodleReader:
         grades = self._document(f"{directory}/grades.xml", is_optional=True)
         moodle_grading.read_grade_item(entry, child(grades, "*/grade_item"), self._gradebook)
 
-    def _read_material(self, entry: Entry, activity: Element, prefix: str) -> None:
+    def _read_material(self, entry: SourceItem, activity: Element, prefix: str) -> None:
         match activity.tag:
             case "label":
                 entry.is_untitled = True
@@ -286,7 +286,7 @@ class _MoodleReader:
                     {_("grading"): is_set(activity, "assessed") or is_set(activity, "grade_forum")}
                 )
 
-    def _read_website(self, entry: Entry) -> None:
+    def _read_website(self, entry: SourceItem) -> None:
         """Make a page of a resource that is one static HTML file with its images."""
         pages = [file for file in entry.files if file_type(file.name) is FileType.HTML]
         if not pages:
@@ -299,14 +299,16 @@ class _MoodleReader:
         else:
             entry.notes.append(_("It is a website. Students must save its files and open them in a browser."))
 
-    def _book_chapters(self, book: Entry, activity: Element, prefix: str) -> list[Entry]:
+    def _book_chapters(self, book: SourceItem, activity: Element, prefix: str) -> list[SourceItem]:
         book.kind = Kind.LABEL
         book.notes.append(_("The book becomes a subheading, with a page for each chapter."))
         pages, parent = [], book
         for chapter in sorted(
             activity.iterfind("chapters/chapter"), key=lambda chapter: integer(chapter, "pagenum")
         ):
-            page = Entry(f"chapter/{chapter.get('id')}", Kind.PAGE, plain_text(child_text(chapter, "title")))
+            page = SourceItem(
+                f"chapter/{chapter.get('id')}", Kind.PAGE, plain_text(child_text(chapter, "title"))
+            )
             parent = parent if is_set(chapter, "subchapter") else page
             page.inherit(book)
             page.inherit(parent)
@@ -316,7 +318,7 @@ class _MoodleReader:
             pages.append(page)
         return pages
 
-    def _read_lesson(self, entry: Entry, lesson: Element, prefix: str) -> None:
+    def _read_lesson(self, entry: SourceItem, lesson: Element, prefix: str) -> None:
         if any(is_set(lesson, tag) for tag in ("usepassword", "available", "deadline", "dependency")):
             entry.restrict()
         self._attach(entry, f"{prefix}/mediafile")
@@ -332,7 +334,7 @@ class _MoodleReader:
         entry.notes.append(_("The lesson becomes one page, without branching, answers or grading."))
 
 
-def _read_visibility(entry: Entry, element: Element) -> None:
+def _read_visibility(entry: SourceItem, element: Element) -> None:
     """Read a section or a course module. Before Moodle 2.7, conditions were elements instead of JSON."""
     conditions = child_text(element, "availabilityjson") or child_text(element, "availability") or "{}"
     is_restricted = True

@@ -19,7 +19,7 @@ from lms_desktop.assessment.interchange.moodle_backup import BackupQuestions
 from lms_desktop.assessment.interchange.reader import QuizGroup
 from lms_desktop.assessment.interchange.xml_tree import Element, child_text
 from lms_desktop.assessment.quiz import QuizPlan, QuizSettings, in_category
-from lms_desktop.course_formats.entries import Entry, SourceCourse, SourceCriterion, dropped_settings
+from lms_desktop.course_formats.entries import SourceCourse, SourceCriterion, SourceItem, dropped_settings
 from lms_desktop.course_formats.parsing import (
     EMPTY,
     child,
@@ -90,7 +90,7 @@ def _read_filter(text: str) -> tuple[str, bool, set[str]]:
     return str(category["values"][0]), is_recursive, tags
 
 
-def read_quiz(entry: Entry, quiz: Element, questions: QuestionIndex) -> None:
+def read_quiz(entry: SourceItem, quiz: Element, questions: QuestionIndex) -> None:
     layout = {key: position for position, key in enumerate(child_text(quiz, "questions").split(","))}
     slots = sorted(  # Before Moodle 2.7, the quiz listed its questions' order.
         quiz.iterfind("question_instances/*"),
@@ -138,7 +138,7 @@ def read_quiz(entry: Entry, quiz: Element, questions: QuestionIndex) -> None:
     )
 
 
-def read_assignment(entry: Entry, assign: Element, scales: Element) -> None:
+def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None:
     def option(plugin: str, name: str) -> Element:
         return child(
             assign, f"plugin_configs/*[subtype='assignsubmission'][plugin='{plugin}'][name='{name}']"
@@ -184,7 +184,7 @@ def read_assignment(entry: Entry, assign: Element, scales: Element) -> None:
     )
 
 
-def read_rubric(entry: Entry, grading: Element) -> None:
+def read_rubric(entry: SourceItem, grading: Element) -> None:
     """Read the active rubric or marking guide. A guide's notes for markers are not for students."""
     criteria = []
     active = "area/definitions/definition[method = ../../activemethod]"
@@ -203,7 +203,7 @@ def read_rubric(entry: Entry, grading: Element) -> None:
     entry.set_rubric(criteria)
 
 
-def read_grade_item(entry: Entry, item: Element, gradebook: Element) -> None:
+def read_grade_item(entry: SourceItem, item: Element, gradebook: Element) -> None:
     """Put an entry in its top-level grade category."""
     category = child(gradebook, f"grade_categories/*[@id='{integer(item, 'categoryid')}']")
     entry.category = child_text(category, "path", category.get("id", "")).strip("/").split("/")[:2][-1]

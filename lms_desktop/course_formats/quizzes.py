@@ -14,16 +14,18 @@ from lms_desktop.assessment.quiz import (
     RandomDraw,
     plan_slots,
 )
-from lms_desktop.course_formats.entries import Entry, reporting_errors
+from lms_desktop.course_formats.entries import SourceItem, reporting_errors
 from lms_desktop.course_formats.model import CourseQuestion
 from lms_desktop.course_formats.parsing import clean_title
 from lms_desktop.i18n import _
 
 
-def plan_quizzes(entries: Sequence[Entry], converted: Sequence[ConvertedItem]) -> tuple[CourseQuestion, ...]:
+def plan_quizzes(
+    entries: Sequence[SourceItem], converted: Sequence[ConvertedItem]
+) -> tuple[CourseQuestion, ...]:
     """Complete each entry's quiz from its groups, and return the questions that the plans refer to."""
     planner = _QuizPlanner(entries, converted)
-    pools: dict[Entry, set[int]] = {}
+    pools: dict[SourceItem, set[int]] = {}
     for entry in entries:
         if entry.quiz and not entry.is_skipped:
             with reporting_errors(entry.skip):
@@ -36,7 +38,7 @@ def plan_quizzes(entries: Sequence[Entry], converted: Sequence[ConvertedItem]) -
 
 
 def _within_limit(
-    entry: Entry, slots: list[FixedQuestion | RandomDraw]
+    entry: SourceItem, slots: list[FixedQuestion | RandomDraw]
 ) -> Iterator[FixedQuestion | RandomDraw]:
     room = MAX_QUESTIONS
     for slot in slots:
@@ -50,12 +52,12 @@ def _within_limit(
 
 
 class _QuizPlanner:
-    def __init__(self, entries: Sequence[Entry], converted: Sequence[ConvertedItem]) -> None:
+    def __init__(self, entries: Sequence[SourceItem], converted: Sequence[ConvertedItem]) -> None:
         self.questions: list[CourseQuestion] = []
         self._converted = converted
         self._ids: dict[int, int] = {}  # from an index of `converted` to one of `questions`
         first: dict[bytes, int] = {}
-        quizzes: dict[int, set[Entry]] = defaultdict(set)  # that ask each question
+        quizzes: dict[int, set[SourceItem]] = defaultdict(set)  # that ask each question
         for entry in entries:
             for index in (
                 index for group in entry.groups if group.count is None for index in group.questions
@@ -73,7 +75,7 @@ class _QuizPlanner:
             self.questions.append(CourseQuestion(title, question.item, question.notes))
         self._bank = {key: question.item for key, question in enumerate(self.questions) if question.item}
 
-    def plan(self, entry: Entry) -> set[int]:
+    def plan(self, entry: SourceItem) -> set[int]:
         """Set an entry's plan and return the questions that it can show."""
         assert entry.quiz is not None
         settings = entry.quiz.plan.settings
@@ -110,7 +112,7 @@ class _QuizPlanner:
         entry.quiz = replace(entry.quiz, plan=plan, points=entry.quiz.points if is_scaled else 0)
         return pool
 
-    def _entries(self, entry: Entry) -> list[FixedQuestion | RandomDraw]:
+    def _entries(self, entry: SourceItem) -> list[FixedQuestion | RandomDraw]:
         fixed = {
             self._ids.get(index) for group in entry.groups if group.count is None for index in group.questions
         }

@@ -15,6 +15,7 @@ from lms_desktop.course_formats.package import Package
 from lms_desktop.formats.markdown import IMAGE_URL
 from lms_desktop.i18n import _, set_language
 from lms_desktop.school.limits import MAX_DRAFTS
+from lms_desktop.system import filesystem
 from lms_desktop.system.pipe_server import serve_requests
 from lms_desktop.wire import encode
 
@@ -84,7 +85,7 @@ def main(source: str, scratch: str) -> int:
         try:
             model = read_course(Package(Path(source), Path(scratch)))
             for path in set(Path(scratch).iterdir()) - set(map(Path, model.paths)):
-                path.unlink()  # including students' work
+                filesystem.remove(path)  # including students' work
         except CourseFileError as error:
             return encode(str(error))
         except OSError as error:

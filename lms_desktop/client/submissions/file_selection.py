@@ -14,7 +14,7 @@ from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.files.file_names import fold_name, portable_paths
 from lms_desktop.client.files.folder_scan import Excluded, ExclusionPolicy, Scan, scan
 from lms_desktop.client.files.generated_files import GeneratedKind
-from lms_desktop.client.files.placement import Ambiguity, ExistingFiles, Placement
+from lms_desktop.client.files.placement import Ambiguity, ExistingFiles, FilePlacement
 from lms_desktop.client.files.preflight import CandidateFile, CheckedFile, check_count, inspect_candidates
 from lms_desktop.school.courses.assignments import RequiredFile
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES
@@ -53,7 +53,7 @@ def select_files(
     selected: Sequence[CheckedFile],
     submitted: Sequence[str],
     required: Sequence[RequiredFile],
-    placements: Mapping[Path, Placement],
+    placements: Mapping[Path, FilePlacement],
     include: Sequence[Excluded],
     folders: Sequence[ChosenFolder] = (),
 ) -> Selection:
@@ -65,7 +65,7 @@ def select_files(
     check_count(len(paths) or len(selected) or len(include), MAX_SUBMISSION_FILES)
     known = [entry.file.name for entry in selected] or submitted
     existing = ExistingFiles(known, submitted, [name for entry in required for name in entry.names])
-    targets = {**placements, **{entry.path: Placement(entry.name.rstrip("/")) for entry in include}}
+    targets = {**placements, **{entry.path: FilePlacement(entry.name.rstrip("/")) for entry in include}}
     selection = Selection(folders={folder.path: folder for folder in folders})
     scans = scan(paths, exclusion_policy(required, known))
     for scanned in scans:
@@ -85,7 +85,7 @@ def select_files(
     for folder in () if paths or include else folders:
         root = Path(os.fsdecode(folder.path))
         if root.is_dir() and any(entry.path.is_relative_to(root) for entry in selected):
-            targets[root] = Placement(os.fsdecode(folder.name))
+            targets[root] = FilePlacement(os.fsdecode(folder.name))
             (current,) = scan([root], exclusion_policy(required, known))
             listed = {entry.path for entry in selected} | {
                 path for entry in scans for _name, path in entry.files
@@ -114,7 +114,7 @@ def select_files(
     return selection
 
 
-def _scan_names(scanned: Scan, target: Placement, names: Sequence[str]) -> list[str]:
+def _scan_names(scanned: Scan, target: FilePlacement, names: Sequence[str]) -> list[str]:
     """Translate paths in the submission to the names that a scan of this folder gives them."""
     paths = (target.old_root + name for name in names)
     return [
@@ -122,7 +122,7 @@ def _scan_names(scanned: Scan, target: Placement, names: Sequence[str]) -> list[
     ]
 
 
-def _remember_folder(selection: Selection, scanned: Scan, target: Placement) -> None:
+def _remember_folder(selection: Selection, scanned: Scan, target: FilePlacement) -> None:
     names = [*(name for name, _path in scanned.files), *(entry.name for entry in scanned.excluded)]
     path, seen = os.fsencode(scanned.root.absolute()), tuple(map(os.fsencode, names[:_MAX_SEEN_NAMES]))
     selection.folders[path] = ChosenFolder(path, os.fsencode(target.name), seen)

@@ -31,7 +31,7 @@ from lms_desktop.client.files.blobs import FileEntry, Progress, upload_files
 from lms_desktop.client.files.download import copy_for_upload
 from lms_desktop.client.files.file_names import fold_name
 from lms_desktop.client.files.folder_scan import Excluded
-from lms_desktop.client.files.placement import Ambiguity, Placement
+from lms_desktop.client.files.placement import Ambiguity, FilePlacement
 from lms_desktop.client.files.preflight import CheckedFile, check_count, check_size
 from lms_desktop.client.session import CommandRef, Session, rejection_error
 from lms_desktop.client.submissions.claims import find_claim_nonce
@@ -176,7 +176,7 @@ async def prepare_submission(
     assignment: int,
     paths: Sequence[Path],
     selected: Sequence[CheckedFile] = (),
-    placements: Mapping[Path, Placement] | None = None,
+    placements: Mapping[Path, FilePlacement] | None = None,
     include: Sequence[Excluded] = (),
     folders: Sequence[ChosenFolder] = (),
 ) -> PreparedSubmission:

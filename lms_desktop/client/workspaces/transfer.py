@@ -12,7 +12,7 @@ from lms_desktop.client.courses.file_requirements import matches_requirements
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError, file_read_error
 from lms_desktop.client.files.download import create_unique_folder, file_write_error
 from lms_desktop.client.files.file_names import portable_name, portable_paths
-from lms_desktop.client.files.placement import Placement
+from lms_desktop.client.files.placement import FilePlacement
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.submissions.submit import PreparedSubmission, prepare_submission
 from lms_desktop.client.workspaces.folder import FolderListing, WorkspaceFolder
@@ -68,7 +68,7 @@ async def prepare_workspace_submission(workspace: Workspace) -> PreparedSubmissi
         raise InvalidInputError(
             _("Your workspace has nothing to submit."), hint=_("Save your work in its folder first.")
         )
-    placements = {workspace.folder.path / name: Placement(name) for name in sorted(names)}
+    placements = {workspace.folder.path / name: FilePlacement(name) for name in sorted(names)}
     prepared = await prepare_submission(
         workspace.session, assignment=workspace.row.assignment, paths=list(placements), placements=placements
     )

@@ -243,7 +243,7 @@ class PlanPage(Page):
         self._poll_index()
 
     def _prepare_first_view(self, labels: PlanLabels) -> None:
-        applies = {"To do": labels.shows_progress, "Drafts": labels.plan.course.is_staff}
+        applies = {N_("To do"): labels.shows_progress, N_("Drafts"): labels.plan.course.is_staff}
         for name in _FILTERS:
             if applies.get(name, True):
                 self._filter.addItem(_(name), name)

@@ -16,7 +16,7 @@ from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileEr
 from lms_desktop.client.files import pdf_conversion
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.folder_scan import Excluded
-from lms_desktop.client.files.placement import Placement
+from lms_desktop.client.files.placement import FilePlacement
 from lms_desktop.client.submissions import submit as api
 from lms_desktop.client.submissions import temp_files, unsubmitted, working_copies
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
@@ -229,7 +229,7 @@ class FileSelection(QWidget):
     def add_files(
         self,
         paths: Sequence[Path],
-        placements: Mapping[Path, Placement] | None = None,
+        placements: Mapping[Path, FilePlacement] | None = None,
         include: Sequence[Excluded] = (),
     ) -> None:
         """Validate paths and add them to the selection, or to the previous version if nothing is selected."""
@@ -252,7 +252,7 @@ class FileSelection(QWidget):
         self._end_check()
 
     async def _check(
-        self, paths: Sequence[Path], placements: Mapping[Path, Placement], include: Sequence[Excluded]
+        self, paths: Sequence[Path], placements: Mapping[Path, FilePlacement], include: Sequence[Excluded]
     ) -> None:
         before = self.prepared
         prepared = await api.prepare_submission(

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.files.folder_scan import Excluded
-from lms_desktop.client.files.placement import Ambiguity, Placement
+from lms_desktop.client.files.placement import Ambiguity, FilePlacement
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.file_view import FileView
@@ -69,7 +69,7 @@ class PlacementDialog(Dialog):
         parent: QWidget,
         messages: Notifier,
         ambiguous: Sequence[Ambiguity],
-        on_answered: Callable[[Mapping[Path, Placement]], None],
+        on_answered: Callable[[Mapping[Path, FilePlacement]], None],
     ) -> None:
         super().__init__(parent, "placement", _("Replace or add?"), _("&Continue"), messages, width=560)
         self._choices: dict[Path, DropDown] = {}
@@ -89,7 +89,7 @@ class PlacementDialog(Dialog):
         self.submit_button.setEnabled(False)
         self.accepted.connect(lambda: on_answered(self._answers()))
 
-    def _answers(self) -> dict[Path, Placement]:
+    def _answers(self) -> dict[Path, FilePlacement]:
         return {path: choice.currentData() for path, choice in self._choices.items()}
 
 
