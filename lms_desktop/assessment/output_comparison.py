@@ -56,7 +56,7 @@ class Comparison(Record):
     def _tokens(self, text: str, any_order: bool) -> list[str]:
         lines = normalize_output(text.casefold() if self.ignore_case else text)
         if any_order:
-            lines.sort(key=lambda line: ("".join(line.split()), line))
+            lines.sort(key=_sort_key)
         tokens = _TOKEN.findall("\n".join(lines))
         return [token for token in tokens if not token.isspace()] if self.ignore_spacing else tokens
 
@@ -79,9 +79,21 @@ class Comparison(Record):
         return (
             has_same_format
             and not any(integers)
-            and _RELIABLE_DIGITS < digits <= _MAX_FLOAT_DIGITS
+            and digits > _RELIABLE_DIGITS
+            and (digits <= _MAX_FLOAT_DIGITS or all(map(_is_printed_float, (expected, actual))))
             and difference < Decimal(10) ** (left.adjusted() + 1 - _RELIABLE_DIGITS)
         )
+
+
+def _is_printed_float(text: str) -> bool:
+    """Tell a float in a format such as "%.20f" from a number that really has so many digits."""
+    return f"{float(text):.{len(text.partition('.')[2])}f}" == text
+
+
+def _sort_key(line: str) -> tuple[str, list[float], str, str]:
+    """Give a line the same place however it is spaced and its numbers are written."""
+    numbers = [float(f"{float(number):.12g}") for number in re.findall(_NUMBER, line)]
+    return "".join(re.sub(_NUMBER, "0", line).split()), numbers, "".join(line.split()), line
 
 
 def normalize_output(text: str) -> list[str]:

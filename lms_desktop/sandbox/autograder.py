@@ -23,7 +23,7 @@ from lms_desktop.assessment.code_tests import (
     is_program,
     is_query,
 )
-from lms_desktop.assessment.output_comparison import sort_printed_sets
+from lms_desktop.assessment.output_comparison import normalize_output, sort_printed_sets
 from lms_desktop.i18n import _
 from lms_desktop.sandbox import layout
 from lms_desktop.sandbox.folders import ProgramFilesError
@@ -273,8 +273,13 @@ class Autograder:
             output = with_prompts  # otherwise the diff would blame the prompts
         if run.text("different"):
             return CaseResult(case, case.name, *_explain(run), output)
-        if comparison.review_differences or (
-            "{" in output and matches(sort_printed_sets(case.expected), sort_printed_sets(output))
+        has_ties = has_rows and any(
+            _may_differ_in_ties(answer, text) for answer in answers for text in outputs
+        )
+        if (
+            comparison.review_differences
+            or has_ties
+            or ("{" in output and matches(sort_printed_sets(case.expected), sort_printed_sets(output)))
         ):
             message = _("The output differs, but it may be correct too.")
             return CaseResult(case, case.name, CaseStatus.UNSUPPORTED, message, output)
@@ -329,6 +334,15 @@ class Autograder:
         return marked
 
 
+def _may_differ_in_ties(expected: str, actual: str) -> bool:
+    """Return whether the rows are the same, and a column that could be the sort key is in the same order."""
+    wanted, rows = ([line.split("|") for line in normalize_output(text)] for text in (expected, actual))
+    columns = zip(zip(*wanted, strict=False), zip(*rows, strict=False), strict=False)
+    return sorted(wanted) == sorted(rows) and any(
+        left == right and len(set(left)) > 1 for left, right in columns
+    )
+
+
 def _replaced_subject(files: ProgramFiles, wanted: set[str], support: ProgramFiles) -> str | None:
     """Return a support module that replaces the only work of the student's that the tests use."""
     used = {path: name for path in sorted(wanted) if (name := layout.find_script(files, path))}
@@ -358,6 +372,8 @@ def _mark_inconclusive(results: Iterable[CaseResult], source: str, own: ProgramF
             yield replace(result, status=CaseStatus.UNSUPPORTED, message=f"{message}\n{result.output}")
         elif has_work and any(f"No module named '{module}'" in result.message for module in modules):
             yield replace(result, status=CaseStatus.UNSUPPORTED)
+        elif source.startswith("run_notebook(") and result.status in _STATUSES.values():
+            yield replace(result, status=CaseStatus.UNSUPPORTED)  # another exercise may have hit the limit
         else:
             yield result
 

@@ -3,6 +3,7 @@
 import ast
 import json
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -24,15 +25,19 @@ def _words(pattern: str) -> re.Pattern[str]:
 _TEST_NAME = _words(r"(unit|doc)?test(s|er|ing)?|checks?|specs?|(auto)?grader|fixtures?|conftest")
 _HELPER_NAME = _words(r"utils?|common|support|data|constants|reference")
 _SOLUTION_NAME = _words(r"solutions?|soln?|reference|exemplar|accepted")
+_ANSWERS_NAME = _words(r"answers?|answerkey")
 _HIDDEN_NAME = _words(r"hidden|secret|private")
 _TEST_FUNCTION = re.compile(r"(?m)^[ \t]*(?:async +)?def +test")
 _TEST_FRAMEWORK = re.compile(r"(?m)^[ \t]*(?:from|import) .*\b(unittest|pytest|doctest)\b")
 _EXAMPLE = re.compile(r"(?m)^[ \t\"']*>>> ")
 _WEIGHT = re.compile(r"(?m)^[ \t]*@(?:\w+\.)*(?:weight|partial_credit)\((?:\w+ *=)?(.*?)\)")
+_SQL_SETUP = re.compile(r"\bcreate\s+(virtual\s+)?table\b|\binsert\s")
+_ASSERT_LINE = re.compile(r"(?m)^assert\b.*")
 _ANSWER_SUFFIXES = (".out", ".ans")
 _LOAD_MODULE = "globals().update(vars(__import__({!r})))"
 _DOCTEST_HEADER = ">>> import contextlib\n>>> with contextlib.redirect_stdout(None):\n...     {}\n"
 _MAX_PARSED_CHARS = 1 << 20
+_MAX_REPEATED_CHARS = 50_000
 
 
 @dataclass(slots=True)
@@ -210,15 +215,33 @@ class _Importer:
 
     def _take_queries(self) -> None:
         cases = self._result.cases
-        queries = {
-            name: code
+        scripts = {
+            name: re.sub(r"(?s)'[^']*'|\"[^\"]*\"|--[^\n]*|/\*.*?\*/", " ", text.lower())
             for name, text in self._texts.items()
             if is_query(name)
-            and re.search(
-                r"(^|;)\s*(select|with)\b", code := re.sub(r"(?s)--[^\n]*|/\*.*?\*/", "", text.lower())
-            )
+        }
+        has_database = any(data.startswith(b"SQLite format 3\0") for data in self._files.values())
+        setup = {name for name, code in scripts.items() if _SQL_SETUP.search(code)}
+        queries = {
+            name: code
+            for name, code in scripts.items()
+            if re.search(r"(^|;)\s*(select|with)\b", code)
+            and (has_database or name not in setup)
             and "create table" not in code
         }
+        series = {re.sub(r"\d+", "", name) for name in queries}  # q2.sql is an answer if q1.sql is
+        for name in [name for name in scripts if name not in queries]:
+            is_answer = name not in setup or re.sub(r"\d+", "", name) in series
+            if is_answer and ".sql" in self._test_source:
+                self._take(name, CaseKind.SOLUTION)
+            elif is_answer or (has_database and ".sql" not in self._test_source):
+                self._skip(
+                    name,
+                    _(
+                        "It may be an answer, but only queries are graded. "
+                        "If it sets up the database, put it in the schema."
+                    ),
+                )
         for name, code in queries.items():
             path = PurePosixPath(name)
             self._take(name, CaseKind.SOLUTION)
@@ -229,11 +252,13 @@ class _Importer:
             if not own:
                 own = [len(cases)]
                 note = _("The model solution supplies the expected rows.")
-                self._add(CodeTest(CaseKind.OUTPUT, str(path.with_suffix(""))), note)
+                self._add(CodeTest(CaseKind.OUTPUT, str(path.with_suffix("")), hidden=_is_hidden(name)), note)
             orders = (code[: match.start()] for match in re.finditer(r"order\s+by", code))
             is_ordered = any(before.count("(") == before.count(")") for before in orders)
+            is_unique = sum(f"/{other}".endswith(f"/{path.name}") for other in queries) == 1
+            script = path.name if is_unique else "/".join(path.parts[-2:])
             for index in own:
-                cases[index] = replace(cases[index], script=path.name, any_order=not is_ordered)
+                cases[index] = replace(cases[index], script=script, any_order=not is_ordered)
 
     def _take_embedded_tests(self) -> None:
         """Copy tests out of a model solution, so that students neither see it nor can delete them."""
@@ -243,7 +268,9 @@ class _Importer:
             if not (is_module or name.endswith(".ipynb")):
                 continue
             try:
-                cases = [*(_docstring_tests if is_module else _notebook_tests)(name, text)]
+                cases, manual = (
+                    ([*_docstring_tests(name, text)], []) if is_module else _notebook_tests(name, text)
+                )
             except (
                 SyntaxError,
                 ValueError,
@@ -256,10 +283,15 @@ class _Importer:
                 self._skip(name, _("It is damaged, so its tests cannot be read."))
                 continue
             for case in {case.name: case for case in cases}.values():
-                self._add(case, _copied_from(name))
+                self._add(replace(case, hidden=case.hidden or _is_hidden(name)), _copied_from(name))
                 self._test_source += f"\n{case.text}"
             if cases or not is_module:
-                self._take(name, CaseKind.SOLUTION)
+                note = _("These cells have no test that can run here, so grade them manually: {numbers}.")
+                self._take(
+                    name,
+                    CaseKind.SOLUTION,
+                    note.format(numbers=", ".join(map(str, manual))) if manual else "",
+                )
 
     def _take_modules(self) -> None:
         modules = {name: text for name, text in self._texts.items() if name.endswith(".py")}
@@ -302,16 +334,22 @@ class _Importer:
                     self._take(name, CaseKind.SOLUTION, note)
 
     def _take_data(self) -> None:
+        visible = "\n".join(case.source for case in self._result.cases if not case.hidden)
+        model = "\n".join(case.source for case in self._result.cases if case.kind is CaseKind.SOLUTION)
         for name, text in list(self._texts.items()):
             is_used = PurePosixPath(name).name in self._test_source
+            is_needed = PurePosixPath(name).name in visible
+            has_answers = (
+                _ANSWERS_NAME.search(PurePosixPath(name).name) and PurePosixPath(name).name not in model
+            )
             if not is_used and re.search(r"\.(sh|bat|java|c|cpp|js)$", name):
                 self._skip(name, _("Only Python and SQL run here."))
-            elif not is_used and (name.endswith(".zip") or _SOLUTION_NAME.search(name)):
+            elif not is_needed and (has_answers or name.endswith(".zip") or _SOLUTION_NAME.search(name)):
                 self._take(name, CaseKind.SUPPORT, _("It is hidden, in case it has answers."), hidden=True)
             elif not is_used and _EXAMPLE.search(text):
                 self._take(name, CaseKind.SUPPORT, _("Its examples are not run as tests."))
             else:
-                self._take(name, CaseKind.SUPPORT, hidden=_is_hidden(name) and not is_used)
+                self._take(name, CaseKind.SUPPORT, hidden=_is_hidden(name) and not is_needed)
 
     def _hide_dependents(self) -> None:
         """Only hidden tests get hidden files."""
@@ -338,20 +376,61 @@ def _docstring_tests(name: str, text: str) -> Iterator[CodeTest]:
             pending += [(f"{title}.{child.name}", child) for child in children]
 
 
-def _notebook_tests(name: str, text: str) -> Iterator[CodeTest]:
-    module, earlier = PurePosixPath(name).stem, ""
+def _notebook_tests(name: str, text: str) -> tuple[list[CodeTest], list[int]]:
+    """Return a test for each test cell, and the numbers of the graded cells that have none.
+
+    Each test starts with the sandbox's `run_notebook`, which runs the student's cells that come before it.
+    """
+    module, cases, manual = PurePosixPath(name).stem, [], []
+    keys: Counter[str] = Counter()
+    defined: set[str] = set()
+    hidden_cells: dict[str, str] = {}  # those whose definitions the students' copies lack
     for number, cell in enumerate(json.loads(text)["cells"], 1):
-        grading, code = cell.get("metadata", {}).get("nbgrader", {}), "".join(cell["source"])
-        has_asserts = re.search(r"(?m)^assert\b", code) and not re.search(r"(?m)^(def|class) ", code)
-        if cell["cell_type"] == "code" and grading.get("grade", has_asserts) and not grading.get("solution"):
-            yield CodeTest(
-                CaseKind.UNIT,
-                f"test_{module}_cell{number}.py",
-                f"{_LOAD_MODULE.format(module)}\n{earlier}\n{code}\n",
-                points=max(round(100 * float(grading.get("points", 1))), 0),
-                hidden="BEGIN HIDDEN TESTS" in code,
+        grading = cell.get("metadata", {}).get("nbgrader", {})
+        code = "".join(cell["source"]) if cell["cell_type"] == "code" else ""
+        asserts, definitions = _ASSERT_LINE.findall(code), re.findall(r"(?m)^(?:def|class) (\w+)", code)
+        key = grading.get("grade_id") or "".join(asserts[:1])
+        keys[key] += 1
+        defined.update(definitions)
+        if not (grading.get("grade", asserts) or grading.get("task")):
+            continue
+        is_empty = not re.sub(r'(?s)""".*?"""|#[^\n]*', "", code).strip()
+        if is_empty or grading.get("solution") or re.search(r"#.*\bAUTOTEST\b", code):
+            manual.append(number)
+            continue
+        is_hidden, stop = "BEGIN HIDDEN TESTS" in code, "before"
+        has_setup = re.search(r"(?m)^(?!assert|print\()\w", code)
+        if not grading and has_setup and (definitions or defined.isdisjoint(re.findall(r"\w+", code))):
+            code, stop = _only_asserts(code), "after"  # the rest of the cell may be the answer
+        arguments = [repr(module), *([f"{stop}={key!r}"] if key else [])]
+        if key and keys[key] > 1:
+            arguments.append(f"occurrence={keys[key]}")
+        if is_hidden and hidden_cells:
+            arguments.append(f"replace={hidden_cells!r}")
+        if is_hidden and has_setup and key and len(repr(hidden_cells) + code) < _MAX_REPEATED_CHARS:
+            hidden_cells[key] = code
+        source = f"run_notebook({', '.join(arguments)})\n\n{code}\n"
+        points = max(round(100 * float(grading.get("points", 1))), 0)
+        if code:
+            cases.append(
+                CodeTest(
+                    CaseKind.UNIT, f"test_{module}_cell{number}.py", source, points=points, hidden=is_hidden
+                )
             )
-            earlier += "".join(re.findall(r"(?m)^(?:import|from) [^(\n]*\n", code))
+        else:
+            manual.append(number)
+    return cases, manual
+
+
+def _only_asserts(code: str) -> str:
+    """Return a cell's `assert` statements, or "" unless they all come at its end."""
+    with suppress(SyntaxError):
+        body = ast.parse(code).body if len(code) <= _MAX_PARSED_CHARS else []
+        statements = [text for text in map(ast.unparse, body) if not text.startswith("print(")]
+        asserts = [*filter(_ASSERT_LINE.match, statements)]
+        if statements[-len(asserts) :] == asserts:
+            return "\n".join(asserts)
+    return ""
 
 
 def _copied_from(name: str) -> str:

@@ -18,7 +18,7 @@ def imported_modules(source: str, *, members: bool = False) -> set[str]:
 
     With `members`, `from a import b` also gives "a.b". The host's parser may be too old for the code.
     """
-    modules = set(re.findall(r"""(?:import_module|__import__)\(["']([^"'\n]+)["']""", source))
+    modules = set(re.findall(r"""(?:import_module|__import__|run_notebook)\(["']([^"'\n]+)["']""", source))
     for package, names in _IMPORT.findall(source):
         words = re.findall(r"(?:^|,) *([\w.]+)", names)
         modules.update([package, *(f"{package}.{word}" for word in words if members)] if package else words)

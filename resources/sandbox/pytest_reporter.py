@@ -1,6 +1,7 @@
 """Runs one test file inside the sandbox, and reports each test to the host as it finishes."""
 
 import ast
+import builtins
 import importlib.util
 import json
 import os
@@ -204,6 +205,8 @@ def run(runner, script, request):
     except SyntaxError as error:
         sys.stderr.write(runner.format_error(error))
         return "unsupported"
+    if b"run_notebook(" in reporter.source:
+        builtins.run_notebook = runner.load("notebooks").run_notebook
     depth = request["script"].count("/") + 1
     if re.search(rb"(?m)^\s*from \.{%d}" % depth, reporter.source):
         for folder in script.parents[:depth]:

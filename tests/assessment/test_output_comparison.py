@@ -11,6 +11,7 @@ EXACT = Comparison()
         (EXACT, "Hi 2.50", ["Hi 2.50 \r\n\n"], ["hi 2.50", "Hi  2.50", "Hi 2.5", ""]),
         (EXACT, "t=0.7265425280053609.", ["t=0.726542528005361."], ["t=0.7265425280053709.", "t=0.73."]),
         (EXACT, "1.0", ["0.9999999999999999"], ["1", "1.000000000000000", "1e999", "1e" + "9" * 50]),
+        (EXACT, "57.2899616307591444", ["57.2899616307591515"], ["57.2899616307601534"]),
         (EXACT, "0.50", [], ["0.49999999999999994"]),
         (EXACT, "9007199254740993", [], ["9007199254740992"]),
         (EXACT, "3.14159265358979323846", [], ["3.14159265358979311600"]),
@@ -32,3 +33,8 @@ def test_each_option_allows_only_its_own_difference(
 def test_lines_in_any_order_are_still_counted() -> None:
     assert EXACT.matches("a\nb", "b\na", any_order=True)
     assert not EXACT.matches("a\nb", "b\na\na", any_order=True)
+
+
+def test_lines_in_any_order_are_paired_by_the_value_of_their_numbers() -> None:
+    assert Comparison(tolerance=0.01).matches("2|a\n2.5|b", "2.5|b\n2.0|a", any_order=True)
+    assert EXACT.matches("10.0\n5.0", "5.0\n9.999999999999998", any_order=True)

@@ -250,3 +250,94 @@ def test_command_line_keeps_the_tests_package_and_takes_options(tmp_path: Path) 
         main(["autograde", *paths, "--ignore-case", "--ignore-spacing", "--contains", "--tolerance=.1"]) == 0
     )
     assert [*json.loads((tmp_path / "out").read_bytes())["mia"].values()] == ["passed", "passed"]
+
+
+def nbgrader(**cells: str) -> str:
+    """Cells whose ID starts with "test" are graded."""
+    return json.dumps(
+        {
+            "cells": [
+                {
+                    "cell_type": "code",
+                    "source": code,
+                    "metadata": {"nbgrader": {"grade": key.startswith("test"), "grade_id": key}},
+                }
+                for key, code in cells.items()
+            ]
+        }
+    )
+
+
+def test_a_test_cell_runs_at_its_place_in_the_notebook(sandbox: Sandbox) -> None:
+    cells = {
+        "first": "answer = 1\ndef double(): return 2 * answer",
+        "test1": "def assert_equal(a, b): assert a == b\nassert_equal(answer, 1)",
+        "second": "answer = 2",
+        "test2": "answer += 1\nassert_equal(double(), 6)",
+    }
+    hidden = {
+        "test3": "### BEGIN HIDDEN TESTS\nsecret = 3\nassert answer == secret",
+        "test4": "### BEGIN HIDDEN TESTS\nassert double() == 2 * secret",
+    }
+    tests = {"hw.ipynb": nbgrader(**cells, **hidden)}
+    for second, expected in (("answer = 2", "passed"), ("answer = = 2", "failed")):
+        program = nbgrader(**cells | {"second": second}, test3="", test4="")
+        assert [r.status for r in grade(sandbox, tests, {"hw.ipynb": program})] == ["passed", *[expected] * 3]
+
+
+def test_each_exercise_of_a_plain_notebook_is_graded_by_itself(sandbox: Sandbox) -> None:
+    model = notebook("n = 2 * 3", "assert n == 6", "n = 6", "assert n == 6", "m = 4 * 5\nassert m == 20")
+    results = grade(sandbox, {"hw.ipynb": model}, {"hw.ipynb": model.replace(" * ", " + ")})
+    assert [result.status for result in results] == ["failed", "passed", "failed"]
+    assert not any("4 * 5" in result.case.text for result in results)
+
+
+def test_an_endless_cell_leaves_later_exercises_to_staff(sandbox: Sandbox) -> None:
+    cells = ("n = 1", "assert n")
+    program = notebook("import time\nwhile True: time.sleep(99)", *cells)
+    assert score(grade(sandbox, {"hw.ipynb": notebook(*cells)}, {"hw.ipynb": program}), 100) is None
+
+
+def test_cells_that_check_nothing_are_reported_instead_of_passed() -> None:
+    model = nbgrader(test1='"""Hidden tests follow."""', test2="n = 1\n### AUTOTEST n", test3="assert n")
+    imported = recognize_tests({"hw.ipynb": model.encode()})
+    assert [case.name for case in imported.cases] == ["test_hw_cell3.py", "hw.ipynb"]
+    assert "1, 2" in imported.notes["hw.ipynb"]
+
+
+def test_rows_that_tie_may_come_in_another_order(sandbox: Sandbox) -> None:
+    tests = {
+        "schema.sql": "create table t(name, n)",
+        "rows.sql": "insert into t values ('a', 1), ('b', 1), ('c', 2); select count(*) from t",
+        "q.sql": "select * from t order by n",
+    }
+    for order, status in (("n", "passed"), ("n, name desc", "unsupported"), ("n desc", "failed")):
+        [result] = grade(sandbox, tests, {"q.sql": f"select * from t order by {order}"})
+        assert result.status == status
+
+
+def test_queries_of_one_name_in_different_folders_are_told_apart(sandbox: Sandbox) -> None:
+    tests = {"a/1.sql": "select 1", "b/1.sql": "select 2"}
+    assert score(grade(sandbox, tests, {**tests, "b/1.sql": "select 3"}), 100) == 50
+
+
+def test_the_sixteenth_digit_costs_nothing_in_any_kind_of_assertion(sandbox: Sandbox) -> None:
+    source = """
+import unittest
+from main import t, half
+def test_passed_round(): assert half == 0.5
+def test_passed_and(): assert t > 0 and t == 0.7265425280053609
+def test_passed_in(): assert "is 0.7265425280053609" in f"It is {t}."
+def test_failed_in(): assert "was 0.7265425280053609" in f"It is {t}."
+def test_passed_if():
+    if t != 0.7265425280053609: raise ValueError
+def test_failed_and(): assert t > 0 and t == 0.7265425280054609
+class Cases(unittest.TestCase):
+    def test_passed_list(self): self.assertListEqual([half], [0.5])
+    def test_passed_dict(self): self.assertDictEqual({1: half}, {1: 0.5})
+    def test_passed_in(self): self.assertIn(t, [0, 0.7265425280053609])
+    def test_passed_true(self): self.assertTrue(half == 0.5)
+    def test_failed_list(self): self.assertListEqual([half], [0.4999])
+"""
+    program = "t, half = 0.726542528005361, 0.49999999999999994"
+    assert_named_statuses(grade(sandbox, {"test.py": source}, {"main.py": program}), source)

@@ -67,3 +67,19 @@ def test_too_much_data_is_refused(tmp_path: Path) -> None:
             file.truncate(MAX_SUITE_BYTES)
     with pytest.raises(ProgramFilesError, match="too large"):
         read_tests([tmp_path])
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"a.db": b"SQLite format 3\0", "q.sql": b"select 1", "rural.sql": b"create table SECRET(n)"},
+        {"schema.sql": b"create table t(n)", "rural.sql": b"create view SECRET as select 1"},
+        {"q1.sql": b"select 1", "q2.sql": b"insert into t values ('SECRET')"},
+        {"test_a.py": b"assert open('fix.sql')", "fix.sql": b"update t set SECRET = 1"},
+        {"test_hidden.py": b"assert open('hidden/rows.json')", "hidden/rows.json": b"SECRET"},
+        {"hidden/hw.py": b'"""\n>>> f()\nSECRET\n"""', "hidden/SECRET.sql": b"select 1"},
+        {"1.out": b"1", "answers.txt": b"SECRET"},
+    ],
+)
+def test_answers_among_the_other_files_are_not_published(files: dict[str, bytes]) -> None:
+    assert "SECRET" not in repr(CodeTestSuite(tuple(recognize_tests(files).cases)).for_students())
