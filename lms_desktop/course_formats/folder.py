@@ -7,7 +7,7 @@ from typing import Final
 
 from lms_desktop.assessment.interchange.reader import read_questions
 from lms_desktop.course_formats.entries import SourceCourse, SourceFile, SourceItem, reporting_errors
-from lms_desktop.course_formats.model import Kind
+from lms_desktop.course_formats.model import Kind, about
 from lms_desktop.course_formats.package import Package
 from lms_desktop.course_formats.parsing import QUESTION_XML, read_text, url_path
 from lms_desktop.formats.file_types import FileType, file_extension, file_type
@@ -16,17 +16,29 @@ from lms_desktop.formats.subtitles import belongs_to, is_subtitle
 from lms_desktop.i18n import _
 
 _PRIVATE_NAME: Final = re.compile(
-    r"(?<![a-z])(solutions?|answers|answer.?keys?|mark.?schemes?|exams?|grades|private|hidden|drafts?|teachers?"
-    r"|corrigés?|réponses|examens?)(?![a-z])",
+    r"(?<![a-z])(sol(ution|n)?s?|answers?|answerkeys?|keys?(?=[./]|$)|mark(ing)?.?(scheme|guide)s?|exams?"
+    r"|midterms?|grades|gradebook|private|secret|hidden|drafts?|teachers?|instructors?"
+    r"|corrig[eé]s?|corrections?|r[eé]ponses|examens?)(?![a-z])",
     re.IGNORECASE,
 )
+_ANSWER_MARKERS: Final = {
+    "zip": rb"imsmanifest\.xml|moodle_backup\.xml",
+    "txt": rb"\{(T|F|TRUE|FALSE|#[-\d][^{}]*|=[^{}]+)\}",  # GIFT
+    **dict.fromkeys(("ipynb", "py"), rb"BEGIN (SOLUTION|HIDDEN TESTS)"),
+}
+_SEARCHED_BYTES: Final = 4 << 20
 
 
 def read_folder(package: Package) -> SourceCourse:
     course = SourceCourse(package.title, "folder")
     subtitles = list(filter(is_subtitle, package.paths))
     entries: dict[str, SourceItem] = {}
+    manifests = [name for name in package.paths if name.endswith(("/imsmanifest.xml", "/moodle_backup.xml"))]
+    exports = tuple({f"{dirname(name)}/": None for name in manifests})
+    course.notes += [about(name, _("It is a course export. Import it separately.")) for name in exports]
     for name in sorted((*package.paths, *package.rejected), key=_natural_order):
+        if name.startswith(exports):  # with its hidden items and students' work
+            continue
         title = basename(name).rpartition(".")[0].replace("_", " ") or basename(name)
         entry = entries[name] = SourceItem(name, Kind.FILE, title)
         with reporting_errors(entry.skip):
@@ -57,7 +69,7 @@ def read_folder(package: Package) -> SourceCourse:
                 course.entries.append(SourceItem(key, kind, title.replace("/", " / ")))
         course.entries.append(entry)
     for entry in course.entries:
-        if _PRIVATE_NAME.search(entry.key):
+        if _PRIVATE_NAME.search(re.sub("(?<=[a-z])(?=[A-Z])", " ", entry.key)):
             entry.keep_as_draft(_("Draft: its name suggests that it is not for students."))
     return course
 
@@ -85,6 +97,9 @@ def _has_questions(package: Package, name: str) -> bool:
 
 def _read_file(package: Package, entry: SourceItem, subtitles: list[str]) -> None:
     name = entry.key
+    marker = _ANSWER_MARKERS.get(file_extension(name))
+    if marker and re.search(marker, package.read(name, _SEARCHED_BYTES)):
+        entry.keep_as_draft(_("Draft: it seems to contain answers."))
     match file_extension(name):
         case "mbz" | "imscc":
             entry.skip(_("It is a course export. Import it separately."))

@@ -30,6 +30,7 @@ from lms_desktop.course_formats.parsing import (
 )
 from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.formats.markdown import markdown_to_html
+from lms_desktop.formats.subtitles import is_subtitle
 from lms_desktop.i18n import _
 
 _KINDS: Final = {
@@ -223,6 +224,10 @@ class _MoodleReader:
         entry.inherit(section)
         with reporting_errors(entry.skip):
             _read_visibility(entry, read_xml(self._package, f"{directory}/module.xml"))
+            roles = self._document(f"{directory}/roles.xml", is_optional=True)
+            denied = roles.xpath("role_overrides/*[permission < 0]/capability/text()")
+            if any(name.endswith((":view", ":read", ":viewdiscussion")) for name in denied):
+                entry.restrict()
             root = read_xml(self._package, f"{directory}/{module}.xml")
             activity, prefix = root[0], f"{root.get('contextid')}/mod_{module}"
             entry.title = plain_text(child_text(activity, "name")) or title
@@ -269,6 +274,9 @@ class _MoodleReader:
                 self._attach(entry, f"{prefix}/content")
                 if not entry.files:
                     entry.skip(_("It has no files in the export."))
+                elif activity.tag == "resource" and file_type(entry.files[0].name) is not FileType.HTML:
+                    main, *others = entry.files  # Moodle shows only the main file, so the rest become drafts.
+                    entry.files = [main, *(file for file in others if is_subtitle(file.name))]
                 elif activity.tag != "folder":
                     self._read_website(entry)
             case "lesson":

@@ -43,7 +43,7 @@ class QuestionIndex:
     """Finds the questions of a quiz's slots."""
 
     def __init__(self, bank: BackupQuestions | None = None) -> None:
-        self._bank = bank or BackupQuestions([], {}, {}, {})
+        self._bank = bank or BackupQuestions([], {}, {}, {}, set())
         self._indexes = {
             key: index for index, question in enumerate(self._bank.questions) for key in question.ids
         }
@@ -68,6 +68,7 @@ class QuestionIndex:
             for index, question in enumerate(self._bank.questions)
             if question.item
             and path is not None
+            and self._bank.withheld.isdisjoint(question.ids)
             and (in_category(question.item, path) if is_recursive else question.item.category == path)
             and tags <= {tag for key in question.ids for tag in self._bank.tags.get(key, ())}
         )
@@ -163,7 +164,7 @@ def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None
     )
     opens = is_set(assign, "allowsubmissionsfromdate") or is_set(assign, "timeavailable")
     if (
-        (opens and not is_set(assign, "alwaysshowdescription"))
+        (opens and (child_text(assign, "activity") or not is_set(assign, "alwaysshowdescription")))
         or is_set(assign, "timelimit")
         or is_set(assign, "submissionattachments")
     ):

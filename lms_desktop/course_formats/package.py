@@ -179,6 +179,7 @@ class Package:
                     self._unpack_file(name, iter(partial(content.read, _BLOCK), b""))
                 elif not member.isdir():
                     self._add(name, _("Links and shortcuts are not supported."))
+            archive.fileobj.read(_BLOCK)  # gzip verifies its checksum only at the end, after tar's padding
 
     def _unpack_zip(self, file: IO[bytes]) -> None:
         archive = None

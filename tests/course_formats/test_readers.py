@@ -301,3 +301,48 @@ def test_a_folder_cannot_pull_in_outside_files(read: Read, tmp_path: Path) -> No
     (folder / "link.png").symlink_to(tmp_path / "photo.png")
     model = read(folder)
     assert (outline(model), model.paths) == ("-link, page", set())
+
+
+def test_a_folder_publishes_no_answer_keys_and_no_other_export(read: Read, tmp_path: Path) -> None:
+    names = ("HomeworkSolutions.txt", "quiz1_key.txt", "hw1_soln.txt", "Instructor/a.txt", "td1-corrige.txt")
+    files: Files = {
+        **dict.fromkeys(names, "SECRET"),
+        **{f"old/{name}": data for name, data in moodle_course().finish().items()},
+        "unit.zip": pack(tmp_path / "qti.zip", canvas_course()).read_bytes(),
+        "lab.ipynb": '{"cells": [{"source": "### BEGIN SOLUTION"}]}',
+        "facts.txt": "Cells are alive. {T}",
+        "Key terms.txt": "Cell",
+        "Solar resolution.txt": "Sun",
+    }
+    published = [
+        item.title for item in read(files, "Biology").items if not (item.draft_reason or item.is_skipped)
+    ]
+    assert published == ["Key terms", "Solar resolution"]
+
+
+def test_what_moodle_did_not_show_to_students_is_a_draft(read: Read, backup: MoodleBackup) -> None:
+    resource = backup.add("resource", "Sheet")
+    for name in ("main.txt", "spare.txt"):
+        backup.attach(resource, "mod_resource/content", name, name.encode())
+    page = backup.add("page", "Staff", content="SECRET")
+    override = tags(roleid=5, capability="mod/page:view", permission=-1)
+    backup.files[f"activities/page_{page}/roles.xml"] = (
+        f"<roles><role_overrides><override>{override}</override></role_overrides></roles>"
+    )
+    backup.add("assign", "Exam", activity="SECRET", allowsubmissionsfromdate=DUE_S, alwaysshowdescription=1)
+    assert outline(read(backup.finish())) == "General, Sheet, [Staff], [Exam], [Files], [spare.txt]"
+
+
+@pytest.mark.parametrize("status", ["hidden", "draft"])
+def test_random_draws_leave_out_questions_that_moodle_does_not_draw(read: Read, status: str) -> None:
+    files = moodle_course().finish()
+    files["questions.xml"] = status.join(str(files["questions.xml"]).rsplit("ready", 1))
+    quiz = find(read(files), "Test").quiz
+    assert quiz
+    assert quiz.plan.entries[1] == RandomDraw("Unit 2", 1, 200, (2,))
+
+
+def test_a_backup_with_a_wrong_checksum_is_not_trusted(read: Read, tmp_path: Path) -> None:
+    path = pack(tmp_path / "a.mbz", moodle_course().finish())
+    path.write_bytes(path.read_bytes()[:-8] + bytes(8))
+    assert all(item.draft_reason or item.is_skipped for item in read(path).items)

@@ -48,12 +48,14 @@ class BackupQuestions(NamedTuple):
         categories: Paths by category ID.
         random: The category ID of each question of type "random", which stood for a draw before Moodle 4.0.
         tags: The IDs and names of each question's tags, by its ID.
+        withheld: The IDs of hidden and draft questions, which Moodle never draws at random.
     """
 
     questions: list[ConvertedItem]
     categories: dict[str, str]
     random: dict[str, str]
     tags: dict[str, tuple[str, ...]]
+    withheld: set[str]
 
 
 def read_backup_questions(xml: bytes, find_file: BackupFileFinder) -> BackupQuestions:
@@ -62,7 +64,7 @@ def read_backup_questions(xml: bytes, find_file: BackupFileFinder) -> BackupQues
     root = parse_questions(text, "question")
     categories = {category.get("id"): category for category in root.iter("question_category")}
     sources = {question.get("id"): child_text(question, "questiontext") for question in root.iter("question")}
-    bank = BackupQuestions([], {key: _category_path(key, categories) for key in categories}, {}, {})
+    bank = BackupQuestions([], {key: _category_path(key, categories) for key in categories}, {}, {}, set())
 
     def find(url: str) -> bytes | None:
         match = re.match(rf"{_FILES}/(\w+)/(\w+)/(\w+)(/[^?]*)", url)
@@ -79,6 +81,8 @@ def read_backup_questions(xml: bytes, find_file: BackupFileFinder) -> BackupQues
                 name = child_text(question, "name", question.get("title") or ids[-1])
                 result = convert_item(name, partial(_read, question, sources, bank.categories[key]), find)
                 bank.questions.append(result._replace(ids=tuple(ids)))
+                if all(version.xpath("hidden = 1 or ../../status != 'ready'") for version in versions):
+                    bank.withheld.update(ids)
                 bank.tags[question.get("id", "")] = tuple(
                     map(str, question.xpath("tags/tag/@id | tags/tag/name/text()"))
                 )

@@ -6,6 +6,7 @@ each step looks at the course and writes only what it lacks. Any instructor can 
 
 import asyncio
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import groupby
 from pathlib import Path
@@ -16,6 +17,8 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import MAX_CATEGORIES, GradingScheme
 from lms_desktop.assessment.interchange.conversion import content_key
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.quiz import QuizPlan, RandomDraw, in_category
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.copy import shift_by_days
 from lms_desktop.client.courses.images import store_image
@@ -27,7 +30,7 @@ from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.preflight import read_limited
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
-from lms_desktop.client.records import save_record
+from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session, WriteResult, rejection_error
 from lms_desktop.client.transfer.plan_ids import load_stable_ids
 from lms_desktop.client.transfer.reading import CheckedCourse
@@ -110,8 +113,8 @@ class CourseImport:
             for item, written in pairs
             if item.due and written.due != NO_DUE_DATE
         ]
-        are_drafts = [not written.record for item, written in pairs if not item.draft_reason]
-        return ImportOptions(mode(shifts or [0]), bool(are_drafts) and all(are_drafts))
+        are_drafts = [not written.record for item, written in pairs if not (item.draft_reason or item.quiz)]
+        return ImportOptions(mode(shifts or [0]), any(are_drafts))
 
     async def run(
         self, options: ImportOptions, on_progress: Progress = lambda done, total: None
@@ -173,6 +176,26 @@ class CourseImport:
                 self._present.add(item.plan_id)
         await self._bank.load()
         self._question_ids = await asyncio.to_thread(_match_questions, self._model, self._bank)
+        await self._protect_answers()
+
+    async def _protect_answers(self) -> None:
+        """Make drafts of practice quizzes that could show the questions of the course's other quizzes."""
+        bank, secret = self._bank.items, set[int]()
+        for record in await load_records(self._session, QuizDraft, course=self._course):
+            if not (record.content.plan.settings.practice and record.content.published_as):
+                secret |= _pool(record.content.plan, bank)
+
+        def protect(item: CourseItem) -> CourseItem:
+            if item.draft_reason or not item.quiz:
+                return item
+            # A category can hold other questions than it did when the quiz was published.
+            if any(isinstance(entry, RandomDraw) and not entry.items for entry in item.quiz.plan.entries):
+                return replace(item, draft_reason=_("Draft: check this quiz, then publish it."))
+            if secret.isdisjoint(map(self._question_ids.get, _pool(item.quiz.plan, {}))):
+                return item
+            return replace(item, draft_reason=_("Draft: it would reveal answers to a graded or hidden quiz."))
+
+        self._model = replace(self._model, items=tuple(map(protect, self._model.items)))
 
     async def _settle(self, queued: OutboxItem) -> OutboxItem:
         if not queued.state.is_settled and (await self._session.status()).quorum:
@@ -317,14 +340,26 @@ def _settings(scheme: GradingScheme) -> GradingScheme:
 
 def _match_questions(model: CourseModel, bank: ItemBank) -> dict[int, int]:
     """Return the bank IDs of the model's questions. Each question of the bank matches at most one."""
-    unused: dict[bytes, list[int]] = {}
-    for key, item in bank.items.items():
-        unused.setdefault(content_key(item), []).append(key)
-    return {
-        index: keys.pop(0)
-        for index, question in enumerate(model.questions)
-        if question.item and (keys := unused.get(content_key(question.item)))
-    }
+    unmatched: dict[bytes, list[int]] = {}
+    for index, question in enumerate(model.questions):
+        if question.item:
+            unmatched.setdefault(content_key(question.item), []).append(index)
+    matches: dict[int, int] = {}
+    for key, item in (*bank.items.items(), *bank.earlier_versions):
+        if key not in matches and (indexes := unmatched.get(content_key(item))):
+            matches[key] = indexes.pop(0)
+    return {index: key for key, index in matches.items()}
+
+
+def _pool(plan: QuizPlan, bank: Mapping[int, QuizItem]) -> set[int]:
+    """Return the questions that a plan can show, even if it is incomplete."""
+    pool: set[int] = set()
+    for entry in plan.entries:
+        if isinstance(entry, RandomDraw):
+            pool.update(entry.items or (key for key in bank if in_category(bank[key], entry.category)))
+        else:
+            pool.add(entry.item)
+    return pool
 
 
 def _interrupted() -> ImportInterruptedError:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.client.bulk_publishing import publish_items
+from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.drafts import list_drafts
 from lms_desktop.client.courses.images import read_image
@@ -29,7 +29,7 @@ from lms_desktop.school.courses.materials import list_materials
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.lab import COURSE, Classroom, sign_in
-from tests.support.course_exports import DUE_S, canvas_course, moodle_course, pack, png
+from tests.support.course_exports import DUE_S, canvas_course, moodle_course, pack, png, quiz_slots
 from tests.support.disk_scan import find_secrets
 
 
@@ -235,3 +235,37 @@ def test_a_cancelled_export_keeps_the_earlier_file(classroom: Classroom, tmp_pat
 
     asyncio.run(scenario())
     assert [path.read_text() for path in folder.iterdir()] == ["earlier"]
+
+
+def test_importing_again_respects_what_changed_in_between(classroom: Classroom, mbz: Path) -> None:
+    async def scenario() -> None:
+        omar = classroom.instructor
+        course = await import_new(omar, mbz)
+        await (bank := ItemBank(omar, course)).load()
+        key, question = [*bank.items.items()][-1]
+        await bank.change({key: replace(question, text="Corrected")})
+        plan = await load_plan(omar, course)
+        await unpublish_item(omar, plan, next(item for item in plan.items if item.title == "Cells"))
+        job = CourseImport(omar, course, await read(mbz))
+        await job.run(options := await job.previous_options())
+        await bank.load()
+        assert (len(bank.items), options.as_drafts) == (4, True)
+
+    asyncio.run(scenario())
+
+
+def test_a_practice_quiz_cannot_reveal_a_quiz_that_the_course_has(classroom: Classroom, mbz: Path) -> None:
+    async def scenario() -> None:
+        omar, backup = classroom.instructor, moodle_course()
+        course = await import_new(omar, mbz)
+        backup.section("Revision")
+        backup.add("quiz", "Rehearsal", quiz_slots(3), grade=0, reviewrightanswer=4352)
+        files = {name: data for name, data in backup.finish().items() if "quiz_5" not in name}
+        job = CourseImport(omar, course, await read(pack(mbz, files)))
+        (row,) = (row for row in (await job.preview()).rows if row.cells[0] == "Rehearsal")
+        await job.run(ImportOptions())
+        (quiz,) = (item for item in (await load_plan(omar, course)).items if item.title == "Rehearsal")
+        assert not quiz.record
+        assert "reveal answers" in row.notes[-1]
+
+    asyncio.run(scenario())

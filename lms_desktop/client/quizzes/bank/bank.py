@@ -60,6 +60,16 @@ class ItemBank:
         return {key: question.item for key, question in self.questions.items()}
 
     @property
+    def earlier_versions(self) -> list[tuple[int, QuizItem]]:
+        """The (ID, content) of edited questions as they were before, if the batches still hold them."""
+        return [
+            (old.question, old.item)
+            for batch in self._batches.values()
+            for old in batch.revisions
+            if old.item and old.question in self.questions and old is not self._latest[old.question]
+        ]
+
+    @property
     def categories(self) -> list[str]:
         """Every category in use and its parents, sorted."""
         paths = {question.item.category for question in self.questions.values()} - {""}
