@@ -247,8 +247,11 @@ class _Importer:
             self._take(name, CaseKind.SOLUTION)
             if ".sql" in self._test_source:
                 continue
-            pairs = [index for index, case in enumerate(cases) if case.kind is CaseKind.OUTPUT]
+            pairs = [
+                index for index, case in enumerate(cases) if case.kind is CaseKind.OUTPUT and not case.script
+            ]
             own = [i for i in pairs if len(queries) == 1 or PurePosixPath(cases[i].name).name == path.stem]
+            own = [i for i in own if cases[i].name.startswith(f"{path.parent}/")] or own
             if not own:
                 own = [len(cases)]
                 note = _("The model solution supplies the expected rows.")
