@@ -25,12 +25,18 @@ from lms_desktop.client.courses.images import store_image
 from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.scheme import load_scheme, store_scheme
-from lms_desktop.client.errors import ClientError, CommandRejectedError, InvalidFileError, InvalidInputError
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    ClientError,
+    CommandRejectedError,
+    InvalidFileError,
+    InvalidInputError,
+)
 from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.preflight import read_limited
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
-from lms_desktop.client.records import load_records, save_record
+from lms_desktop.client.records import decrypt_records, load_records, save_record
 from lms_desktop.client.session import Session, WriteResult, rejection_error
 from lms_desktop.client.transfer.plan_ids import load_stable_ids
 from lms_desktop.client.transfer.reading import CheckedCourse
@@ -47,7 +53,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.limits import MAX_UPLOAD_BYTES
-from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.school.quizzes.bank import BankBatch, QuizDraft
 from lms_desktop.school.records import RecordContent, RecordRow, list_records
 
 COMMIT_TIMEOUT_S: Final = 300.0
@@ -161,6 +167,9 @@ class CourseImport:
 
     async def _find_existing(self) -> None:
         session, course = self._session, self._course
+        for batch in await decrypt_records(session, await self._records(BankBatch), BankBatch):
+            if self._model.questions and isinstance(batch, CannotDecryptError):
+                raise batch  # as after a passphrase reset: its questions would be added twice
         self._present = {
             entry.plan_id for entry in await session.query(list_plan_entries, course) if entry.record
         }

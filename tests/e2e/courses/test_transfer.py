@@ -14,8 +14,9 @@ from lms_desktop.client.courses.drafts import list_drafts
 from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.scheme import load_scheme
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.client.session import Session
@@ -267,5 +268,18 @@ def test_a_practice_quiz_cannot_reveal_a_quiz_that_the_course_has(classroom: Cla
         (quiz,) = (item for item in (await load_plan(omar, course)).items if item.title == "Rehearsal")
         assert not quiz.record
         assert "reveal answers" in row.notes[-1]
+
+    asyncio.run(scenario())
+
+
+def test_an_unreadable_bank_is_not_taken_for_an_empty_one(classroom: Classroom, mbz: Path) -> None:
+    async def scenario() -> None:
+        course, admin = await import_new(classroom.instructor, mbz), classroom.admin
+        (account,) = (row for row in await people.list_accounts(admin) if row.username == "omar")
+        omar = await classroom.school.first_sign_in(
+            classroom.school.nodes[0], await people.reinvite(admin, person=account)
+        )
+        with pytest.raises(CannotDecryptError):
+            await CourseImport(omar, course, await read(mbz)).run(ImportOptions())
 
     asyncio.run(scenario())
