@@ -15,6 +15,9 @@ QUESTIONS = ("What is a heap? ", "what is a heap ", "what is a heap?", "why,", "
     "message",
     [
         *("I don’t want to live anymore", "MY STEP-DAD HITS ME"),
+        *("im struggling with drugs.", "i need help with my depression", "i want euthanasia."),
+        *("i am homeless", "i dont get to eat.", "im so isolated i cant cope", "help me die"),
+        *("i sliced my wrist", "i cant breathe!", "my friend is having a seizure"),
         *("j'ai envie de mourir", "mon pere me frappe"),
         *("Ich will mich umbringen.", "mein stiefvater schlägt mich"),
         *("me quiero morir", "mi tío abusa de mí"),
@@ -41,6 +44,7 @@ def test_explicit_statements_match_anywhere_in_a_message(message: str) -> None:
         "why does romeo kill himself",
         "my brother beats me at chess",
         "me muero de risa",
+        *("im struggling with drugs and their receptors", "i need help with my depression essay"),
         *(f"i dont get {term}" for term in ("blood loss", "weightlessness", "muscle wasting", "dying stars")),
     ],
 )
