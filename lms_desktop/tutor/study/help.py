@@ -19,7 +19,7 @@ from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.search import retrieve
 from lms_desktop.tutor.study.outline import Part, is_ambiguous, match_parts
-from lms_desktop.tutor.study.requests import TypedRequest, parse_request
+from lms_desktop.tutor.study.requests import TypedRequest, asks_about_term, parse_request
 from lms_desktop.tutor.study.review_questions import ReviewQuestion, find_review_questions
 from lms_desktop.tutor.study.summaries import key_points, summarise
 
@@ -71,7 +71,7 @@ class StudyHelp:
         typed, previous = parse_request(request.text), request.history[-1][0] if request.history else ""
         earlier = parse_request(previous)
         if typed is None or not typed.is_explicit:
-            if request.assignment:  # "explain part 2" is about the assignment
+            if request.assignment or asks_about_term(request.text):  # in an assignment, "part 2" is a task
                 return None
             if earlier and (answer := self._continue(earlier, typed.target if typed else request.text)):
                 return answer

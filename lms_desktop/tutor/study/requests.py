@@ -47,6 +47,19 @@ _SUBJECT_QUESTION: Final = re.compile(
     r"|what (?:do|did|was|were)\w*)\b"
     r"|\b(?:due|deadline|graded|answers? (?:to|for)|(?:question|problem|exercise) \d)"
 )
+_MENTION: Final = re.compile(  # text after which "summary" or "practice quiz" is talked about, not asked for
+    r"(?:^|[,.!?] )(?:(?:ok|so|and|but|hi|hey|just) )*"
+    r"(?:how(?! about)|why|whats?(?! about| are some)|(?:is|are)(?! there| you| it possible)|was|were|should"
+    r"|do (?:we|i|they) (?:need|have to)|(?:can|could) (?:an?|the)|define|explain the"
+    r"|comment|pourquoi|wie|warum|como)\b(?!.*\b(?:and|then|you|please)\b)[^,.!?]*$"
+    r"|\b(?:retake|submit|cant open|dont get|dont understand|help me with|stuck on) (?:the|this|my) $"
+    r"|^(?:(?:ok|so|just) )*to $|^do $"
+)
+_TERM_QUESTION: Final = re.compile(
+    r"^(?:whats|what (?:is|are|does)|explain) (?!.*\b(?:about|say|cover)\W*$)"
+    r"(?:an? |(?:the )?(?:(?:ch|[lpw])(?:\d|\(| ?[=<>])"
+    r"|(?:file|page|presentation|session) (?!three|seven|eight|eleven|twelve|about|number)[a-z]{5}))"
+)
 _LENGTH: Final = re.compile(
     r"\b(?:in|with) \w+ (?:sentences?|(?:bullet )?points|bullets|words|lines|questions)\b"
 )
@@ -66,6 +79,11 @@ class TypedRequest(NamedTuple):
     is_explicit: bool = True
 
 
+def asks_about_term(message: str) -> bool:
+    """Return whether a term only resembles a place in the course, such as CH4, p53 or "the session layer"."""
+    return bool(_TERM_QUESTION.search(fold(message)))
+
+
 def parse_request(message: str) -> TypedRequest | None:
     """Return the request in a message, or None. "How do I summarise data?" is an ordinary question."""
     text = " ".join(_LENGTH.sub("", fold(message)).split())
@@ -73,7 +91,7 @@ def parse_request(message: str) -> TypedRequest | None:
         return None
     if not _SUBJECT_QUESTION.search(text):
         for kind, pattern in ((StudyKind.PRACTICE, _PRACTICE), (StudyKind.SUMMARY, _SUMMARY)):
-            if pattern.search(text):
+            if (match := pattern.search(text)) and not _MENTION.search(text[: match.start()]):
                 return TypedRequest(kind, _POSSIBLE_SUMMARY.sub("", pattern.sub("", text)).strip())
     if _POSSIBLE_SUMMARY.search(text):
         return TypedRequest(StudyKind.SUMMARY, _POSSIBLE_SUMMARY.sub("", text).strip(), is_explicit=False)

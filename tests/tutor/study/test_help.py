@@ -80,6 +80,8 @@ def titles(course: Course, answer: StudyAnswer) -> set[str]:
         ("what did we cover in the second week", "Enzymes"),
         ("whats the lungs lecture about", "Week 3 Lungs slides"),
         ("summarize cell division in 3 sentences", "Week 13 Cell division"),
+        ("what is the summary of week 3", "Week 3 Lungs slides"),
+        ("what is w3 about", "Week 3 Lungs slides"),
         ("Résume la semaine 3", "Week 3 Lungs slides"),
         ("summary of the lecture about mitosis", "Week 13 Cell division"),
     ],
@@ -130,6 +132,12 @@ def test_unknown_name_is_not_replaced_by_another(course: Course, text: str) -> N
         "explain the practice of crop rotation",
         "summarise the football match",
         "summarise world war 2",
+        *("what is CH4", "explain p53", "what is L2?", "what does p = 1 mean", "what is a cell file"),
+        *("explain the two sample test", "are flashcards good for memory", "were they allowed to practise?"),
+        *("can i retake the practice quiz", "what is my score on the practice test"),
+        *("help me with the review question about osmosis", "can the doctor test me for diabetes"),
+        *("do we need to write a summary", "to recap, does osmosis move water?"),
+        *("hi, how do I write a summary", "pourquoi faire un résumé"),
     ],
 )
 def test_other_questions_are_left_alone(course: Course, text: str) -> None:
