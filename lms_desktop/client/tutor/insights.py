@@ -3,6 +3,7 @@
 Results of the safety check are never stored, and no check is run here.
 """
 
+import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
@@ -16,8 +17,18 @@ from lms_desktop.formats.course_references import parse_reference
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.school.courses.courses import list_members
 
-_NOT_COVERED: Final = (RelevanceReason.NOT_IN_MATERIAL, RelevanceReason.WEAK_MATCH, RelevanceReason.CONFIRMED)
+_NOT_COVERED: Final = (
+    RelevanceReason.NOT_IN_MATERIAL,
+    RelevanceReason.WEAK_MATCH,
+    RelevanceReason.CONFIRMED,
+    RelevanceReason.UNSURE,
+)
 _NOT_ABOUT_A_PAGE: Final = (RelevanceReason.SUMMARY, RelevanceReason.WHICH_DOCUMENT, RelevanceReason.PRACTICE)
+_RELATED_SCORE: Final = 400  # relevance in thousandths; a borderline message below it is often just chat
+_PERSONAL: Final = re.compile(
+    r"(?<!tell )(?<!help )\b(?:me|my|myself|i['’]?m|i am|mon|ma|mes|mich|meine?|mi|meu|minha)\b",
+    re.IGNORECASE,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,6 +77,8 @@ def group_questions(exchanges: Iterable[Exchange], students: Collection[int]) ->
         if exchange.error:
             unreadable += 1
         elif exchange.reason_code in _NOT_COVERED:
+            if _is_off_topic(exchange):
+                continue
             words = parse_reference(exchange.question).words
             similar = (topic for topic in topics if 2 * len(topic & words) > len(topic | words))
             topics[next(similar, words)].append(exchange)
@@ -76,6 +89,13 @@ def group_questions(exchanges: Iterable[Exchange], students: Collection[int]) ->
         _rank(QuestionGroup(group[0].sources[0], tuple(group)) for group in pages.values()),
         _rank(QuestionGroup(None, tuple(group)) for group in topics.values()),
         unreadable,
+    )
+
+
+def _is_off_topic(exchange: Exchange) -> bool:
+    """The tutor also calls "my mum will kill me if I fail" not covered, but it is no gap in the course."""
+    return exchange.score < _RELATED_SCORE and (
+        exchange.reason_code == RelevanceReason.UNSURE or bool(_PERSONAL.search(exchange.question))
     )
 
 
