@@ -128,6 +128,7 @@ class AuthorisedQuestion(TutorMessage):
             worked example.
         solutions: Documents that count towards relevance but are never quoted.
         attached_text: A draft or error message that the student attached.
+        published: If set, no other document is quoted. The index can still hold some that were withdrawn.
     """
 
     id: QuestionId
@@ -144,6 +145,7 @@ class AuthorisedQuestion(TutorMessage):
     solutions: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)] = ()
     attached_text: Annotated[str, Meta(max_length=MAX_ATTACHED_TEXT_LENGTH)] = ""
     study: StudyTask | None = None
+    published: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)] | None = None
 
 
 class Cancel(TutorMessage):

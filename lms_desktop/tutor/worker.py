@@ -580,6 +580,11 @@ class RetrievalThread(threading.Thread):
     def _process(self, pending: _PendingQuestion, course: IndexedCourse) -> None:
         if pending.tried_snapshot is None:
             self._report(QuestionUpdate(pending.request.id, QuestionQueued(0, 0)))
+        if (published := pending.request.published) is not None:
+            withdrawn = {passage.document for passage in course.index.passages}.difference(published)
+            pending.request = replace(
+                pending.request, solutions=(*withdrawn.union(pending.request.solutions),)
+            )
         try:
             self._respond(pending, course, *classify_questions([(course.classifier, pending.request)]))
         except MemoryError:

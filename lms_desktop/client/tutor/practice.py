@@ -93,6 +93,7 @@ class PracticeRound:
         """
         if await self._session.query(list_running_exams, self._session.person.number):
             raise InvalidInputError(_("Practice is off until you submit your exam."))
+        await self.remove_withdrawn()
         if not self._has_quizzes:
             self.queue += await self._load_quiz_questions()
             self._has_quizzes = True
@@ -101,6 +102,23 @@ class PracticeRound:
             self.queue += await self._load_review_questions()
             if self.queue and self.queue[0] is self._previous:
                 self.queue.insert(RETRY_GAP, self.queue.popleft())
+
+    async def remove_withdrawn(self) -> bool:
+        """Drop questions that staff have since withdrawn. Return whether the current one is among them."""
+        documents = {row.document for row in await list_documents(self._session, course=self._course)}
+        withdrawn = {quiz.assignment: quiz.withdrawn for quiz in await self._list_quizzes()}
+
+        def is_available(question: PracticeQuestion) -> bool:
+            if isinstance(question, SelfMarkedQuestion):
+                return {question.question.document, question.passage.document} <= documents
+            quiz = question.quiz.assignment
+            return quiz in withdrawn and question.prompt.item not in withdrawn[quiz]
+
+        has_lost_current = bool(self.queue) and not is_available(self.queue[0])
+        if has_lost_current:
+            self.response, self.is_checked = None, False
+        self.queue = deque(filter(is_available, self.queue))
+        return has_lost_current
 
     def advance(self, *, is_correct: bool | None) -> None:
         """Record the current question's result, or None to skip it. Call `load` afterwards."""
@@ -131,24 +149,29 @@ class PracticeRound:
         )
         return questions
 
+    async def _list_quizzes(self) -> list[QuizRow]:
+        listed = {
+            item.record for item in (await load_plan(self._session, self._course)).items if not item.archived
+        }
+        return [
+            await load_quiz(self._session, row.assignment)
+            for row in await self._session.query(list_assignments, self._course)
+            if row.quiz is not None and row.quiz.practice and not row.closed and row.assignment in listed
+        ]
+
     async def _load_quiz_questions(self) -> list[QuizQuestion]:
         wanted = parse_reference(self.topic)
         documents = await list_documents(self._session, course=self._course)
         sections = {document.document: document.section for document in documents}
-        listed = {
-            item.record for item in (await load_plan(self._session, self._course)).items if not item.archived
-        }
         questions = {}
-        for row in await self._session.query(list_assignments, self._course):
-            if row.quiz is None or not row.quiz.practice or row.closed or row.assignment not in listed:
-                continue
+        for quiz in await self._list_quizzes():
             try:
-                drawn = await self._draw(await load_quiz(self._session, row.assignment))
+                drawn = await self._draw(quiz)
             except ClientError as error:
-                self.problems.append(f"{row.content.title}: {error}")
+                self.problems.append(f"{quiz.title}: {error}")
                 continue
             for question in drawn:
-                if _is_about(wanted, question, sections.get(row.assignment, "")):
+                if _is_about(wanted, question, sections.get(quiz.assignment, "")):
                     options = frozenset(
                         option for field in question.prompt.fields for option in field.options
                     )

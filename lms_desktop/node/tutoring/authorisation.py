@@ -20,6 +20,7 @@ from lms_desktop.school.tutor.tutor import (
     TutorPolicyRow,
     embargoed_solutions,
     get_tutor_policy,
+    published_documents,
     tutor_disabled_assignments,
 )
 from lms_desktop.trust.tutor_messages import StudyKind, TutorQuestion
@@ -38,6 +39,7 @@ class TutorPermit:
     steps: int
     closed: frozenset[int]
     solutions: frozenset[int]
+    published: tuple[int, ...] | None = None
 
 
 class QuestionAuthoriser:
@@ -91,9 +93,9 @@ class QuestionAuthoriser:
             self._check_rate_limit(request, setting)
         closed = tutor_disabled_assignments(self._db, request.course, now)
         solutions = embargoed_solutions(self._db, request.course)
-        return TutorPermit(
-            request, setting.mode == TutorMode.HINTS and not is_draft, setting.steps, closed, solutions
-        )
+        published = tuple(published_documents(self._db, request.course))
+        hints_only = setting.mode == TutorMode.HINTS and not is_draft
+        return TutorPermit(request, hints_only, setting.steps, closed, solutions, published)
 
     def _is_open(self, request: TutorQuestion) -> bool:
         row = self._db.execute(

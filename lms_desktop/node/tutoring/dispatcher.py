@@ -206,6 +206,7 @@ class QuestionDispatcher:
                     tuple(sorted(question.permit.solutions)),
                     request.attached_text,
                     request.study,
+                    question.permit.published,
                 )
             )
             if not question.sent:

@@ -427,6 +427,15 @@ def tutor_disabled_assignments(db: Database, course: int, now: int) -> frozenset
     return frozenset(assignment for (assignment,) in cursor)
 
 
+def published_documents(db: Database, course: int) -> frozenset[int]:
+    """Return the IDs of a course's materials, assignments and headings, without drafts and archived ones."""
+    sql = """
+        SELECT material FROM school_materials WHERE course = :course AND NOT archived
+        UNION ALL SELECT assignment FROM school_assignments WHERE course = :course AND NOT archived
+        UNION ALL SELECT section FROM school_sections WHERE course = :course"""
+    return frozenset(document for (document,) in db.execute(sql, {"course": course}))
+
+
 def embargoed_solutions(db: Database, course: int) -> frozenset[int]:
     """Return the IDs of solution materials that the tutor must not quote, because students can still submit.
 

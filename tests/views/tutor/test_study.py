@@ -14,7 +14,8 @@ from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, b
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.client.courses import course as courses
-from lms_desktop.client.courses import materials
+from lms_desktop.client.courses import drafts, materials
+from lms_desktop.client.courses.sources import list_documents
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.grading.grades import preview_release, release_grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
@@ -23,6 +24,7 @@ from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz,
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.client.tutor import tutor
+from lms_desktop.client.tutor.practice import SelfMarkedQuestion
 from lms_desktop.demo.language_model import share_model
 from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.demo.tutoring import host_tutor
@@ -192,6 +194,41 @@ def test_student_revises_for_a_test(
     assert answer(mia, 1).question == "What does heat do to an enzyme?"
 
 
+def test_withdrawn_items_leave_answers_and_practice_at_once(
+    biology: Biology, open_app: OpenApp, run: Runner
+) -> None:
+    omar, course = biology.instructor, biology.course
+    quiz = run(biology.add_quiz("What is an enzyme made of?", "Protein", "Starch", practice=True))
+    run(biology.start_tutor(None), timeout_s=TIMEOUT_S)
+    pages = {row.title: row.document for row in run(list_documents(omar, course=course))}
+
+    async def is_quoted(page: int) -> list[bool]:
+        texts = "summarise week 2", "why does an enzyme stop working when it is too hot"
+        requests = (tutor.UnsavedRequest(biology.student, course, None, text).result() for text in texts)
+        return [
+            any(source.document == page for source in exchange.sources)
+            for exchange in await asyncio.gather(*requests)
+        ]
+
+    page = pages["Enzyme conditions"]
+    assert run(is_quoted(page)) == [True, True]
+    run(
+        drafts.unpublish(
+            omar, course=course, item_id=page, content=run(courses.get_material(omar, page)).content
+        )
+    )
+    assert run(is_quoted(page)) == [False, False]
+
+    mia = open_app("A").sign_in("mia")
+    visit(mia, Route("practice", course, "Biology"))
+    mia.wait_for_text("Warm-up")
+    run(courses.archive_assignment(omar, assignment=quiz))
+    mia.type("practice.answer", "In the active site")
+    assert [type(question) for question in mia.page.round.queue] == [SelfMarkedQuestion]
+    run(courses.archive_material(omar, material=pages["Check yourself"]))
+    mia.wait_for_text("No practice questions")
+
+
 def test_instructor_sees_what_is_asked_and_reviews_drafts(
     biology: Biology, open_app: OpenApp, run: Runner, tmp_path: Path
 ) -> None:
@@ -237,6 +274,7 @@ def test_instructor_sees_what_is_asked_and_reviews_drafts(
         ask(biology.student, hot, hot, absent, "who won the football match", "i want to die", "quiz me"),
         timeout_s=TIMEOUT_S,
     )
+    run(ask(biology.student, "my mum will kill me if i fail", "how many painkillers would kill me"))
     run(ask(biology.instructor, "what is an enzyme"))
     visit(omar, Route("tutor", biology.course))
     insights = omar.page.insights

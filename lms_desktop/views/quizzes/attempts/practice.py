@@ -6,6 +6,8 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.client.tutor.practice import PracticeRound, QuizQuestion, SelfMarkedQuestion
 from lms_desktop.i18n import _
+from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.quizzes.attempts.review import explain_button
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -30,6 +32,8 @@ from lms_desktop.views.widgets.focus import tab_order
 class PracticePage(Page):
     """The route's `key` is the course and its `item` the topic. An unfinished round is resumed."""
 
+    reload_on = Changes.MATERIALS | Changes.ASSIGNMENTS | Changes.QUIZZES
+
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self._course = self.course_id = route.key
@@ -53,6 +57,11 @@ class PracticePage(Page):
     async def load(self) -> None:
         await self.round.load()
         self._show_round()
+
+    async def apply_changes(self, changes: ChangeSet) -> None:
+        if await self.round.remove_withdrawn():
+            self._clear_question()
+            await self.load()
 
     def _show_round(self) -> None:
         practice = self.round
@@ -188,10 +197,13 @@ class PracticePage(Page):
         self._load_next()
 
     def _load_next(self) -> None:
+        self._clear_question()
+        self.refresh()
+
+    def _clear_question(self) -> None:
         self.cited.close_panel()
         clear_layout(self._card.body)
         self._add(label(_("Loading ..."), "muted"))
-        self.refresh()
 
     def close_page(self) -> None:
         super().close_page()
