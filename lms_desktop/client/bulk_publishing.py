@@ -14,7 +14,7 @@ from lms_desktop.client.courses.materials import get_section
 from lms_desktop.client.courses.placement import Placement, match_placement
 from lms_desktop.client.courses.plan import Plan, PlanItem
 from lms_desktop.client.courses.scheme import load_scheme
-from lms_desktop.client.coursework.posting import PostTarget, post_to_course
+from lms_desktop.client.coursework.posting import PostTarget, post_to_course, require_due_after
 from lms_desktop.client.errors import (
     CannotDecryptError,
     CommandRejectedError,
@@ -28,6 +28,7 @@ from lms_desktop.client.records import delete_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentArchive
+from lms_desktop.school.courses.drafts import DraftDelete
 from lms_desktop.school.courses.materials import MaterialArchive
 from lms_desktop.school.deadlines import has_passed
 
@@ -82,7 +83,7 @@ async def publish_items(
         else:
             raise CannotDecryptError(_("Try again when syncing has finished."))
 
-    todo = [item for item in plan.items if item.plan_id in ids and not item.record]
+    todo = [item for item in plan.items if item.plan_id in ids and not (item.record or item.is_erased)]
     return await apply_to_each(todo, publish, on_progress)
 
 
@@ -100,7 +101,7 @@ async def schedule_items(
             raise InvalidInputError(_("Solutions are released separately, from their own menu."))
         if not isinstance(item.draft, Draft):
             raise InvalidInputError(_("Quizzes cannot be scheduled. Publish it when the time comes."))
-        _require_due_after(item.due, publish_at)
+        require_due_after(item.due, publish_at)
         await drafts.save_draft(
             session,
             course=plan.course.course,
@@ -136,7 +137,7 @@ async def post_items(
             if publish_at <= now:
                 raise InvalidInputError(_("This time is in the past. Choose a later time or publish now."))
         if item.record or publish_at:
-            _require_due_after(due, publish_at or now)
+            require_due_after(due, publish_at or now)
         if note := await post_to_course(
             session, course=plan.course.course, item=item.plan_id, target=PostTarget(course, due, publish_at)
         ):
@@ -145,13 +146,6 @@ async def post_items(
     result = await apply_to_each(items, post, on_progress)
     result.notes = notes
     return result
-
-
-def _require_due_after(due: int, publish_at: int) -> None:
-    if has_passed(due, publish_at):
-        raise InvalidInputError(
-            _("It would be overdue as soon as it is published."), hint=_("Choose a later due date.")
-        )
 
 
 async def overdue_edits(session: Session, plan: Plan, items: Sequence[PlanItem]) -> list[Edit]:
@@ -235,3 +229,5 @@ async def delete_draft(session: Session, item: PlanItem) -> None:
         await drafts.delete_draft(session, draft=item.draft)
     elif item.draft is not None:
         await delete_records(session, [item.draft.row])
+    elif item.is_erased:
+        await session.send(DraftDelete(item.row.record), label=_("Draft deleted"))

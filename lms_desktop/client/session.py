@@ -570,18 +570,23 @@ def _shorten_label(label: str) -> str:
     return label if len(label) <= MAX_LABEL_LENGTH else label[: MAX_LABEL_LENGTH - 1] + "…"
 
 
+def encode_command(command: Command) -> bytes:
+    """Serialise a command. Raises `InvalidInputError` if a field violates its schema."""
+    try:
+        return command.body()
+    except CommandError as error:
+        raise InvalidInputError(
+            f"{error}.".capitalize(), location=error.field, hint=_("Correct it and try again.")
+        ) from error
+
+
 def sign_command(cluster_id: bytes, keys: PersonKeys, command_id: CommandRef, command: Command) -> Envelope:
     """Serialise a command and sign it with the author's key.
 
     Raises:
         InvalidInputError: A field violates the command's schema.
     """
-    try:
-        body = command.body()
-    except CommandError as error:
-        raise InvalidInputError(
-            f"{error}.".capitalize(), location=error.field, hint=_("Correct it and try again.")
-        ) from error
+    body = encode_command(command)
     return Envelope(command_id.author, command_id.client_session, command_id.seq, command.KIND, body).sign(
         cluster_id, keys.signing
     )

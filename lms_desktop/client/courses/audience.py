@@ -17,6 +17,8 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import MemberRow, list_members
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.submissions.submission_status import list_gradebook_statuses
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,13 +42,14 @@ class Audience:
         """The enrolled students who are not exempt."""
         return frozenset(row.person for row in self.students if not self._terms(row.person)[0])
 
-    def changes(self, selection: Collection[int] | None) -> dict[int, bool]:
+    def changes(self, selection: Collection[int] | None, former: Collection[int] = ()) -> dict[int, bool]:
         """Return the new exemption of each student for whom `selection` changes it.
 
-        None selects everyone, except students who were exempted individually.
+        None selects everyone, except students who were exempted individually. Of former students, only those
+        in `former` change.
         """
         changes = {}
-        for student in (row.person for row in self.students):
+        for student in (*(row.person for row in self.students), *former):
             was_exempt, unselected = self._terms(student)
             exempt = (was_exempt and not unselected) if selection is None else student not in selection
             if exempt != was_exempt:
@@ -85,11 +88,15 @@ async def save_selection(session: Session, audience: Audience, selection: Collec
     Raises:
         InvalidInputError: An override was rejected, or lost to a colleague's.
     """
-    changes: dict[int, dict[str, bool]] = {}
+    students: list[int] = []
     if audience.selected_only or selection is not None:
         members = await session.query(list_members, audience.course, None, True)
-        changes = {row.person: {} for row in members if not (row.staff or row.person in audience.overrides)}
-    for student, exempt in audience.changes(selection).items():
+        students = [row.person for row in members if not row.staff]
+    changes: dict[int, dict[str, bool]] = {
+        student: {} for student in students if student not in audience.overrides
+    }
+    former = await _left_before_publication(session, audience, students)
+    for student, exempt in audience.changes(selection, former).items():
         changes[student] = {"exempt": exempt, "unselected": exempt}
     batch = await send_overrides(
         session,
@@ -102,6 +109,19 @@ async def save_selection(session: Session, audience: Audience, selection: Collec
     if batch.rejected:
         name, reason = batch.rejected[0]
         raise InvalidInputError(reason, location=name)
+
+
+async def _left_before_publication(
+    session: Session, audience: Audience, students: Collection[int]
+) -> set[int]:
+    """If they return, they are like newcomers. Other former students keep the totals that they left with."""
+    former = set(students) - {row.person for row in audience.students}
+    statuses = (
+        await session.query(list_gradebook_statuses, tuple(former), (audience.assignment,), (), True)
+        if former
+        else []
+    )
+    return former - {status.student for status in statuses if (0, NO_DUE_DATE) not in status.absences}
 
 
 async def assign_to(session: Session, *, assignment: int, students: Collection[int] | None) -> None:

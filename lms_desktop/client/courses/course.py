@@ -368,6 +368,7 @@ async def edit_assignment(
     content: Assignment,
     paths: Sequence[Path] = (),
     rescale: bool = True,
+    previous: Assignment | None = None,
 ) -> WriteResult:
     """Save a new revision of an assignment.
 
@@ -375,6 +376,7 @@ async def edit_assignment(
         replaces: The revision that the edit is based on.
         paths: If not empty, these files replace the attachments.
         rescale: See `with_scale`.
+        previous: See `send_edit`.
 
     Raises:
         EditConflictError: Someone else edited the assignment first.
@@ -386,7 +388,9 @@ async def edit_assignment(
     if revisions := await list_revisions(session, Assignment, assignment):
         base = next((row for row in revisions if row.revision == replaces), revisions[0])
         content = with_scale(base.content, content, rescale=rescale)
-    return await send_edit(session, partial(AssignmentEdit, assignment), assignment, replaces, content)
+    return await send_edit(
+        session, partial(AssignmentEdit, assignment), assignment, replaces, content, previous
+    )
 
 
 def with_scale(old: Assignment, new: Assignment, *, rescale: bool) -> Assignment:

@@ -25,7 +25,7 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.files.blobs import Progress, copy_blob, plaintext_manifest_hash, upload_files
 from lms_desktop.client.files.preflight import CheckedFile, check_size, inspect_all, raise_if_invalid
-from lms_desktop.client.session import CommandRef, Session, WriteResult
+from lms_desktop.client.session import CommandRef, Session, WriteResult, encode_command
 from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school import limits
@@ -340,6 +340,8 @@ async def _send_draft(
     place: Placement | None = None,
 ) -> WriteResult:
     """Send a draft in its own client session, so that other commands do not wait for its files."""
+    # Nodes cannot check encrypted content, and an invalid draft could never be decoded again.
+    encode_command(_PUBLISH_COMMANDS[type(content)](course, content))
     payload, files = encrypted
     if isinstance(content, Material) and content.solutions is not None:  # chosen at each release
         content = replace(content, solutions=replace(content.solutions, opened=False))

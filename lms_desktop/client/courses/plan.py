@@ -16,6 +16,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.courses.drafts import list_drafts
 from lms_desktop.school.courses.plan import NO_SECTION, order_after_move
 from lms_desktop.school.courses.plan_items import (
     ItemKind,
@@ -26,6 +27,7 @@ from lms_desktop.school.courses.plan_items import (
 )
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_student_statuses
 
 AnyDraft = Draft[Any] | LoadedRecord[QuizDraft]
@@ -38,6 +40,7 @@ class PlanItem(NamedTuple):
         section: The plan ID of the section that holds it, its own for a section, or `NO_SECTION`.
         draft: None if it is published, or the user cannot read it.
         status: A student's own status in an assignment or quiz.
+        is_erased: It is a draft whose content an administrator has erased. It can only be deleted.
     """
 
     row: PlanItemRow
@@ -45,6 +48,7 @@ class PlanItem(NamedTuple):
     section: int = NO_SECTION
     draft: AnyDraft | None = None
     status: SubmissionStatusRow | None = None
+    is_erased: bool = False
 
     @property
     def plan_id(self) -> int:
@@ -84,6 +88,13 @@ class PlanItem(NamedTuple):
     def solves(self) -> int | None:
         """For unreleased solutions, the stable ID of their assignment."""
         return drafts.get_solved_assignment(self.draft.content) if isinstance(self.draft, Draft) else None
+
+    @property
+    def needs_selection(self) -> bool:
+        """Whether it is for selected students but has no selection yet, as in every copy."""
+        if isinstance(self.draft, LoadedRecord) and self.draft.content.students:
+            return False
+        return self.summary.selected_only and not self.row.has_overrides
 
     @property
     def is_done(self) -> bool:
@@ -236,6 +247,10 @@ async def _load_with_drafts(session: Session, course: CourseRow) -> Plan:
         for quiz in await load_records(session, QuizDraft, course=course.course)
         if quiz.content.published_as not in records
     }
+    erased = set()
+    if any(row.record and row.summary is None and row.record not in readable for row in rows):
+        stored = await session.query(list_drafts, course.course)
+        erased = {row.draft for row in stored if row.ciphertext == ERASED_CIPHERTEXT}
     placed = {row.plan_id for row in rows}
     items, section = [], NO_SECTION
     for row in (*rows, *(PlanItemRow(slot) for slot in quizzes if slot not in placed)):
@@ -246,11 +261,19 @@ async def _load_with_drafts(session: Session, course: CourseRow) -> Plan:
             items.append(PlanItem(row, summarise(draft.content), section, draft))
         elif row.record:
             kind = ItemKind.SECTION if row.is_section else ItemKind.PAGE
-            items.append(PlanItem(row, ItemSummary(kind, _("Draft not available")), section))
+            items.append(
+                PlanItem(
+                    row, ItemSummary(kind, _("Draft not available")), section, is_erased=row.record in erased
+                )
+            )
         elif quiz := quizzes.get(row.plan_id):
             content = quiz.content
             summary = ItemSummary(
-                ItemKind.QUIZ, content.title, due=content.due or NO_DUE_DATE, points=content.points
+                ItemKind.QUIZ,
+                content.title,
+                due=content.due or NO_DUE_DATE,
+                points=content.points,
+                selected_only=content.selected_only,
             )
             items.append(PlanItem(row, summary, section, quiz))
     return Plan(course, tuple(items))

@@ -45,7 +45,12 @@ def merge_edit(base: C, edited: C, current: C) -> C:
 
 
 async def send_edit(
-    session: Session, build_command: Callable[[int, C], Command], item_id: int, base_revision: int, content: C
+    session: Session,
+    build_command: Callable[[int, C], Command],
+    item_id: int,
+    base_revision: int,
+    content: C,
+    previous: C | None = None,
 ) -> WriteResult:
     """Save a new revision of an item, detecting concurrent edits.
 
@@ -56,6 +61,7 @@ async def send_edit(
     Args:
         build_command: Builds the edit command from the revision to replace and the new content.
         base_revision: The revision that the user started from.
+        previous: What the same form saved last, so that changing a field back counts as an edit.
 
     Raises:
         EditConflictError: Someone else edited the item first. A retry applies the changes to their revision.
@@ -66,6 +72,8 @@ async def send_edit(
     replaces, newer = session.edits.get(base_revision, queued or (base_revision, content))
     if replaces not in uncommitted and replaces not in revisions:
         replaces, newer = base_revision, content
+    if previous is not None:
+        newer = merge_edit(previous, content, newer)
     base = revisions.get(base_revision)
     if base is not None:
         content = merge_edit(base, content, newer)

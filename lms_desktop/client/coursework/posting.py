@@ -21,7 +21,7 @@ from lms_desktop.client.courses.plan import AnyDraft, load_plan
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
-from lms_desktop.client.coursework.questions import copy_questions
+from lms_desktop.client.coursework.questions import copy_questions, duplicate_questions
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, as_input_error
 from lms_desktop.client.gradebook.explanation import category_name
 from lms_desktop.client.quizzes.bank.bank import ItemBank
@@ -34,6 +34,7 @@ from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
+from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import RECORD_TYPES, list_records
 from lms_desktop.school.tutor.tutor import TutorConfigure, list_stored_tutor_settings
@@ -47,11 +48,13 @@ class PostTarget:
         due: The due date of an assignment or quiz there. None keeps the original's.
         publish_at: When to publish anything but a quiz there. With None, the copy is published, scheduled or
             a draft, like the original.
+        as_draft: Neither publish nor schedule the copy.
     """
 
     course: int
     due: int | None = None
     publish_at: int | None = None
+    as_draft: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,11 +94,21 @@ async def post_to_course(session: Session, *, course: int, item: int, target: Po
         return _("It was already there, and has not been changed.")
     if existing and _undated(existing) != _undated(source):
         raise _different_draft_error()
+    publish_at = target.publish_at or (source.encrypted.row.scheduled_at if source.encrypted else None)
+    is_published = not (source.draft or target.as_draft)
+    if target.as_draft:
+        publish_at = None
+    elif publish_at and source.work:
+        require_due_after(target.due or source.work.content.due, publish_at)
     place = source.place and await match_placement(session, source.place, source=course, target=target.course)
     if not existing and place and place.section and not await _find(session, target.course, place.section):
-        await post_to_course(session, course=course, item=place.section, target=PostTarget(target.course))
+        await post_to_course(
+            session,
+            course=course,
+            item=place.section,
+            target=PostTarget(target.course, as_draft=target.as_draft),
+        )
     copy, note = await _copy(session, source, target, place, existing)
-    publish_at = target.publish_at or (source.encrypted.row.scheduled_at if source.encrypted else None)
     if isinstance(copy.draft, Draft):
         if publish_at is not None:
             require_committed(
@@ -107,15 +120,23 @@ async def post_to_course(session: Session, *, course: int, item: int, target: Po
                     publish_at=publish_at,
                 )
             )
-        elif not source.draft:
+        elif is_published:
             require_committed(
                 await drafts.publish(session, course=target.course, content=copy.content, draft=copy.draft)
             )
-    elif copy.draft and not source.draft:
+    elif copy.draft and is_published:
         await publish_quiz_draft(ItemBank(session, target.course), copy.draft.row.slot, copy.draft.content)
     if source.work and source.work.content.selected_only:
         note += " " + _("It is assigned to nobody there until you select students.")
     return note.strip()
+
+
+def require_due_after(due: int, publish_at: int) -> None:
+    """Raise `InvalidInputError` if work would be overdue when it is published. Times are Unix ms."""
+    if has_passed(due, publish_at):
+        raise InvalidInputError(
+            _("It would be overdue as soon as it is published."), hint=_("Choose a later due date.")
+        )
 
 
 async def duplicate(session: Session, *, course: int, item: int) -> int:
@@ -123,7 +144,7 @@ async def duplicate(session: Session, *, course: int, item: int) -> int:
     await require_online(session)
     source = await _require(session, course, item)
     place = (source.place or Placement()).for_another_item()
-    title = _("{title} (copy)").format(title=source.content.title)[: limits.MAX_TITLE_LENGTH]
+    title = _("{title} (copy)").format(title=source.content.title)[: limits.MAX_TITLE_LENGTH].rstrip()
     await _copy(
         session,
         dataclasses.replace(source, content=replace(source.content, title=title)),
@@ -145,12 +166,7 @@ async def _copy(
         assert isinstance(content, Assignment)
         assert place is not None
         bank, item = ItemBank(session, course), place.plan_id
-        is_duplicate = course == work.course
-        plan = (
-            work.quiz_draft.content.plan
-            if work.quiz_draft and is_duplicate
-            else await copy_questions(session, work, bank)
-        )
+        plan = await (duplicate_questions if course == work.course else copy_questions)(session, work, bank)
         if existing and isinstance(existing.draft, LoadedRecord):
             _require_same_questions(existing.draft.content.plan, plan, bank)
         points = 0 if work.row and content.points == _total(plan, bank) else content.points

@@ -1,17 +1,37 @@
 """Copies the questions of a quiz into a question bank."""
 
 import asyncio
+from contextlib import suppress
 
 from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import FixedQuestion, QuizKey, QuizPlan, QuizSlot, RandomDraw, as_bank_item
 from lms_desktop.client.batch import require_committed
 from lms_desktop.client.coursework.coursework import Coursework
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import build_key
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_paper
+from lms_desktop.client.records import load_record
 from lms_desktop.client.session import Session
+from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.wire import encode
+
+
+async def duplicate_questions(session: Session, quiz: Coursework, bank: ItemBank) -> QuizPlan:
+    """Return a plan for the quiz's own course, which uses the bank as it is now.
+
+    If the bank no longer has a published quiz's questions, fall back to `copy_questions`.
+    """
+    if quiz.quiz_draft is not None:
+        return quiz.quiz_draft.content.plan
+    record = await load_record(session, QuizDraft, course=quiz.course, slot=quiz.plan_id)
+    if record and quiz.row and quiz.row.quiz:
+        plan = replace(record.content.plan, settings=quiz.row.quiz)
+        with suppress(InvalidInputError):
+            await build_key(bank, plan)
+            return plan
+    return await copy_questions(session, quiz, bank)
 
 
 async def copy_questions(session: Session, quiz: Coursework, target: ItemBank) -> QuizPlan:

@@ -20,10 +20,10 @@ from lms_desktop.client.machines import backup as backup_api
 from lms_desktop.client.machines.machines import DAY_MS, load_overview
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.decryption import find_conflicting_version
+from lms_desktop.client.submissions.student_assignment import load_unseen_assignments
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.announcements import AnnouncementRow
-from lms_desktop.school.courses.assignments import list_unseen_assignments
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.courses.year_end import list_copy_invitations
 from lms_desktop.school.gradebook.gradebook import list_manual_conflicts
@@ -222,10 +222,7 @@ def _student_items(overview: StudentOverview) -> list[InboxItem]:
 
 async def _assignment_items(session: Session, outstanding: Sequence[SubmissionStatusRow]) -> list[InboxItem]:
     """Return an item per assignment that the student has not opened yet, or must resubmit."""
-    unseen = {
-        row.assignment: row.published
-        for row in await session.query(list_unseen_assignments, session.person.number)
-    }
+    unseen = await load_unseen_assignments(session, outstanding)
     items = []
     for row in outstanding:
         if row.needs_resubmission:

@@ -1,5 +1,6 @@
 """A student's view of one assignment: due date, submissions and grade."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from lms_desktop.assessment.annotations import Annotation
@@ -24,6 +25,7 @@ from lms_desktop.school.courses.assignments import (
 from lms_desktop.school.grading.annotations import AnnotationBatch, merge_batches
 from lms_desktop.school.grading.grades import GradeRow, GradeSeen, list_released_grade_history
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.schema import Numbers
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
     get_student_status,
@@ -36,9 +38,12 @@ from lms_desktop.school.submissions.submissions import (
     list_submission_versions,
 )
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.wire import decode
+from lms_desktop.wire import Record, decode
 
 _SUPERSEDED_GRADE_OUTCOMES = (Outcome.UNKNOWN_GRADE, Outcome.NOT_RELEASED)
+
+_LOCAL_MARKS = "seen-assignments"
+_MAX_LOCAL_MARKS = 200
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,12 +128,38 @@ async def load_assignment_preview(session: Session, *, assignment: int) -> Assig
     return AssignmentDetails(row, deadline, "", "", (), None, (), None)
 
 
+class _LocalMarks(Record):
+    """The work for selected students that the user has opened on this computer, newest first."""
+
+    assignments: Numbers = ()
+
+
+async def _load_local_marks(session: Session) -> tuple[int, ...]:
+    await session.wait_for_keys()
+    return (await session.drafts.load(_LOCAL_MARKS, _LocalMarks) or _LocalMarks()).assignments
+
+
+async def load_unseen_assignments(
+    session: Session, statuses: Sequence[SubmissionStatusRow]
+) -> dict[int, int]:
+    """Return the publication time (Unix ms) by ID of those assignments that the student has not opened."""
+    wanted = {status.assignment for status in statuses}
+    if any(status.selected_only for status in statuses):
+        wanted -= set(await _load_local_marks(session))
+    rows = await session.query(list_unseen_assignments, session.person.number)
+    return {row.assignment: row.published for row in rows if row.assignment in wanted}
+
+
 async def mark_assignment_seen(session: Session, status: SubmissionStatusRow) -> None:
     """Clear the student's notification of a new assignment. Offline it stays, to keep the outbox for work."""
     if status.is_inactive or not status.is_outstanding:
         return
-    unseen = await session.query(list_unseen_assignments, status.student)
-    if any(row.assignment == status.assignment for row in unseen) and (await session.status()).quorum:
+    if status.assignment not in await load_unseen_assignments(session, [status]):
+        return
+    if status.selected_only:  # A mark in the ledger would tell every computer who was selected.
+        seen = (status.assignment, *await _load_local_marks(session))
+        await session.drafts.save(_LOCAL_MARKS, _LocalMarks(seen[:_MAX_LOCAL_MARKS]))
+    elif (await session.status()).quorum:
         label = _("Viewed “{title}”").format(title=status.title)
         await session.send(AssignmentSeen(status.assignment), label=label, wait_s=0)
 

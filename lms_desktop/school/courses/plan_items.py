@@ -27,7 +27,7 @@ class ItemSummary(Row):
     Attributes:
         text: A heading's Markdown summary, a link's URL, or the name of the largest file.
         size: Of all ``files``, in bytes.
-        due: See `Assignment`, as for ``points`` and ``grading``.
+        due: See `Assignment`, as for ``points``, ``grading`` and ``selected_only``.
     """
 
     kind: ItemKind
@@ -38,6 +38,7 @@ class ItemSummary(Row):
     due: int = NO_DUE_DATE
     points: int = 0
     grading: GradingType = GradingType.POINTS
+    selected_only: bool = False
 
 
 def summarise(content: Section | Material | Assignment) -> ItemSummary:
@@ -49,7 +50,12 @@ def summarise(content: Section | Material | Assignment) -> ItemSummary:
         )
     if isinstance(content, Assignment):
         return ItemSummary(
-            ItemKind.ASSIGNMENT, title, due=content.due, points=content.points, grading=content.grading
+            ItemKind.ASSIGNMENT,
+            title,
+            due=content.due,
+            points=content.points,
+            grading=content.grading,
+            selected_only=content.selected_only,
         )
     if content.link:
         return ItemSummary(ItemKind.LINK, title, content.link)
@@ -77,6 +83,7 @@ class PlanItemRow(Row):
     closed: bool = False
     is_read: bool = False
     is_updated: bool = False
+    has_overrides: bool = False
 
 
 @query
@@ -84,8 +91,9 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
     """Return all entries of a course's plan in order."""
     sql = """
         SELECT p.plan_id, p.record, p.is_section, s.section, a.assignment, a.quiz NOT NULL, r.content,
-            r.title, r.due, r.points, r.grading,
-            coalesce(m.archived, a.archived), a.closed, d.revision, d.revision <> m.revision
+            r.title, r.due, r.points, r.grading, r.selected_only,
+            coalesce(m.archived, a.archived), a.closed, d.revision, d.revision <> m.revision,
+            EXISTS (SELECT 1 FROM school_overrides o WHERE o.assignment = p.record)
         FROM school_plan p
         LEFT JOIN school_sections s ON s.section = p.record
         LEFT JOIN school_materials m ON m.material = p.record
@@ -97,11 +105,18 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
     for plan_id, record, is_section, section, assignment, is_quiz, content, *rest in db.execute(
         sql, (person, course)
     ):
-        title, due, points, grading, *flags = rest
+        title, due, points, grading, selected_only, *flags = rest
         summary = None
         if assignment:
             kind = ItemKind.QUIZ if is_quiz else ItemKind.ASSIGNMENT
-            summary = ItemSummary(kind, title, due=due, points=points, grading=GradingType(grading))
+            summary = ItemSummary(
+                kind,
+                title,
+                due=due,
+                points=points,
+                grading=GradingType(grading),
+                selected_only=bool(selected_only),
+            )
         elif content:
             summary = summarise(decode(Section, content) if section else decode(Material, content))
         rows.append(PlanItemRow(plan_id, record or 0, bool(is_section), summary, *map(bool, flags)))

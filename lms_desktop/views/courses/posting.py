@@ -63,9 +63,11 @@ class _CourseChoice(QWidget):
             f"{name}.due", _("Due date in {course}").format(course=self.title), zone
         )
         self.publish = PublishTimeField(f"{name}.schedule", _("Publish at another time"), zone)
+        self.as_draft = check_box(f"{name}.draft", _("Keep as a draft"))
+        self.as_draft.toggled.connect(self.publish.setDisabled)
         self.outcome = Banner()
         due_row = wrap_layout(hbox(label(_("Due date")), self.due, self.due.no_date, None))
-        dates = wrap_layout(vbox(due_row, self.publish, gap=4, margins=(28, 0, 0, 0)))
+        dates = wrap_layout(vbox(due_row, self.publish, self.as_draft, gap=4, margins=(28, 0, 0, 0)))
         self.setLayout(vbox(self.box, dates, self.outcome, gap=2))
         due_row.setVisible(due is not None)
         self.publish.setVisible(not is_quiz)
@@ -74,6 +76,7 @@ class _CourseChoice(QWidget):
         self.box.clicked.connect(self._suggest_due_date)
         for signal in (
             self.box.toggled,
+            self.as_draft.toggled,
             self.due.dateTimeChanged,
             self.publish.enabled.toggled,
             self.publish.at.dateTimeChanged,
@@ -92,6 +95,7 @@ class _CourseChoice(QWidget):
 
     def select(self, target: PostTarget) -> None:
         self.box.setChecked(True)
+        self.as_draft.setChecked(target.as_draft)
         self._set_due(target.due or 0)
         self.publish.enabled.setChecked(target.publish_at is not None)
         if target.publish_at is not None:
@@ -100,11 +104,14 @@ class _CourseChoice(QWidget):
     def as_typed(self) -> PostTarget:
         with suppress(InvalidInputError):  # a time that daylight saving skips
             publish_at = self.publish.at.timestamp() if self.publish.enabled.isChecked() else None
-            return PostTarget(self.course, self.due.timestamp(), publish_at)
-        return PostTarget(self.course)
+            return PostTarget(self.course, self.due.timestamp(), publish_at, self.as_draft.isChecked())
+        return PostTarget(self.course, as_draft=self.as_draft.isChecked())
 
     def value(self) -> PostTarget:
-        due, publish_at = self.due.validated_timestamp() if self._default_due else None, self.publish.value()
+        due = self.due.validated_timestamp() if self._default_due else None
+        if self.as_draft.isChecked():
+            return PostTarget(self.course, due, as_draft=True)
+        publish_at = self.publish.value()
         if due is not None and has_passed(due, publish_at or now_ms()):
             self.due.setFocus()
             raise InvalidInputError(

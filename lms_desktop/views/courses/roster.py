@@ -20,6 +20,7 @@ from lms_desktop.client.gradebook import changes
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.deadlines import NO_DUE_DATE, format_lateness, format_time_with_zone
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.revisions import ReaderRow
@@ -448,6 +449,8 @@ class RosterPage(StudentListPage):
         )
 
     async def load(self) -> None:
+        if self.roster is not None and not await self.session.query(get_assignment, self.route.key):
+            return  # It was unpublished, so this tab is about to close.
         roster = await load_roster(self.session, assignment=self.route.key)
         course = await courses_api.get_course(self.session, roster.row.course)
         for action in self._staff_actions:

@@ -138,3 +138,4 @@ class AssignmentEditor(CourseworkEditor):
                 )
             )
         self.work = await find() or self.work
+        self.attach_autosaves()

@@ -107,6 +107,11 @@ async def _or_error(loading: Awaitable[T]) -> T | str:
         return f"{error.message} {error.hint}".strip()
 
 
+def _version(work: Coursework) -> object:
+    """Identify what a save replaces whole. Published content, rubrics and tests have conflict checks."""
+    return work.record, work.quiz_draft and work.quiz_draft.content, work.row and work.row.quiz
+
+
 class CourseworkEditor(QWidget):
     """The save bar. It fills the editing tabs, whose input is autosaved until it is saved or discarded.
 
@@ -118,6 +123,8 @@ class CourseworkEditor(QWidget):
     """Whether the item was published."""
     discarded = Signal(object)
     """The functions that bring the input back."""
+    outdated = Signal()
+    """Nothing was saved, because the item has changed. A new editor restores the input on top of it."""
 
     def __init__(self, page: Page, tabs: CourseworkTabs, data: EditorData, place: Placement) -> None:
         super().__init__()
@@ -127,6 +134,7 @@ class CourseworkEditor(QWidget):
         self.work = work = data.work
         self.hidden_tabs: tuple[Tab, ...] = ()
         self._autosaves: dict[QWidget, FormAutosave] = {}
+        self._saved_content = work.content  # differs while a saved edit waits to sync
         self._build_bar()
         self.details = DetailsForm(self, self.context, work, data.scheme)
         self.audience = AudienceForm(self.context, work, data.audience)
@@ -188,6 +196,11 @@ class CourseworkEditor(QWidget):
             self._autosaves[form] = autosave = FormAutosave(form, self.context, f"{work.course}/{key}")
             autosave.changed.connect(self.update_bar)
             autosave.restored.connect(partial(self._on_restored, form))
+
+    def attach_autosaves(self) -> None:
+        """Keep the input with the stored item from now on, instead of with the form for new items."""
+        for autosave in self._autosaves.values():
+            autosave.move_to(f"{self.work.course}/{self.work.plan_id}")
 
     def _on_restored(self, form: QWidget) -> None:
         if form is self.details or not (self._restored.count() or form is self._courses):
@@ -280,7 +293,8 @@ class CourseworkEditor(QWidget):
         try:
             content = self.read_content()
             with self.tabs.showing_errors(Tab.ASSIGN):
-                self.audience.schedule.value()
+                if self.work.row is None:
+                    self.audience.schedule.value()
                 targets = [] if as_draft else self._courses.targets()
                 if self.audience.selection == () and not (as_draft or self.work.row):
                     raise InvalidInputError(_("Select at least one student."))
@@ -297,6 +311,11 @@ class CourseworkEditor(QWidget):
         work, audience = self.work, self.audience
         self._set_busy(True)
         try:
+            current = await find_coursework(self.session, work.course, work.plan_id)
+            if current is not None and _version(current) != _version(work):
+                self.attach_autosaves()
+                self.outdated.emit()
+                return
             rule, _scheme = await self.details.category.value()
             if work.row is None:
                 await self.save_unpublished(content, rule, as_draft=as_draft)
@@ -307,7 +326,7 @@ class CourseworkEditor(QWidget):
                 self._set_busy(False)
         # Other courses get their copies on publication, so a draft keeps that choice.
         if as_draft:
-            self._autosaves[self._courses].move_to(f"{work.course}/{work.plan_id}")
+            self.attach_autosaves()
         for form, autosave in self._autosaves.items():
             if not (as_draft and form is self._courses):
                 autosave.clear()
@@ -361,7 +380,7 @@ class CourseworkEditor(QWidget):
         )
         if self.is_reassigned:
             await save_selection(session, audience, selection)
-        if paths or content != old.content:
+        if paths or not content == old.content == self._saved_content:
             await edit_assignment(
                 session,
                 assignment=old.assignment,
@@ -369,7 +388,9 @@ class CourseworkEditor(QWidget):
                 content=content,
                 paths=paths,
                 rescale=rescale,
+                previous=self._saved_content,
             )
+            self._saved_content = content
         await self.save_rule(rule)
         await self.save_own_tabs()
         if await session.uncommitted_ids():

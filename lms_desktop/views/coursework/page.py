@@ -216,6 +216,7 @@ class CourseworkPage(Page):
             )
             self.editor.saved.connect(self._on_saved)
             self.editor.discarded.connect(self._on_discarded)
+            self.editor.outdated.connect(self._on_outdated)
             self._footer.addWidget(self.editor)
             self.editor.update_bar()
 
@@ -235,6 +236,13 @@ class CourseworkPage(Page):
 
         self._reset_editor()
         self.messages.info(_("Changes discarded"), action=ToastAction(_("Undo"), undo))
+
+    def _on_outdated(self) -> None:
+        self._reset_editor()
+        self.messages.warning(
+            _("Not saved yet, because this item changed while you were editing."),
+            hint=_("The form now shows the latest version with your changes. Check it and save again."),
+        )
 
     def _reset_editor(self) -> None:
         self._needs_new_editor = True

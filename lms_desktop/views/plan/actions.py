@@ -164,7 +164,7 @@ class PlanActions:
             (
                 _("&Delete ...") if len(items) == 1 else _("&Delete drafts ..."),
                 self.delete,
-                [item for item in items if item.draft],
+                [item for item in items if item.draft or item.is_erased],
             ),
         )
         return {text: self._start(action, targets) for text, action, targets in commands if targets}

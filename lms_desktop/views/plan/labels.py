@@ -62,6 +62,8 @@ class PlanLabels:
 
     def details(self, item: PlanItem) -> list[str]:
         """Return the phrases that go with an item's title."""
+        if item.is_erased:
+            return [_("This was erased by an administrator.")]
         if item.is_heading:
             return self._section_details(item) if item.kind is ItemKind.SECTION else []
         if not item.record and item.draft is None:
@@ -73,6 +75,8 @@ class PlanLabels:
         else:
             parts = self._work_details(item) if item.is_coursework else [_describe_material(item.summary)]
         course, count = self.plan.course, self.completions.get(item.record, 0)
+        if course.teaches and item.summary.selected_only:
+            parts.append(_("assigned to nobody") if item.needs_selection else _("for selected students"))
         if course.is_staff and course.students and item.record and not item.archived:
             parts.append(
                 ngettext("{n} submission", "{n} submissions", count).format(n=count)

@@ -64,6 +64,7 @@ class PageContext:
 
     Attributes:
         refresh_status: Updates the sync indicator after starting a write that has raised no event yet.
+        reload_inbox: Updates the inbox after a change on this computer only.
         run_in_background: Like `TaskScope.start`, for tasks that continue after the user leaves the page.
         run_save: Runs a background save that must finish before the user locks the app or signs out.
         tutor_chats: Open tutor conversations by (course, assignment). Cleared on lock.
@@ -76,6 +77,7 @@ class PageContext:
     messages: Notifier
     navigate: Callable[[Route], None]
     refresh_status: Callable[[], None]
+    reload_inbox: Callable[[], Coroutine[Any, Any, object]]
     preferences: Preferences
     run_in_background: Callable[..., Any]
     run_save: Callable[[Coroutine[Any, Any, bool]], Any]

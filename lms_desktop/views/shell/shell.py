@@ -107,6 +107,7 @@ class Shell(QWidget):
             messages,
             navigate=self.navigate,
             refresh_status=self.refresh_status,
+            reload_inbox=self._load_inbox,
             preferences=preferences,
             run_in_background=self.tasks.start,
             run_save=self.pending_saves.start,

@@ -151,13 +151,18 @@ class AssignmentPage(Page):
         scroll = ScrollPage(header, columns, None, self._steps, gap=16, width=MAX_PAGE_WIDTH)
         self.set_content(wrap_layout(vbox(scroll, self.submit_panel.submit_bar, gap=0, stretch=0)))
 
+    async def _mark_seen(self, details: AssignmentDetails) -> None:
+        await mark_assignment_seen(self.session, details.deadline.status)
+        if details.deadline.status.selected_only:
+            await self.context.reload_inbox()
+
     async def load(self) -> None:
         """Load the assignment and mark its grade as read."""
         details = await load_assignment_details(self.session, assignment=self._assignment)
         is_first_load = self._details is None
         await self._show(details)
         if is_first_load:
-            self.context.run_in_background(mark_assignment_seen(self.session, details.deadline.status))
+            self.context.run_in_background(self._mark_seen(details))
         self._claim_button.setVisible(await claims_api.had_disaster_recovery(self.session))
         claims = await claims_api.list_own_claims(self.session, assignment=self._assignment)
         zone = self.context.zone

@@ -3,15 +3,22 @@
 import asyncio
 from pathlib import Path
 
-from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
+import pytest
+
+from lms_desktop.client.audit.erasure import erase
+from lms_desktop.client.bulk_publishing import delete_draft, publish_items, unpublish_item
 from lms_desktop.client.courses import copy, drafts
 from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.client.recovery import restorer
 from lms_desktop.client.session import Session
 from lms_desktop.demo.plan import seed_light_week
+from lms_desktop.school import limits
+from lms_desktop.school.audit.audit import list_erasable_entries
+from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.plan import NO_SECTION
 from lms_desktop.school.courses.sections import Section, list_sections
@@ -103,5 +110,38 @@ def test_recovery_restores_places_and_ids(tmp_path: Path) -> None:
             assert await restorer.restore_changes(staff, await wait_for_lost_changes(staff, 3)) == {}
             assert await entries(staff, course) == expected
             assert [title for _id, title in expected[1:]] == ["Rules", "Week"]
+
+    asyncio.run(scenario())
+
+
+def test_erased_drafts_can_be_deleted(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff, course = classroom.instructor, classroom.course
+        before = await entries(staff, course)
+        for content in (Section(SECRET), Material(SECRET, text="x")):
+            await drafts.save_draft(staff, course=course, content=content)
+        rows = await classroom.admin.query(list_erasable_entries, staff.person.number)
+        await erase(
+            classroom.admin,
+            entries=[row.position for row in rows if row.kind == DraftSave.KIND],
+            reason="Left",
+        )
+        for item in (await load_plan(staff, course)).items[len(before) :]:
+            await delete_draft(staff, item)
+        assert await entries(staff, course) == before
+
+    asyncio.run(scenario())
+
+
+def test_invalid_draft_is_refused_and_the_plan_still_loads(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff, course = classroom.instructor, classroom.course
+        before = await entries(staff, course)
+        for content in (Section("Week", "x" * (limits.MAX_TEXT_LENGTH + 1)), Material("a\tb", text="x")):
+            with pytest.raises(InvalidInputError, match=r"longer than|invalid character"):
+                await drafts.save_draft(staff, course=course, content=content)
+        with pytest.raises(InvalidInputError):
+            await save_quiz_draft(ItemBank(staff, course), 7, QuizDraft("a\tb"))
+        assert await entries(staff, course) == before
 
     asyncio.run(scenario())

@@ -2,23 +2,36 @@
 
 import asyncio
 from pathlib import Path
+from typing import Any
+from unittest.mock import patch
 
-from lms_desktop.client.courses import drafts
-from lms_desktop.client.courses.audience import load_audience, save_selection
+import pytest
+
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan
+from lms_desktop.client.courses import copy, course, drafts
+from lms_desktop.client.courses.audience import assign_to, load_audience, save_selection
 from lms_desktop.client.courses.overrides import load_accommodations, load_overrides
 from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
+from lms_desktop.client.quizzes.publishing import publish_quiz
+from lms_desktop.client.records import load_records
 from lms_desktop.client.recovery import restorer
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.courses.assignments import Assignment, get_assignment
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.submissions.submission_status import list_outstanding_assignments
 from tests.e2e.lab import DAY_MS, Classroom, temporary_classroom
 from tests.e2e.recovery.test_orphans import wait_for_lost_changes
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
+from tests.support.quiz_items import ITEMS
 
 
 async def schedule_for_first_student(room: Classroom) -> int:
@@ -97,5 +110,59 @@ def test_selection_is_restored_after_a_disaster_recovery(tmp_path: Path) -> None
                 room.instructor, await wait_for_lost_changes(room.instructor, 3)
             )
             assert "due" in await lists_with(room.students[0], room, work)
+
+    asyncio.run(scenario())
+
+
+def test_student_who_left_before_publication_returns_like_a_newcomer(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff, home, (mia, yusuf) = classroom.instructor, classroom.course, classroom.students
+        await course.unenrol(staff, course=home, student=yusuf.person.number)
+        content = Assignment("Catch-up", "", None, await staff.now_ms() + DAY_MS, staff.zone, 1000)
+        narrowed = (await drafts.publish(staff, course=home, content=content)).record_id
+        await assign_to(staff, assignment=narrowed, students=[mia.person.number])
+        widened = await schedule_for_first_student(classroom)
+        await assign_to(staff, assignment=widened, students=None)
+        await course.enrol(staff, course=home, students=(yusuf.person.number,))
+        assert await lists_with(yusuf, classroom, narrowed) == set()
+        assert "due" in await lists_with(yusuf, classroom, widened)
+
+    asyncio.run(scenario())
+
+
+def test_plan_of_a_copied_course_shows_that_nobody_is_selected(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff = classroom.instructor
+        await schedule_for_first_student(classroom)
+        preview = await copy.preview_copy(staff, course=classroom.course, days=0)
+        new, _batch = await copy.copy_course(staff, plan=preview, content=preview.content)
+        for number, titles in ((classroom.course, []), (new, ["Catch-up"])):
+            assert [
+                item.title for item in (await load_plan(staff, number)).items if item.needs_selection
+            ] == titles
+
+    asyncio.run(scenario())
+
+
+def test_quiz_reaches_its_students_if_publishing_is_cancelled_and_repeated(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        bank, mia = ItemBank(classroom.instructor, classroom.course), classroom.students[0]
+        (question,), _sent = await bank.add([ITEMS["numeric"]])
+        plan = QuizPlan((FixedQuestion(question),))
+        draft = QuizDraft("Resit", "", NO_DUE_DATE, plan, selected_only=True, students=(mia.person.number,))
+
+        async def publish_and_leave(*arguments: Any) -> int:
+            assignment = await publish_quiz(*arguments)
+            task.cancel()
+            return assignment
+
+        with patch("lms_desktop.client.quizzes.bank.quiz_drafts.publish_quiz", publish_and_leave):
+            task = asyncio.create_task(publish_quiz_draft(bank, 7, draft))
+            await asyncio.wait([task])
+        await eventually(lambda: load_accommodations(mia))
+        with pytest.raises(InvalidInputError, match="already"):
+            await publish_quiz_draft(bank, 7, draft)
+        (record,) = await load_records(bank.session, QuizDraft, course=bank.course)
+        assert "due" in await lists_with(mia, classroom, record.content.published_as)
 
     asyncio.run(scenario())

@@ -6,6 +6,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import GradeCategory, GradingScheme
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw
@@ -14,13 +15,14 @@ from lms_desktop.client.courses import course, drafts
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.scheme import load_scheme, store_scheme
-from lms_desktop.client.coursework.posting import PostTarget, post_to_course
+from lms_desktop.client.coursework.posting import PostTarget, duplicate, post_to_course
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_paper
+from lms_desktop.client.records import load_record
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment, list_assignments
@@ -134,5 +136,34 @@ def test_page_and_announcement_are_scheduled_once_and_a_colleagues_draft_is_kept
         )
         with pytest.raises(InvalidInputError, match="different draft"):
             await post_to_course(staff, course=home, item=item, target=target)
+
+    asyncio.run(scenario())
+
+
+def test_scheduled_work_is_not_posted_with_an_earlier_due_date(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff, home, now = classroom.instructor, classroom.course, await classroom.instructor.now_ms()
+        content = Assignment("Lab", "", None, now + 3 * DAY_MS, staff.zone, 2000)
+        sent = await drafts.save_draft(staff, course=home, content=content, publish_at=now + 2 * DAY_MS)
+        target = PostTarget(await parallel_course(staff), now + DAY_MS)
+        with pytest.raises(InvalidInputError, match="overdue"):
+            await post_to_course(staff, course=home, item=sent.record_id, target=target)
+
+    asyncio.run(scenario())
+
+
+def test_duplicate_of_a_published_quiz_does_not_bring_back_a_corrected_question(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff, plan = classroom.instructor, QuizPlan((RandomDraw(""),))
+        bank, corrected = ItemBank(staff, classroom.course), replace(ITEMS["numeric"], text="Corrected")
+        (question,), _sent = await bank.add([ITEMS["numeric"]])
+        await publish_quiz_draft(bank, 7, QuizDraft("Check", "", NO_DUE_DATE, plan))
+        await bank.change({question: corrected})
+        slot = await duplicate(staff, course=bank.course, item=7)
+        await bank.load()
+        assert list(bank.items.values()) == [corrected]
+        record = await load_record(staff, QuizDraft, course=bank.course, slot=slot)
+        assert record is not None
+        assert record.content.plan == plan
 
     asyncio.run(scenario())

@@ -1,6 +1,7 @@
 """The staff page and the student's page of an assignment or quiz."""
 
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -9,14 +10,22 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.rubrics import Rubric
-from lms_desktop.client.courses import announcements, course
+from lms_desktop.client.batch import offline_error
+from lms_desktop.client.courses import announcements, course, drafts
+from lms_desktop.client.courses.audience import assign_to
+from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubric_text import format_rubric
 from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.client.quizzes.attempt import start_attempt
-from lms_desktop.school.courses.assignments import list_assignments
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
+from lms_desktop.school.courses.assignments import Assignment, list_assignments, list_unseen_assignments
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.courses.announcements import AnnouncementDialog
+from lms_desktop.views.courses.posting import PostedItem, post_to_courses
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import DAY_MS
@@ -154,3 +163,91 @@ def test_input_of_every_tab_survives_leaving_and_an_undone_discard(omar: Actor, 
     assert typed() == ((), "")
     omar.press("toast.action")
     assert typed() == ((sheet,), "Method")
+
+
+LAB = Assignment("Lab", "", None, NO_DUE_DATE, "UTC", 1000)
+
+
+def test_draft_that_changed_meanwhile_is_published_with_both_edits(omar: Actor) -> None:
+    staff, home = omar.window.session, first_course(omar)
+    sent = omar.run(drafts.save_draft(staff, course=home, content=LAB))
+    omar.window.shell.navigate(Route("coursework", home, "", sent.record_id))
+    draft = switch_to(omar, Tab.DETAILS).work.draft
+    omar.type("coursework.title", "Mine")
+    omar.run(drafts.save_draft(staff, course=home, content=replace(LAB, text="Theirs"), draft=draft))
+    omar.press("coursework.ok")
+    assert "changed while you were editing" in omar.visible_text()
+    omar.press("coursework.ok")
+    assert omar.page.work.row.content == replace(LAB, title="Mine", text="Theirs")
+
+
+def test_quiz_draft_does_not_overwrite_a_newer_one(omar: Actor) -> None:
+    bank, draft = ItemBank(omar.window.session, first_course(omar)), QuizDraft("Check", due=NO_DUE_DATE)
+    omar.run(save_quiz_draft(bank, 7, draft))
+    omar.window.shell.navigate(Route("coursework", bank.course, "", 7))
+    switch_to(omar, Tab.DETAILS)
+    omar.type("coursework.title", "Mine")
+    omar.run(save_quiz_draft(bank, 7, replace(draft, text="Theirs")))
+    for _try in range(2):
+        omar.press("coursework.save_draft")
+    assert omar.page.work.quiz_draft.content == replace(draft, title="Mine", text="Theirs")
+
+
+def test_saved_edit_can_be_changed_back_before_it_syncs(omar: Actor) -> None:
+    staff = omar.window.session
+    work = omar.run(drafts.publish(staff, course=first_course(omar), content=LAB)).record_id
+    open_coursework(omar, work)
+    omar.freeze_page().refresh = lambda: None  # as without a quorum
+    for points in ("100", "10"):
+        omar.type("coursework.points", points)
+        omar.press("coursework.ok")
+    assert omar.run(course.get_assignment(staff, work)).content == LAB
+
+
+def test_input_stays_with_a_new_assignment_that_was_saved_in_part(omar: Actor) -> None:
+    home = first_course(omar)
+    open_new(omar, home)
+    omar.type("coursework.title", "Lenses")
+    switch_to(omar, Tab.RUBRIC)
+    omar.find("rubric.criteria").set_criteria(format_rubric(RUBRIC))
+    with patch("lms_desktop.views.grading.rubric_editor.save_rubric", side_effect=offline_error()):
+        omar.press("coursework.ok")
+    route = Route("coursework", home, "", omar.page.work.plan_id)
+    omar.press("header.back")
+    omar.window.shell.navigate(route)
+    switch_to(omar, Tab.RUBRIC)
+    assert omar.find("rubric.1.title").text() == RUBRIC.criteria[0].title
+    assert not open_new(omar, home).has_changes
+
+
+def test_published_quiz_can_be_reused_as_a_draft(omar: Actor) -> None:
+    staff, home = omar.window.session, first_course(omar)
+    other = omar.run(course.create_course(staff, Course("Science", "8B", ""))).record_id
+    quiz = omar.run(open_exam(staff, home, key=sample_quiz("short_answer"))).assignment
+    post_to_courses(omar.page.context, PostedItem(home, quiz, "Exam", NO_DUE_DATE, is_quiz=True))
+    for name in (f"courses.{other}", f"courses.{other}.draft", "ok"):
+        omar.press(f"post.{name}")
+    omar.wait_until_closed("post")
+    assert [item.record for item in omar.run(load_plan(staff, other)).items] == [0]
+
+
+def test_opening_selected_work_clears_its_notification_without_naming_the_student(
+    omar: Actor, open_app
+) -> None:
+    staff, mia = omar.window.session, open_app("B").sign_in("mia")
+    student, shell = mia.window.session.person.number, mia.window.shell
+    work = omar.run(drafts.publish(staff, course=first_course(omar), content=LAB)).record_id
+    omar.run(assign_to(staff, assignment=work, students=[student]))
+    mia.settle()
+    assert any("“Lab”" in item.title for item in shell.inbox)
+    shell.navigate(Route("assignment", work))
+    mia.settle()
+    assert work in {row.assignment for row in omar.run(staff.query(list_unseen_assignments, student))}
+    assert not any("“Lab”" in item.title for item in shell.inbox)
+
+
+def test_unpublishing_reports_no_error(omar: Actor) -> None:
+    sent = omar.run(drafts.publish(omar.window.session, course=first_course(omar), content=LAB))
+    open_coursework(omar, sent.record_id, Tab.SETTINGS)
+    omar.press("coursework.unpublish")
+    assert not any("not on this computer" in message.text for message in omar.window.messages.history)

@@ -16,10 +16,10 @@ from lms_desktop.client.errors import ClientError, InvalidInputError, as_input_e
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.publishing import publish_quiz
 from lms_desktop.client.records import save_record
-from lms_desktop.client.session import WriteResult
+from lms_desktop.client.session import WriteResult, encode_command
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.school import limits
-from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
 from lms_desktop.school.courses.plan import list_plan_entries
 from lms_desktop.school.quizzes.bank import QuizDraft
 
@@ -39,6 +39,8 @@ async def save_quiz_draft(
         raise InvalidInputError(
             _("The instructions are too long."), hint=_("Move part of them to a text-only question.")
         )
+    content = Assignment(draft.title, draft.text, None, draft.due, bank.session.zone, draft.points or 1)
+    encode_command(AssignmentPublish(bank.course, content))  # An invalid draft could not be decoded again.
     if all(entry.plan_id != slot for entry in await bank.session.query(list_plan_entries, bank.course)):
         place = place or Placement()
         await move(bank.session, course=bank.course, items=[slot], section=place.section, before=place.before)
@@ -64,7 +66,14 @@ def as_assignment(draft: QuizDraft, key: QuizKey, zone: str) -> Assignment:
 async def publish_quiz_draft(
     bank: ItemBank, slot: int, draft: QuizDraft, place: Placement | None = None
 ) -> int:
-    """Save a draft, publish it as a new assignment and return that assignment's ID."""
+    """Save a draft, publish it as a new assignment and return that assignment's ID.
+
+    Raises:
+        InvalidInputError: It is invalid or already published, or has a selection and there is no quorum.
+    """
+    entries = await bank.session.query(list_plan_entries, bank.course)
+    if not draft.published_as and any(entry.plan_id == slot and entry.record for entry in entries):
+        raise InvalidInputError(_("This quiz has already been published."))
     key = await build_key(bank, draft.plan)
     if not 0 < key.points <= limits.MAX_POINTS:
         raise InvalidInputError(
@@ -73,9 +82,14 @@ async def publish_quiz_draft(
             ),
             hint=_("Change the points of its questions."),
         )
-    await save_quiz_draft(bank, slot, draft, place)
     if draft.students:
         await require_online(bank.session)
+    await save_quiz_draft(bank, slot, draft, place)
+    # Leaving the page must not leave a published quiz without its category or its students.
+    return await asyncio.shield(_publish(bank, slot, draft, key))
+
+
+async def _publish(bank: ItemBank, slot: int, draft: QuizDraft, key: QuizKey) -> int:
     content = as_assignment(draft, key, bank.session.zone)
     scheme = await load_scheme(bank.session, bank.course)
     # Publishing a draft again makes a second quiz, which needs its own entry in the plan.
