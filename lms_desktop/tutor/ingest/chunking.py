@@ -90,7 +90,7 @@ def _starts_block(previous: str, line: str, width: float) -> bool:
     previous, line = normalize_whitespace(previous), normalize_whitespace(line)
     if _BULLET.match(line):
         return True
-    if previous.endswith(_CONTINUATION_CHARS):
+    if previous.endswith(_CONTINUATION_CHARS) and "://" not in previous.rpartition(" ")[2]:
         return False
     return bool(_NUMBERED.match(line)) or (len(previous) < 0.75 * width and not line[0].islower())
 

@@ -17,6 +17,7 @@ _QUESTION: Final = re.compile(r"[?؟？][\"'”»)\s]*$|_{4}")
 _LIST_ITEM: Final = re.compile(r"[•◦▪‣⁃●○■□➢✓*·–—\uf0a7\uf0b7-]\s|\(?\d+(?:\.\d+)*[.)]?\s")
 _OPTION: Final = re.compile(r"\W*[A-Ea-e1-5][.):]\s")
 _SECOND_OPTION: Final = re.compile(r"(?:^|[\s(])[Bb][.):]\s")
+_HEADER_ABOVE_OPTION: Final = re.compile(r".*\n[A-Ea-e][.)]\s")
 _ITEM_START: Final = r"(?:[A-Z][\w ]{0,18}\n)?\W*(?:\w{1,3}[.)]\s+)?"
 _INSTRUCTION: Final = re.compile(
     rf"{_ITEM_START}(?:Describe|Explain|Discuss|Understand|Distinguish|Summari[sz]e|Compare and contrast"
@@ -67,7 +68,7 @@ def mark_non_answers(passages: Iterable[Passage]) -> Iterator[Passage]:
         file = list(group)
         sentences = [sentence for passage in file for sentence in passage.sentences_with_lines()]
         pages = [passage.page for passage in file for _ in passage.sentences]
-        marked = {*_find_overviews(sentences, pages), *_find_exercises(sentences)}
+        marked = {*_find_overviews(sentences, pages), *_find_exercises(sentences, pages)}
         for order in (range(len(sentences)), range(len(sentences))[::-1]):
             for index in order:
                 beside = {index - 1, index + 1} & marked
@@ -91,13 +92,15 @@ def _find_overviews(sentences: Sequence[str], pages: Sequence[int]) -> Iterator[
         if heading := _OVERVIEW.search(sentence):
             first_item = sentence[heading.end() :].strip() or "".join(sentences[index + 1 : index + 2])
             page, has_markers = pages[index], bool(_LIST_ITEM.match(first_item))
-        elif not (_LIST_ITEM.match(sentence) if has_markers else not sentence.endswith(".")):
+        elif _LIST_ITEM.match(sentence) and (has_markers or sentences[index - 1].endswith(":")):
+            has_markers = True
+        elif has_markers or sentence.endswith(".") or "%" in sentence:  # a syllabus goes on to its weights
             page = None
         if page == pages[index]:
             yield index
 
 
-def _find_exercises(sentences: Sequence[str]) -> Iterator[int]:
+def _find_exercises(sentences: Sequence[str], pages: Sequence[int]) -> Iterator[int]:
     """Yield questions and their options and, under a heading, the statements that set them up."""
     is_in_exercises = is_multiple_choice = False
     last = -2  # the latest sentence that was yielded
@@ -109,7 +112,17 @@ def _find_exercises(sentences: Sequence[str]) -> Iterator[int]:
         elif is_question(sentence) or _INSTRUCTION.match(sentence):
             following = "\n".join(sentences[index + 1 : index + 4])
             is_multiple_choice = "of the following" in sentence or bool(_SECOND_OPTION.search(following))
-        elif last == index - 1 and (is_in_exercises or is_multiple_choice) and _OPTION.match(sentence):
+        elif (
+            last == index - 1
+            and (is_in_exercises or is_multiple_choice)
+            and (
+                _OPTION.match(sentence)
+                or (
+                    pages[index] != pages[last]
+                    and _HEADER_ABOVE_OPTION.match("\n".join(sentences[index : index + 2]))
+                )
+            )
+        ):
             pass
         elif not (is_in_exercises and _IMPERATIVE.match(sentence)):
             continue

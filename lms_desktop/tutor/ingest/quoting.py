@@ -13,6 +13,7 @@ _MIN_LINE_WIDTH: Final = 50  # characters; a short excerpt may contain no full l
 _BULLET: Final = re.compile(r"[•◦▪‣⁃●○■□➢✓\uf0a7\uf0b7]\s*|[*-] ")
 _NUMBER: Final = re.compile(r"\d{1,3}[.)] ")
 _LETTER: Final = re.compile(r"\(?[a-z]\) ")
+_LINE_TAIL: Final = re.compile(r"^(\w[\w ,]{0,40})\n(?=[A-Z]\w)")  # would be mistaken for a heading
 # Code spans and formulas are kept. Other characters are escaped where they could be read as Markdown.
 _SPECIAL: Final = re.compile(
     r"(?P<kept>`[^`]+`|\$\$[^$]+\$\$|\$[^\s$](?:[^$]*[^\s$])?\$(?!\d)| \* |(?<=[^\W_])_(?=[^\W_]))"
@@ -28,7 +29,16 @@ def excerpt(layout: str, plain: str, start: int, end: int) -> str:
     """
     before, length = (sum(map(len, part.split())) for part in (plain[:start], plain[start:end]))
     offsets = visible_offsets(layout)[before : before + length]
-    return slice_layout(layout, offsets[0], offsets[-1] + 1) if offsets else ""
+    if not offsets:
+        return ""
+    text = slice_layout(layout, offsets[0], offsets[-1] + 1)
+    starts_mid_line = layout[: offsets[0]].endswith(". ")
+    return _LINE_TAIL.sub(r"\1 ", text) if starts_mid_line else text
+
+
+def is_below_table_header(layout: str, plain: str, offset: int) -> bool:
+    """Return whether `plain[offset]` is in a table, but not in its first row. See `excerpt`."""
+    return excerpt(layout, plain, offset, offset + 1).startswith(f"{CELL_MARK}\n")
 
 
 def visible_offsets(text: str) -> list[int]:

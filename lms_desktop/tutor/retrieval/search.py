@@ -16,6 +16,7 @@ import numpy as np
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import Passage, normalize_whitespace
 from lms_desktop.tutor.ingest.non_answers import asks_for_overview, is_question
+from lms_desktop.tutor.ingest.quoting import is_below_table_header
 from lms_desktop.tutor.retrieval.encoder import FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
 
@@ -172,11 +173,14 @@ def _extract_quote(hit: Hit) -> QuotedPassage:
 
     if _CONTINUATION.match(passage.sentence(best)) and fits(first - 1, last):
         first -= 1
+    while fits(first - 1, last) and is_below_table_header(passage.layout, passage.text, spans[first][0]):
+        first -= 1
     while fits(first, last + 1) and (
         last == best or last in passage.non_answers or fits(first, last, _MIN_QUOTE_CHARS)
     ):
         last += 1
-    while fits(first - 1, last) and fits(first, last, _MIN_QUOTE_CHARS):
+    # A recording plays from the start of its quote, so that is not padded.
+    while not passage.times_ms and fits(first - 1, last) and fits(first, last, _MIN_QUOTE_CHARS):
         first -= 1
     start = spans[first][0]
     end = start + len(truncate_quote(passage.text[start : spans[last][1]]))

@@ -19,7 +19,7 @@ from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.search import retrieve
 from lms_desktop.tutor.study.outline import Part, is_ambiguous, match_parts
-from lms_desktop.tutor.study.requests import TypedRequest, asks_about_term, parse_request
+from lms_desktop.tutor.study.requests import TypedRequest, asks_about_term, asks_for_gist, parse_request
 from lms_desktop.tutor.study.review_questions import ReviewQuestion, find_review_questions
 from lms_desktop.tutor.study.summaries import key_points, summarise
 
@@ -75,6 +75,10 @@ class StudyHelp:
                 return None
             if earlier and (answer := self._continue(earlier, typed.target if typed else request.text)):
                 return answer
+            if typed and asks_for_gist(request.text):
+                title = parse_reference(typed.target)
+                if title.words and any(title.words <= part.name.words for part in self._match(title)):
+                    return self._summarise(typed.target)
             return self._summarise(typed.target) if typed and self._names_part(typed.target) else None
         wanted = parse_reference(typed.target)
         is_vague = not (wanted.words or wanted.numbers or wanted.labels)

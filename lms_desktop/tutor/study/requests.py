@@ -42,6 +42,7 @@ _POSSIBLE_SUMMARY: Final = re.compile(
     r"|\b(?:says?|covers?|mean|talk|happened)\b"
     r"|\bde quoi parle\b|\bexpli(?:que|ca)\b|\berklare?\b"
 )
+_GIST: Final = re.compile(r"\b(?:sum up|gist|takeaways|(?:main|key) (?:points|ideas))\b")
 _SUBJECT_QUESTION: Final = re.compile(
     r"^(?:how(?! about)|why|when|wh(?:ich|o|ere)|is|does|did|will|what(?:s| is| are) an?"
     r"|what (?:do|did|was|were)\w*)\b"
@@ -82,6 +83,11 @@ class TypedRequest(NamedTuple):
 def asks_about_term(message: str) -> bool:
     """Return whether a term only resembles a place in the course, such as CH4, p53 or "the session layer"."""
     return bool(_TERM_QUESTION.search(fold(message)))
+
+
+def asks_for_gist(message: str) -> bool:
+    """Return whether a bare title is enough: "sum up enzymes" is a request, unlike "what are enzymes"."""
+    return bool(_GIST.search(fold(message)))
 
 
 def parse_request(message: str) -> TypedRequest | None:

@@ -10,13 +10,16 @@ from typing import Final, NamedTuple
 import numpy as np
 
 from lms_desktop.trust.tutor_messages import QuotedPassage
-from lms_desktop.tutor.ingest.chunking import BLOCK_BREAK, Passage, mark_breaks
+from lms_desktop.tutor.ingest.chunking import BLOCK_BREAK, Passage, chunk_page, mark_breaks
 from lms_desktop.tutor.retrieval.encoder import FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
 
 _QUESTION_CHARS: Final = range(15, 400)
 _BLOCK: Final = re.compile(
     rf"(?P<marker>(?:Q?(?P<number>\d{{1,3}}) ?[.):]|[•◦▪●*-])\s)?(?P<text>[^{BLOCK_BREAK}]+)"
+)
+_LEADING_OPTIONS: Final = re.compile(
+    rf"(?:[^?{BLOCK_BREAK}]*{BLOCK_BREAK})??((?:[a-eA-E][.)] [^?{BLOCK_BREAK}]+(?:{BLOCK_BREAK}|$))+)"
 )
 _PAGE_OF: Final = attrgetter("document", "file", "page")
 _HEADING: Final = re.compile(
@@ -63,9 +66,10 @@ def find_review_questions(index: CourseIndex, rows: Iterable[int]) -> list[Revie
         page_rows = list(group)
         if not any(_QUESTION_MARK.search(index.passages[row].text) for row in page_rows):
             continue
-        page = _join([index.passages[row] for row in page_rows])
         vectors = np.concatenate([index.sentence_vectors[index.sentence_slice(row)] for row in page_rows])
         following = index.passages[page_rows[-1] + 1 : page_rows[-1] + 2]
+        passages = [index.passages[row] for row in page_rows]
+        page = _join(passages + _continued_options(passages[-1], following))
         for block, end in _question_spans(page):
             start, stem_end = block.span("text")
             vector = vectors[sum(first < stem_end for first, _ in page.sentences) - 1]
@@ -74,13 +78,24 @@ def find_review_questions(index: CourseIndex, rows: Iterable[int]) -> list[Revie
     return list(questions.values())
 
 
+def _continued_options(last: Passage, following: Sequence[Passage]) -> list[Passage]:
+    """Return the options at the top of the next page, without its running header."""
+    for passage in following:
+        options = _LEADING_OPTIONS.match(mark_breaks(passage.layout))
+        if options and _PAGE_OF(passage) == (last.document, last.file, last.page + 1):
+            return chunk_page(last.document, last.page, options[1].replace(BLOCK_BREAK, "\n"))
+    return []
+
+
 def _join(passages: Sequence[Passage]) -> Passage:
     """Undo the chunking of a page, which can separate a question from its options."""
     page, width = passages[0], max(len(line) for passage in passages for line in passage.layout.split("\n"))
     for passage in passages[1:]:
         last_line, first_line = page.layout.rpartition("\n")[2], passage.layout.partition("\n")[0]
         is_same_line = (
-            len(last_line + first_line) <= width and passage.layout[len(first_line) + 1 :][:1].islower()
+            len(last_line + first_line) <= width
+            and passage.layout[len(first_line) + 1 :][:1].islower()
+            and not re.match(r"\w{1,2}[.)] ", first_line)
         )
         shift = len(page.text) + 1
         page = replace(

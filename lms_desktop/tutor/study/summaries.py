@@ -16,6 +16,7 @@ from lms_desktop.tutor.retrieval.search import MAX_QUOTE_CHARS
 
 KEY_POINTS: Final = 6
 _MIN_POINT_CHARS: Final = 100
+_MAX_LABEL_LETTERS: Final = 22  # per line
 _STANDALONE_BONUS: Final = 0.15  # added to a cosine
 _STANDALONE: Final = re.compile(
     r"(?!(?:It|Its|This|These|That|Those|They|Their|He|She|His|Her|Such|But|And|So|Then|Thus|However|Here|Figure"
@@ -38,9 +39,13 @@ def key_points(index: CourseIndex, rows: Sequence[int], count: int) -> tuple[Quo
     if len(rows) <= count and sum(len(passage.text) for passage in passages) <= MAX_QUOTE_CHARS:
         return tuple(passage.quote(0, len(passage.text)) for passage in passages)
     sentences = _explanations(index, rows) or np.flatnonzero(np.isin(index.sentence_rows, rows)).tolist()
+    count = min(count, (len(sentences) + 1) // 2)
+    statements = _statements(index, rows).intersection(sentences)
+    if len(statements) >= count:
+        sentences = sorted(statements)
     theme = index.sentence_vectors[sentences].mean(axis=0)
     points = {}
-    for stretch in np.array_split(sentences, min(count, (len(sentences) + 1) // 2)):
+    for stretch in np.array_split(sentences, count):
         vectors = index.sentence_vectors[stretch]
         centroid = vectors.mean(axis=0) + theme
         spans = [_locate(index, sentence) for sentence in stretch]
@@ -64,6 +69,19 @@ def key_points(index: CourseIndex, rows: Sequence[int], count: int) -> tuple[Quo
 def _explanations(index: CourseIndex, rows: Sequence[int]) -> list[int]:
     """Return the rows of `index.sentence_vectors`, without review questions, objectives and contents."""
     return [*map(int, np.flatnonzero(np.isin(index.sentence_rows, rows) & index.can_answer))]
+
+
+def _statements(index: CourseIndex, rows: Sequence[int]) -> set[int]:
+    """Return the rows of `index.sentence_vectors`, without bare numbers and the labels of diagrams."""
+    return {
+        sentence
+        for row in rows
+        for sentence, text in enumerate(
+            index.passages[row].sentences_with_lines(), index.sentence_slice(row).start
+        )
+        if text.endswith((".", "。", "।"))
+        or any(sum(map(str.isalpha, line)) > _MAX_LABEL_LETTERS for line in text.split("\n"))
+    }
 
 
 def _locate(index: CourseIndex, sentence: int) -> tuple[Passage, int, int]:

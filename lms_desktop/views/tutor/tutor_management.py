@@ -114,7 +114,7 @@ class TutorManagementPage(Page):
         self._poll_timer.timeout.connect(lambda: self.tasks.start(self._load_state(), key="state"))
         self._poll_timer.start()
         content = wrap_layout(
-            vbox(head, self._indexing_note, self.tabs, gap=12, margins=(24, 20, 24, 20), stretch=1)
+            vbox(head, self._indexing_note, self.tabs, gap=12, margins=(24, 20, 24, 20), stretch=2)
         )
         self.set_content(content)
 

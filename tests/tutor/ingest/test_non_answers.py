@@ -46,3 +46,12 @@ def test_only_the_explanation_remains(text: str) -> None:
 )
 def test_steps_and_answers_after_a_question_remain(answer: str) -> None:
     assert explanations(f"How does this method work?\n\n{answer}") == " ".join(answer.split())
+
+
+@pytest.mark.parametrize(
+    ("marker", "rest"),
+    [("• ", "Textbook\n\nCells and Tissues, third edition"), ("", "Grading\n\nHomework 40%, final exam 60%")],
+)
+def test_objectives_do_not_swallow_the_rest_of_a_syllabus(marker: str, rest: str) -> None:
+    objectives = f"Course objectives\n\nStudents will be able to:\n\n{marker}Use a microscope safely"
+    assert explanations(f"{objectives}\n\n{rest}") == " ".join(rest.split())

@@ -142,3 +142,8 @@ def test_heading_without_blank_line_is_its_own_paragraph() -> None:
 def test_numbered_heading_is_not_joined_to_its_paragraph() -> None:
     assert to_markdown("2. Linear search\nThe list is read.") == "2. Linear search\n\nThe list is read."
     assert to_markdown("2. Read the\nwhole list.") == "2. Read the whole list."
+
+
+def test_sentence_that_starts_at_the_end_of_a_line_is_one_paragraph() -> None:
+    (passage,) = chunk_page(1, 1, "Every cell of the body has the same genes. The\nDNA is in the nucleus.")
+    assert passage.markdown(*passage.sentences[1]) == "The DNA is in the nucleus."

@@ -1,10 +1,12 @@
 """Hybrid ranking and quote selection."""
 
 import random
+from dataclasses import replace
 
 import numpy as np
 import pytest
 
+from lms_desktop.documents.text.layout import table_row
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import Passage, chunk_page
 from lms_desktop.tutor.retrieval.bm25 import Bm25Index
@@ -125,3 +127,19 @@ def test_follow_up_prefers_previously_quoted_passage(follow_up_prob: float, firs
     prior = follow_up_prior(course, f"“{texts[1]}” [1]", follow_up_prob)
     (hit,) = retrieve(course, "why tho", np.array([1, 0], np.float32), 1, prior=prior)
     assert hit.passage.document == first
+
+
+def quote_around(passage: Passage, word: str) -> QuotedPassage:
+    scores = tuple(float(word in sentence) for sentence in passage.sentences_with_lines())
+    return select_quotes([Hit(passage, 1.0, scores)])[0]
+
+
+def test_recording_is_cited_where_the_answer_starts() -> None:
+    (passage,) = chunk_page(1, 1, "Red light is absorbed first. Divers carry a torch to see colours.")
+    assert quote_around(replace(passage, times_ms=(0, 20_000)), "torch").start_ms == 20_000
+
+
+def test_row_is_quoted_with_the_header_of_its_table() -> None:
+    rows = [["Kind of work", "Share of the grade"], ["Weekly laboratory reports", "40%"]]
+    (passage,) = chunk_page(1, 1, "\n".join([*map(table_row, rows), PAGE]))
+    assert quote_around(passage, "40%").quote.startswith("| Kind of work |")

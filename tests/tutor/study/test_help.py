@@ -41,6 +41,15 @@ BOOK = [
     ["7.1 Plant roots", "Root hairs absorb water and minerals from the soil around the plant."],
     ["8.1 Food chains", "Energy passes from producers to consumers along a food chain."],
 ]
+WORKSHEET = [
+    ["Also at https://example.org/quiz/", "1. Which organ makes bile?", "a) The stomach", "b) The spleen"],
+    ["CHAPTER QUESTIONS, CONTINUED", "c) The head of the pancreas", "d) The liver"],
+]
+KIDNEYS = [
+    *([f"The kidneys remove {waste} from the body."] for waste in ("urea", "salt", "acid")),
+    *([f"Tubule {letter}", f"Duct {letter}", f"Loop {letter}"] for letter in "ABCDEF"),
+    *([f"Urine then flows into the {organ}."] for organ in ("ureter", "bladder", "urethra")),
+]
 Course = tuple[IndexedCourse, dict[int, str]]
 
 
@@ -53,6 +62,8 @@ def course(tmp_path_factory: pytest.TempPathFactory) -> Course:
         (folder / name).write_text(text, "utf-8")
     pdfs.with_text(folder / "Week 3 Lungs slides.pdf", [[sentence] for sentence in LUNGS])
     pdfs.with_text(folder / "Textbook.pdf", BOOK)
+    pdfs.with_text(folder / "Worksheet.pdf", WORKSHEET)
+    pdfs.with_text(folder / "Kidneys.pdf", KIDNEYS)
     contents = load_trial_course(folder)
     with closing(Trial(contents, tmp_path_factory.mktemp("index"), None)) as trial:
         trial.build_index(lambda _done, _total: None)
@@ -187,3 +198,23 @@ def test_trial_reports_study_help_as_answers(tmp_path: Path) -> None:
     assert (practice.verdict, practice.reason) == ("answer", "practice")
     assert practice.quotes[0].quote.startswith("Why does a reef grow best")
     assert (nothing.reason, nothing.quotes) == ("practice", ())
+
+
+@pytest.mark.parametrize("text", ["sum up cell division for me please", "key points of cell division"])
+def test_gist_of_a_bare_title_is_a_summary(course: Course, text: str) -> None:
+    answer = ask(course, text)
+    assert (answer.reason, titles(course, answer)) == ("summary", {"Week 13 Cell division"})
+
+
+def test_question_keeps_its_options_across_pages_and_omits_the_link_above(course: Course) -> None:
+    question, _passage = ask(course, "quiz me on worksheet").sources
+    assert question.quote.split("\n\n") == ["Which organ makes bile?", *WORKSHEET[0][2:], *WORKSHEET[1][1:]]
+
+
+def test_options_on_the_next_page_are_not_explanations(course: Course) -> None:
+    (passage,) = (passage for passage in course[0].index.passages if "pancreas" in passage.text)
+    assert len(passage.non_answers) == len(passage.sentences)
+
+
+def test_summary_skips_the_labels_of_diagrams(course: Course) -> None:
+    assert [source.page for source in ask(course, "summarise kidneys").sources] == [1, 2, 3, 10, 11, 12]
