@@ -100,6 +100,7 @@ class _CartridgeReader:
         course.notes += dropped_settings(
             {
                 _("calendar events"): len(self._settings("events")),
+                _("external tools"): any(map(self._is_tool_setting, self._resources.values())),
                 _("learning outcomes"): len(self._settings("learning_outcomes")),
                 _("unused rubrics"): len(self._rubrics) > len({entry.rubric for entry in entries} - {None}),
             }
@@ -254,11 +255,17 @@ class _CartridgeReader:
         for nested in item.iterfind("item"):
             self._read_item(nested, entry)
 
+    def _is_tool_setting(self, resource: Element) -> bool:
+        """Canvas exports its LTI tools and launch records as resources, even if no item uses them."""
+        return self._is_canvas and str(resource.get("type")).startswith("imsbasiclti")
+
     def _read_unlisted(self) -> None:
         dependencies = set(self._manifest.xpath("//dependency/@identifierref"))
         for key, resource in self._resources.items():
             kind, members = resource.get("type", ""), self._members(resource)
             if key in self._placed or key in dependencies or resource.find("variant") is not None:
+                continue
+            if self._is_tool_setting(resource):
                 continue
             is_file = (
                 kind == "webcontent" or kind.startswith("associatedcontent") or kind.endswith("question-bank")

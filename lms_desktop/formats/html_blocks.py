@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from itertools import groupby
 from typing import Any, Final, Literal, NamedTuple
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 import lxml.html
 from lxml import etree
@@ -190,7 +190,7 @@ class HtmlReader:
         if src := self._find_image(url := url.strip()):
             width = pixels(css.get("width", ""))
             return Span("image", description, href=style.href, src=_encode_url(src), width=width)
-        name = url.partition(",")[0][:40] if url.startswith("data:") else url[:200]
+        name = url.partition(",")[0][:40] if url.startswith("data:") else _describe_url(url)
         if re.match("(?i)https?://", url):
             self.notes.append(_("The image {name} is on the web, so it became a link.").format(name=name))
             return Span("text", description or _("Image"), href=style.href or _encode_url(url))
@@ -212,8 +212,15 @@ class HtmlReader:
 
     def _link(self, url: str) -> str:
         if not (target := self._find_link(f"https:{url}" if url.startswith("//") else url)):
-            self.notes.append(_("The link to {name} was removed.").format(name=url[:200]))
+            self.notes.append(_("The link to {name} was removed.").format(name=_describe_url(url)))
         return _encode_url(target or "")
+
+
+def _describe_url(url: str) -> str:
+    """Shorten a URL for a note. A file of a Moodle or Canvas course is named by its path."""
+    if file := re.match(r"(?:@@PLUGINFILE@@|\$IMS.CC.FILEBASE\$)/(.+)", unquote(url.partition("?")[0])):
+        url = "".join(filter(str.isprintable, file[1]))
+    return url[:200]
 
 
 def delimit_tex(tex: str, is_display: bool) -> str:

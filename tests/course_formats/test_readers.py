@@ -346,3 +346,19 @@ def test_a_backup_with_a_wrong_checksum_is_not_trusted(read: Read, tmp_path: Pat
     path = pack(tmp_path / "a.mbz", moodle_course().finish())
     path.write_bytes(path.read_bytes()[:-8] + bytes(8))
     assert all(item.draft_reason or item.is_skipped for item in read(path).items)
+
+
+def test_canvas_tool_registrations_are_settings_and_not_items(read: Read) -> None:
+    files = canvas_course()
+    expected = outline(read(files, "plain.zip"))
+    tool = '<resource identifier="t" type="imsbasiclti_xmlv1p3"><file href="t.xml"/></resource>'
+    files["imsmanifest.xml"] = str(files["imsmanifest.xml"]).replace("</resources>", f"{tool}</resources>")
+    model = read(files | {"t.xml": "<link><title>Zoom</title></link>"})
+    assert outline(model) == expected
+    assert "external tools" in " ".join(model.notes)
+
+
+def test_notes_name_missing_files_as_their_author_did(read: Read) -> None:
+    url = "$IMS-CC-FILEBASE$/Week%201/d%C3%ADa.png?canvas_download=1"
+    model = read(canvas_course() | {"wiki_content/welcome.html": f'<a href="{url}">a</a><img src="{url}">'})
+    assert [" Week 1/día.png " in note for note in find(model, "Welcome").notes] == [True, True]
