@@ -359,7 +359,7 @@ async def seed_discussions(
         zofia, course=course, assignment=assignment, text=PUBLIC_QUESTION
     )
     await _wait_for_threads(instructor, course, 2)
-    first = (await sources.list_documents(instructor, course=course))[0]
+    first = next(row for row in await sources.list_documents(instructor, course=course) if row.files)
     page = sources.Source(first.document, 2, "")
     await discussions.post_reply(instructor, question=private_thread.record_id, text=REPLY, pages=(page,))
     await discussions.publish_class_answer(

@@ -87,7 +87,7 @@ class DocumentFile(Record):
 
 
 class Document(Record):
-    """A published material or assignment with its indexable files. `document` is its record ID.
+    """A published material, heading or assignment with its indexable files. `document` is its record ID.
 
     `skipped` names the attachments of other types. `section` is the title of its section of the course.
     """
@@ -374,7 +374,7 @@ class AnswerFinished(TutorMessage):
 class AnswerFailed(TutorMessage):
     """The question could not be answered.
 
-    `code` is one of cancelled, deadline, too_long, interrupted, out_of_memory, crashed or no_text.
+    `code` is one of cancelled, deadline, too_long, interrupted, out_of_memory, crashed, indexing or no_text.
     """
 
     code: str

@@ -10,6 +10,7 @@ The text of a question is never written to disk or to stderr.
 """
 
 import asyncio
+import dataclasses
 import os
 import queue
 import sys
@@ -222,7 +223,7 @@ NICE_AFTER_S = 0.5
 """Indexing that takes longer than this continues at low priority."""
 PROGRESS_INTERVAL_S = 0.25
 PARTIAL_SNAPSHOT_S = 4.0
-"""A new course gets a partial snapshot after this long, and again each time the elapsed time doubles."""
+"""A build publishes a partial snapshot after this long, and again each time the elapsed time doubles."""
 MAX_SNAPSHOT_BYTES = 512 << 20
 """The memory budget for the snapshots of all courses."""
 RETRY_DELAY_S = 30.0
@@ -240,6 +241,7 @@ class IndexedCourse:
         tasks: The tasks of each assignment, by document ID.
         outline: The materials that a student can name.
         reranker: None if it is not installed.
+        settled: The documents that had passages when all text was last indexed.
         review_passages: A cache for `StudyHelp`, by the set of documents that may not be quoted.
     """
 
@@ -250,6 +252,7 @@ class IndexedCourse:
     tasks: Mapping[int, tuple[Task, ...]]
     outline: tuple[Part, ...] = ()
     reranker: Reranker | None = None
+    settled: frozenset[int] = frozenset()
     review_passages: dict[frozenset[int], dict[str, QuotedPassage]] = field(default_factory=dict)
 
     @property
@@ -271,8 +274,8 @@ class IndexedCourse:
 class IndexerThread(threading.Thread):
     """Indexes courses and publishes `IndexedCourse` snapshots. Its public methods are thread-safe.
 
-    The previous snapshot serves questions during a reindex. A course with a waiting question moves to the
-    front of the queue, and a slow first build publishes partial snapshots. OCR runs only when no other work
+    The previous snapshot counts as partial during a reindex. A course with a waiting question moves to the
+    front of the queue, and a slow build publishes partial snapshots. OCR runs only when no other work
     remains. The least recently used snapshots are evicted and reloaded from disk on demand.
     """
 
@@ -380,6 +383,10 @@ class IndexerThread(threading.Thread):
         else:
             self._contents[part.course] = IndexCourse(part.course, part.revision, documents, False)
             self._text_queue[part.course] = None
+            if snapshot := self._snapshots.get(part.course):
+                self._snapshots[part.course] = dataclasses.replace(
+                    snapshot, is_text_indexed=False, is_complete=False
+                )
 
     def _index_course(self, index: IndexStore, contents: IndexCourse, background: BackgroundSet) -> bool:
         """Index a course. Return False if it was preempted."""
@@ -443,6 +450,10 @@ class IndexerThread(threading.Thread):
             if document.kind == "assignment"
         }
         classifier = RelevanceClassifier(course_index, background)
+        if is_text_indexed:
+            settled = frozenset(passage.document for passage in course_index.passages)
+        else:
+            settled = self._snapshots[course].settled if course in self._snapshots else frozenset()
         self._snapshots[course] = IndexedCourse(
             course_index,
             classifier,
@@ -451,6 +462,7 @@ class IndexerThread(threading.Thread):
             tasks,
             outline=build_outline(documents, course_index.passages),
             reranker=self._reranker,
+            settled=settled,
         )
         size = sum(snapshot.nbytes for snapshot in self._snapshots.values())
         for number in sorted(self._snapshots, key=lambda key: self._last_used.get(key, 0.0)):
@@ -572,7 +584,7 @@ class RetrievalThread(threading.Thread):
             message = translatable(
                 "The tutor is still reading the course materials. Try again in a few minutes."
             )
-            self._fail(pending, "no_text", message)
+            self._fail(pending, "indexing", message)
         else:
             self._indexer.prioritize(pending.request.course)
         return None
@@ -639,7 +651,12 @@ class RetrievalThread(threading.Thread):
         study: StudyAnswer,
     ) -> None:
         request, (reason, sources, topic) = pending.request, study
-        if not course.is_text_indexed:
+        is_settled = (
+            bool(course.settled)
+            and study.decision.verdict is AnswerStatus.ANSWERED
+            and {source.document for source in sources} <= course.settled
+        )
+        if not course.is_text_indexed and not is_settled:
             pending.tried_snapshot = course  # half a document would give a misleading summary
             return
         self._report(QuestionUpdate(request.id, study.decision))

@@ -196,6 +196,43 @@ def test_question_waits_if_partial_index_cannot_answer(
     assert decision.verdict is verdict
 
 
+@pytest.mark.parametrize("earlier", [(), (Document(1, "material", "Reefs", REEF),)])
+def test_question_about_new_material_is_not_declined_while_it_is_indexed(
+    earlier: tuple[Document, ...], running: RunningIndexer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    reports: queue.Queue[QuestionUpdate] = queue.Queue()
+    indexer, entered, release = running.thread, threading.Event(), threading.Event()
+    indexer.submit(IndexCourse(7, 1, earlier, False))
+    until(lambda: running.ready(7))
+    build = worker.IndexStore.build
+
+    def held_build(*arguments):
+        entered.set()
+        release.wait(60)
+        return build(*arguments)
+
+    def ask(text: str) -> str:
+        retrieval.submit(make_question(text))
+        while not isinstance(end := reports.get(timeout=60).update, AnswerFailed | AnswerFinished):
+            pass
+        return end.code if isinstance(end, AnswerFailed) else end.text
+
+    monkeypatch.setattr(worker.IndexStore, "build", held_build)
+    monkeypatch.setattr(worker, "INDEX_WAIT_S", 0)
+    retrieval = RetrievalThread(indexer, None, reports.put)
+    retrieval.start()
+    indexer.submit(IndexCourse(7, 2, (*earlier, Document(2, "section", "Heaps", HEAP)), False))
+    try:
+        assert entered.wait(60)
+        assert ask("What is a heap?") == ask("Summarise Heaps") == "indexing"
+        assert ("reef" in ask("Summarise Reefs")) == bool(earlier)
+    finally:
+        release.set()
+    until(lambda: len(running.ready(7)) == 2)
+    assert "tree" in ask("What is a heap?")
+    assert "tree" in ask("Summarise Heaps")
+
+
 def test_repeated_solution_request_gets_next_hint(running: RunningIndexer) -> None:
     reports: queue.Queue[QuestionUpdate] = queue.Queue()
     indexer = running.thread

@@ -11,6 +11,7 @@ from lms_desktop.formats.file_types import file_extension, is_paginated
 from lms_desktop.formats.subtitles import format_offset
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
+from lms_desktop.school.courses.sections import get_section
 from lms_desktop.school.discussions.discussions import Citation
 from lms_desktop.school.tutor.tutor import DocumentKind, DocumentRow, list_course_documents
 
@@ -20,7 +21,7 @@ class Source:
     """A passage from one page of a course document, formatted as Markdown.
 
     Attributes:
-        document: Id of the material or assignment.
+        document: Id of the material, heading or assignment.
         page: 1-based page number, or 0 for the document's own title and text.
         score: Relevance in thousandths, or None if it was not scored.
         title: Empty if the document is no longer published or is not on this machine.
@@ -57,18 +58,24 @@ class Source:
 
 
 async def list_documents(session: Session, *, course: int) -> list[DocumentRow]:
-    """Return the course's current assignments and materials that can be cited."""
+    """Return the course's current assignments, materials and headings that can be cited."""
     return await session.query(list_course_documents, course)
 
 
 async def open_document(session: Session, *, source: Source) -> tuple[str, bytes]:
     """Return the name and contents of the file that contains a passage, or its stored PDF preview.
 
-    For an assignment's own title and instructions, or a file's description, the name is empty.
+    For a heading, an assignment's own title and instructions, or a file's description, the name is empty.
 
     Raises:
-        InvalidFileError: The file has been removed from the document.
+        InvalidFileError: The file or heading has been removed.
     """
+    if source.kind is DocumentKind.SECTION:
+        if not (rows := await session.query(get_section, source.document)):
+            raise InvalidFileError(
+                _("The section containing this passage has been removed."), location=source.title
+            )
+        return "", f"{rows[0].content.title}\n\n{rows[0].content.text}".encode()
     if source.kind is DocumentKind.MATERIAL:
         material = (await get_material(session, source.document)).content
         if material.files and material.text and not source.page:

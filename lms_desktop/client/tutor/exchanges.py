@@ -30,6 +30,7 @@ _FAILURE_MESSAGES = {
     "interrupted": N_("The tutor stopped while it was answering."),
     "out_of_memory": N_("The tutor ran out of memory."),
     "crashed": N_("The tutor stopped unexpectedly on this question."),
+    "indexing": N_("The tutor is still reading the course materials. Try again in a few minutes."),
     "no_text": N_("The course materials contain no text to quote."),
     "unreachable": N_("The connection to the tutor was lost."),
     "false_answer": N_("The answer could not be verified, so it is not shown."),

@@ -95,7 +95,7 @@ class TutorAnswered:
 class TutorFailed:
     """Final update: there is no complete answer. `exchange` holds the streamed text, stored as `sent`.
 
-    Codes: cancelled, deadline, too_long, interrupted, out_of_memory, crashed, no_text, unreachable,
+    Codes: cancelled, deadline, too_long, interrupted, out_of_memory, crashed, indexing, no_text, unreachable,
     false_answer (verification failed, so the text is discarded), locked (the session was locked, so nothing
     is stored).
     """

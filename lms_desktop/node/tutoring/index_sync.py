@@ -97,10 +97,11 @@ class IndexSync:
         return bool(self._behind)
 
     def on_documents_changed(self) -> None:
-        """Schedule every course to be sent again after a short debounce."""
+        """Schedule every course to be sent again soon. Further changes do not postpone that."""
         now = time.monotonic()
         self._behind, self._check_after = None, now + WORKER_START_DELAY_S
-        self._stale.update(dict.fromkeys(self._courses(), now + DEBOUNCE_S))
+        due = now + DEBOUNCE_S
+        self._stale.update({course: min(due, self._stale.get(course, due)) for course in self._courses()})
 
     def on_courses_added(self, courses: Collection[int]) -> None:
         """Send newly served courses without delay."""

@@ -144,10 +144,10 @@ def clear_plan_record(db: Database, record: int) -> None:
 
 
 def section_title_sql(record: str) -> str:
-    """Return an SQL expression for the title of the published section that holds `record`, or ''."""
+    """Return an SQL expression for the title of the published section that is or holds `record`, or ''."""
     return f"""coalesce((
         SELECT hr.title FROM school_plan own
-        JOIN school_plan h ON h.course = own.course AND h.is_section AND h.sort_order < own.sort_order
+        JOIN school_plan h ON h.course = own.course AND h.is_section AND h.sort_order <= own.sort_order
         LEFT JOIN school_sections hs ON hs.section = h.record
         LEFT JOIN school_revisions hr ON hr.revision = hs.revision
         WHERE own.record = {record} ORDER BY h.sort_order DESC LIMIT 1), '')"""

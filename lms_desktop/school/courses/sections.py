@@ -146,12 +146,21 @@ class SectionRow(Row):
     published: int
 
 
+_SECTIONS = """
+    SELECT s.*, r.content, p.plan_id, p.sort_order, f.timestamp AS published
+    FROM school_sections s JOIN school_revisions f ON f.revision = s.section
+    JOIN school_revisions r ON r.revision = s.revision JOIN school_plan p ON p.record = s.section
+"""
+
+
+@query
+def get_section(db: Database, section: int) -> list[SectionRow]:
+    """Return a heading, or no rows if it is not published."""
+    return fetch_rows(SectionRow, db.execute(_SECTIONS + "WHERE s.section = ?", (section,)))
+
+
 @query
 def list_sections(db: Database, course: int) -> list[SectionRow]:
     """Return a course's published sections and subheadings in the order of its plan."""
-    sql = """
-        SELECT s.*, r.content, p.plan_id, p.sort_order, f.timestamp AS published
-        FROM school_sections s JOIN school_revisions f ON f.revision = s.section
-        JOIN school_revisions r ON r.revision = s.revision JOIN school_plan p ON p.record = s.section
-        WHERE s.course = ? ORDER BY p.sort_order"""
+    sql = _SECTIONS + "WHERE s.course = ? ORDER BY p.sort_order"
     return fetch_rows(SectionRow, db.execute(sql, (course,)))

@@ -349,11 +349,12 @@ def _apply_thread_resolve(db: Database, command: ThreadResolve, ctx: CommandCont
 
 
 def _check_citation(db: Database, course: int, citation: Citation) -> None:
-    """Require that the cited document is a material or assignment in this course."""
+    """Require that the cited document is a material, heading or assignment in this course."""
     require_row(
         db,
         Outcome.UNKNOWN_MATERIAL,
         "SELECT 1 FROM school_materials WHERE material = :id AND course = :course "
+        "UNION ALL SELECT 1 FROM school_sections WHERE section = :id AND course = :course "
         "UNION ALL SELECT 1 FROM school_assignments WHERE assignment = :id AND course = :course",
         {"id": citation.document, "course": course},
     )

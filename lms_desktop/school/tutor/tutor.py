@@ -11,6 +11,7 @@ from lms_desktop.school.courses.assignments import Assignment, require_course_as
 from lms_desktop.school.courses.courses import can_view_student_sql, is_enrolled, is_staff, require_staff
 from lms_desktop.school.courses.materials import Files, Material
 from lms_desktop.school.courses.plan import section_title_sql
+from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.encrypted_items import (
     ITEM_COLUMNS,
     EncryptedItem,
@@ -338,10 +339,11 @@ class DocumentKind(StrEnum):
 
     MATERIAL = "material"
     ASSIGNMENT = "assignment"
+    SECTION = "section"
 
 
 class DocumentRow(Row):
-    """A material or assignment with the text and files that the tutor indexes."""
+    """A material, heading or assignment with the text and files that the tutor indexes."""
 
     document: int
     kind: DocumentKind
@@ -494,13 +496,17 @@ def list_conversation_exchanges(db: Database, conversation: bytes) -> list[Excha
 
 @query
 def list_course_documents(db: Database, course: int) -> list[DocumentRow]:
-    """Return a course's unarchived materials and assignments in publication order, without external links."""
+    """Return a course's current assignments, and materials and headings with content, oldest first."""
     cursor = db.execute(
         f"""
         SELECT document, kind, content, {section_title_sql("document")} AS section FROM (
             SELECT m.material AS document, 'material' AS kind, r.content, m.position
             FROM school_materials m JOIN school_revisions r ON r.revision = m.revision
             WHERE m.course = :course AND NOT m.archived
+            UNION ALL
+            SELECT s.section, 'section', r.content, s.position
+            FROM school_sections s JOIN school_revisions r ON r.revision = s.revision
+            WHERE s.course = :course
             UNION ALL
             SELECT a.assignment, 'assignment', r.content, a.position
             FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
@@ -518,6 +524,9 @@ def list_course_documents(db: Database, course: int) -> list[DocumentRow]:
 
 
 def _document_fields(row: dict[str, Any]) -> dict[str, Any]:
+    if row["kind"] == DocumentKind.SECTION:
+        heading = decode(Section, row["content"])
+        return {"title": heading.title, "text": heading.text, "files": None}
     kind: type[Material] | type[Assignment] = Material if row["kind"] == "material" else Assignment
     content = decode(kind, row["content"])
     return {"title": content.title, "text": content.text, "files": content.files}

@@ -41,7 +41,7 @@ def build_outline(documents: Sequence[Document], passages: Sequence[Passage]) ->
         rows[passage.document, passage.file].append(row)
     parts = []
     for document in sorted(documents, key=_natural_key):
-        if document.kind == "material":
+        if document.kind != "assignment":
             section, title = parse_reference(document.section), parse_reference(document.title)
             files = {file.number: file.name for file in document.files}
             for file, file_name in (

@@ -442,7 +442,7 @@ class ExchangeCard(QFrame):
         elif state.failure == "cancelled":
             self._footer.addWidget(Banner(_("Stopped. The answer is incomplete."), "accent"))
         elif state.failure:
-            tone = "warning" if state.failure == BUSY else "danger"
+            tone = "warning" if state.failure in (BUSY, "indexing") else "danger"
             self._footer.addWidget(Banner(state.failure_message or _("The answer was interrupted."), tone))
         if state.save_error:
             self._footer.addWidget(

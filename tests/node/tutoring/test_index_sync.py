@@ -84,6 +84,16 @@ def test_only_active_courses_are_indexed_newest_first(tmp_path: Path) -> None:
     run(scenario())
 
 
+def test_stream_of_changes_does_not_postpone_indexing(tmp_path: Path) -> None:
+    world = World()
+    course = world.add_course(world.add_person("ida", Role.INSTRUCTOR))
+    library = CourseLibrary(world.db, BlobStore(tmp_path / "blobs", reserve_bytes=0), tmp_path)
+    indexer = IndexSync(library, lambda _: True)
+    indexer.on_courses_added([course])
+    indexer.on_documents_changed()
+    assert indexer._due() == [course]
+
+
 def test_active_courses_expire_unless_renewed() -> None:
     now = 0
     active = ActiveCourses(lambda: now)

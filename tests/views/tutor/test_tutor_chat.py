@@ -11,8 +11,11 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QPushButton
 
 from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses.sources import build_source, list_documents
 from lms_desktop.client.discussions import discussions as questions_api
 from lms_desktop.client.tutor import tutor as api
+from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.tutor.tutor import DocumentKind, TutorMode, TutorPolicyRow
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.screen.tutor_chat import ExchangeState, state_from_exchange
@@ -23,6 +26,7 @@ from tests.views import sample_conversations
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.runner import Runner
+from tests.views.school import open_session
 
 READY = api.TutorState("host", "LAB-B", "generative", "gpt2", "ready", 0, 4, 4, "")
 
@@ -102,6 +106,17 @@ def test_tutor_answers_course_questions_and_declines_others(mia: Actor) -> None:
     mia.wait_for_text("Your program stopped at line 7 of search.py")
     mia.wait_until(lambda: not page._chat.is_running)
     assert not page._chat.states[-1].failure
+
+
+def test_section_summaries_and_labels_can_be_cited(mia: Actor, school, run) -> None:
+    staff, course = run(open_session(school, "omar")), mia.page.course_id
+    for heading in (Section("Tides", "The Moon pulls."), Section("Neaps", "Small.", True), Section("Empty")):
+        run(drafts.publish(staff, course=course, content=heading))
+    documents = run(list_documents(staff, course=course))[-2:]
+    assert [(row.section, row.title) for row in documents] == [("Tides", "Tides"), ("Tides", "Neaps")]
+    source = build_source({row.document: row for row in documents}, documents[0].document, 0, "Moon")
+    mia.page.cited.show_source(source)
+    mia.wait_until(lambda: "The Moon pulls." in mia.page.cited.text.plain_text())
 
 
 EXPECTED_TEXT = {
