@@ -24,6 +24,7 @@ from lms_desktop.course_formats.entries import (
 )
 from lms_desktop.course_formats.parsing import child, clean_title, hundredths, integer, is_set, plain_text
 from lms_desktop.i18n import _
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 
 _RESTRICTIONS = (
@@ -132,7 +133,9 @@ def read_quiz(entry: SourceItem, meta: Element) -> None:
     )
     assignment = child(meta, "assignment")
     due, points = _due_date(meta) or _due_date(assignment), hundredths(meta, "points_possible")
-    entry.quiz = QuizDraft(clean_title(entry.title), "", due, QuizPlan((), settings), points=points)
+    entry.quiz = QuizDraft(
+        clean_title(entry.title), "", due or NO_DUE_DATE, QuizPlan((), settings), points=points
+    )
     dropped = {
         _("password"): child_text(meta, "access_code"),
         _("network restriction"): child_text(meta, "ip_filter"),

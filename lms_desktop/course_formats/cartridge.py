@@ -36,6 +36,7 @@ from lms_desktop.course_formats.parsing import (
 )
 from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.i18n import _
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 
 _FILE_BASE: Final = re.compile(r"\A.*(\$|%24)(IMS|1EdTech).CC.FILEBASE(\$|%24)/?")
@@ -444,7 +445,7 @@ class _CartridgeReader:
         for text in assessment.xpath("rubric//mattext/text() | presentation_material//mattext/text()"):
             entry.html.append((text, partial(self._resolve, members[0])))
         settings = QuizSettings(attempts=field("cc_maxattempts", "1"), minutes=field("qmd_timelimit", "0"))
-        entry.quiz = QuizDraft(clean_title(entry.title), plan=QuizPlan((), settings))
+        entry.quiz = QuizDraft(clean_title(entry.title), due=NO_DUE_DATE, plan=QuizPlan((), settings))
 
 
 def _fold(name: str) -> str:

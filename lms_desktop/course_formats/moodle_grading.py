@@ -30,6 +30,7 @@ from lms_desktop.course_formats.parsing import (
     plain_text,
 )
 from lms_desktop.i18n import _
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 
 # From lib/grade/constants.php and mod/quiz/lib.php.
@@ -113,7 +114,9 @@ def read_quiz(entry: SourceItem, quiz: Element, questions: QuestionIndex) -> Non
         show_answers=bool(integer(quiz, "reviewrightanswer") & review),
     )
     due = integer(quiz, "timeclose") * 1000
-    entry.quiz = QuizDraft(clean_title(entry.title), "", due, QuizPlan((), settings), points=points)
+    entry.quiz = QuizDraft(
+        clean_title(entry.title), "", due or NO_DUE_DATE, QuizPlan((), settings), points=points
+    )
     restrictions: dict[str, object] = {
         _("opening date"): is_set(quiz, "timeopen"),
         _("password"): child_text(quiz, "password"),

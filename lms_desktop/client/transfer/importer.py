@@ -259,9 +259,8 @@ class CourseImport:
         due = item.due and shift_by_days(item.due, options.days, self._session.zone)[0]
         content: drafts.Content
         if item.quiz:
-            await self._add_quiz(
-                item.plan_id, replace(item.quiz, title=item.title, text=item.text, due=due or 0), is_draft
-            )
+            quiz = replace(item.quiz, title=item.title, text=item.text, due=due or NO_DUE_DATE)
+            await self._add_quiz(item.plan_id, quiz, is_draft)
             return
         if work := item.assignment:
             content = replace(

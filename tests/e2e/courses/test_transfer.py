@@ -27,7 +27,7 @@ from lms_desktop.course_formats.model import MODEL_FILE
 from lms_desktop.formats.import_report import ImportStatus
 from lms_desktop.formats.markdown import IMAGE_URL
 from lms_desktop.school.courses.materials import list_materials
-from lms_desktop.school.deadlines import to_local
+from lms_desktop.school.deadlines import NO_DUE_DATE, to_local
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.lab import COURSE, Classroom, sign_in
 from tests.support.course_exports import DUE_S, canvas_course, moodle_course, pack, png, quiz_slots
@@ -77,6 +77,7 @@ def test_hidden_content_stays_encrypted_until_it_is_published(classroom: Classro
         items = {item.title: item for item in (await load_plan(mia, course)).items}
         assert list(items) == [item.title for item in plan.items]
         assert items["Test"].summary.points == 1000
+        assert items["Practice"].due == NO_DUE_DATE
         assert await load_rubric(mia, course=course, assignment=items["Lab report"].record)
         for title in ("Test", "Lab report"):
             shift = to_local(items[title].due, omar.zone) - to_local(DUE_S * 1000, omar.zone)

@@ -21,6 +21,7 @@ from lms_desktop.i18n import _, format_integer
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
 from lms_desktop.school.courses.plan import list_plan_entries
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 
 
@@ -55,7 +56,7 @@ def as_assignment(draft: QuizDraft, key: QuizKey, zone: str) -> Assignment:
         draft.title,
         draft.text,
         None,
-        draft.due,
+        draft.due or NO_DUE_DATE,
         zone,
         points,
         scale=scale,
