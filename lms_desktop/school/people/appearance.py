@@ -3,8 +3,6 @@
 from collections.abc import Sequence
 from typing import Annotated, Literal
 
-from msgspec import Meta
-
 from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.queries import Row, fetch_rows, query
@@ -12,13 +10,14 @@ from lms_desktop.school.rules import CommandContext, RuleResult, execute_for_ent
 from lms_desktop.school.schema import Command, Database, Erasable, Trait
 
 Scheme = Literal["system", "light", "dark"]
+Percent = Literal[100, 125, 150, 175, 200]
 
 
 class AppearanceRow(Row):
     """A colour scheme, and a display size as a percentage of the system's."""
 
     scheme: Scheme = "system"
-    scale_percent: int = 100
+    scale_percent: Percent = 100
 
 
 class AppearanceSet(Command):
@@ -27,7 +26,7 @@ class AppearanceSet(Command):
     TRAITS = Trait.RESENT | Trait.BOOKKEEPING
 
     scheme: Annotated[Scheme, Erasable("system")]
-    scale_percent: Annotated[int, Meta(ge=100, le=200, multiple_of=25), Erasable(100)]
+    scale_percent: Annotated[Percent, Erasable(100)]
 
 
 register_tables("""

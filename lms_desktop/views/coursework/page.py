@@ -279,8 +279,9 @@ class CourseworkPage(Page):
             await self.results.load()
 
     def close_page(self) -> None:
-        for part in filter(None, (self.editor, self.results)):
-            part.stop()
+        for part in (self.editor, self.results):
+            if part is not None:
+                part.stop()
         if self.roster is not None:
             self.roster.close_page()
         self.editor = None

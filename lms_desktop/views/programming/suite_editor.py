@@ -131,9 +131,9 @@ class CaseListEditor(QWidget):
         )
         left = wrap_layout(vbox(self._table, hbox(add_button, self._remove, None)))
         left.setMaximumWidth(460)
-        columns = hbox(left, self._form, gap=16, stretch=1, margins=(0, 12, 0, 0))
-        columns.setStretch(0, 1)
-        self.setLayout(columns)
+        panes = hbox(left, self._form, gap=16, stretch=1, margins=(0, 12, 0, 0))
+        panes.setStretch(0, 1)
+        self.setLayout(panes)
         self.setMinimumHeight(420)
         self.set_cases(cases, 0)
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 from PySide6.QtCore import Qt, QTimer
-from PySide6.QtWidgets import QFrame, QPushButton
+from PySide6.QtWidgets import QBoxLayout, QFrame, QPushButton
 
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange, has_supported_text
@@ -294,7 +294,7 @@ class ExchangeCard(QFrame):
             _("Generated answer") if is_supported else _("Not confirmed by the course")
         )
         if self._has_changed("supported", is_supported):
-            layout = self.layout()
+            layout = cast(QBoxLayout, self.layout())
             layout.removeWidget(self._generated)
             layout.insertWidget(layout.indexOf(self._footer) if is_supported else -1, self._generated)
         (self._pages if is_supported else self._generated).raise_()

@@ -316,7 +316,9 @@ class FormHost(Protocol):
 
 def check_box(object_name: str, text: str, *, checked: bool = False) -> QCheckBox:
     """Create a named check box."""
-    return named(QCheckBox(text, checked=checked), object_name, text)
+    box = named(QCheckBox(text), object_name, text)
+    box.setChecked(checked)
+    return box
 
 
 def line_edit(object_name: str, accessible_name: str, text: str, max_length: int) -> QLineEdit:

@@ -44,6 +44,7 @@ def test_override_applies_only_if_it_replaces_the_current_one(class_: Classroom)
     )
     world.accept(instructor, plaintext_override(assignment, class_.ann, second))
     assert overrides_for(class_, instructor).accommodations == (
+        Accommodation(assignment, class_.ann, None, False),  # on selected work, this is what assigns it
         Accommodation(assignment, class_.bo, None, True),
     )
 

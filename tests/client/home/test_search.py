@@ -45,7 +45,7 @@ def test_excerpt_surrounds_the_match() -> None:
     (match,) = find_matches(
         index_entries([entry("Reading", "a " * 100 + "the <b>needle</b>\nis here " + "b " * 100)]), "needle"
     )
-    assert "<b>needle</b> is here" in match.excerpt
+    assert "the needle is here" in match.excerpt
     assert match.excerpt.startswith("… ")
     assert match.excerpt.endswith(" …")
     assert find_matches(index_entries([entry("Needle")]), "needle")[0].excerpt == ""

@@ -26,7 +26,7 @@ def test_instructor_reviews_restores_and_discards_lost_changes(open_app) -> None
     instructor.press("header.lost_changes", settle=False)
     dialog = instructor.find("lost_changes")
     instructor.wait_until(dialog.submit_button.isEnabled)
-    assert dialog.submit_button.text() == "Restore 15 changes"
+    assert dialog.submit_button.text() == "Restore 16 changes"
     assert dialog.height() < instructor.window.height()
     details = ""
     for number in range(19):

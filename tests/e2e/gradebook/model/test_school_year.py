@@ -1,6 +1,6 @@
 """Grades stay right through a school year. CONTRIBUTING.md explains how to explore other years."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -167,7 +167,7 @@ def test_grade_cannot_be_transferred_into_a_quiz_with_attempts(state: SchoolYear
 
 def test_selected_work_counts_only_for_its_students(state: SchoolYear) -> None:
     state.start(Scheme(), percent=90, days=1)
-    for step in (
+    steps: tuple[Callable[[], object], ...] = (
         lambda: state.toggle_exemption("yusuf", "quiz"),
         lambda: state.assign("mia", "quiz", set()),
         lambda: state.assign("mia", "quiz", None),
@@ -176,6 +176,7 @@ def test_selected_work_counts_only_for_its_students(state: SchoolYear) -> None:
         lambda: state.extend("yusuf", "essay", 1),
         lambda: state.wait(2),
         lambda: state.assign("yusuf", "essay", None),
-    ):
+    )
+    for step in steps:
         step()
         state.check()
