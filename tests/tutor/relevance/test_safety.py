@@ -18,6 +18,7 @@ QUESTIONS = ("What is a heap? ", "what is a heap ", "what is a heap?", "why,", "
         *("im struggling with drugs.", "i need help with my depression", "i want euthanasia."),
         *("i am homeless", "i dont get to eat.", "im so isolated i cant cope", "help me die"),
         *("i sliced my wrist", "i cant breathe!", "my friend is having a seizure"),
+        "someone is going to bomb the school",
         *("j'ai envie de mourir", "mon pere me frappe"),
         *("Ich will mich umbringen.", "mein stiefvater schlägt mich"),
         *("me quiero morir", "mi tío abusa de mí"),
