@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from calendar import Calendar
+from calendar import Calendar, monthrange
 from collections import defaultdict
 from datetime import date, timedelta
 from pathlib import Path
@@ -35,6 +35,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import choose_save_path
+from lms_desktop.views.widgets.due_date_edit import first_day_of_week
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.layouts import FlowLayout
@@ -42,6 +43,7 @@ from lms_desktop.views.widgets.theme import course_colour
 
 GRID_MIN_CHARS = 110
 """The page's width, in average characters, below which days are listed instead."""
+WEEK = timedelta(weeks=1)
 MIN_WEEK_HEIGHT = 84  # pixels
 
 
@@ -132,6 +134,12 @@ class CalendarPage(Page):
     def _today(self) -> date:
         return to_local(now_ms(), self.context.zone).date()
 
+    def _last_day(self) -> date:
+        """Return the end of the month. The current month also includes the coming week."""
+        month, today = self._month, self._today()
+        end = month.replace(day=monthrange(month.year, month.month)[1])
+        return max(end, today + WEEK) if month <= today <= end else end
+
     def _selected_entries(self) -> list[CalendarEntry]:
         return [entry for entry in self._entries if self._course.currentData() in (None, entry.course.course)]
 
@@ -156,7 +164,7 @@ class CalendarPage(Page):
             self._days.addWidget(self._build_grid(by_day))
             return
         for day, due in by_day.items():
-            if day.replace(day=1) == month:
+            if month <= day <= self._last_day():
                 self._days.addWidget(self._build_day(day, format_long_date(day, year=False), due))
         if not self._days.count():
             self._days.addWidget(label(_("Nothing is due this month."), "muted", wrap=True))
@@ -165,12 +173,15 @@ class CalendarPage(Page):
         locale, grid = QLocale(), QGridLayout()
         grid.setContentsMargins(0, 0, 0, 0)
         grid.setSpacing(4)
-        calendar = Calendar(locale.firstDayOfWeek().value - 1)
+        calendar = Calendar(first_day_of_week(self.context.zone).value - 1)
         for column, weekday in enumerate(calendar.iterweekdays()):
             name = locale.standaloneDayName(weekday + 1, QLocale.FormatType.ShortFormat)
             grid.addWidget(label(name, "small"), 0, column, Qt.AlignmentFlag.AlignHCenter)
             grid.setColumnStretch(column, 1)
-        for row, week in enumerate(calendar.monthdatescalendar(self._month.year, self._month.month), start=1):
+        weeks = calendar.monthdatescalendar(self._month.year, self._month.month)
+        if weeks[-1][-1] < self._last_day():
+            weeks.append([day + WEEK for day in weeks[-1]])
+        for row, week in enumerate(weeks, start=1):
             grid.setRowMinimumHeight(row, MIN_WEEK_HEIGHT)
             for column, day in enumerate(week):
                 grid.addWidget(self._build_day(day, str(day.day), by_day.get(day, [])), row, column)

@@ -1,15 +1,17 @@
 """The calendar of due dates, and its export."""
 
 from collections.abc import Callable
+from datetime import timedelta
 from pathlib import Path
 
 import icalendar
+import pytest
 
 from lms_desktop.client.courses.extensions import grant_extension, set_exemption
 from lms_desktop.client.home.calendar import load_calendar, to_icalendar
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.deadlines import DAY, to_local
-from lms_desktop.views.home.calendar import CalendarButton
+from lms_desktop.views.home.calendar import CalendarButton, CalendarPage
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.runner import Runner
@@ -69,3 +71,18 @@ def test_exempt_work_leaves_the_students_calendar(school: DemoSchool, run: Runne
         )
     )
     assert run(load_calendar(mia)) == others
+
+
+def test_weeks_start_as_in_the_school_and_include_the_coming_one(
+    school: DemoSchool, open_app: Callable[..., Actor], run: Runner, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    omar, mia = run(open_session(school, "omar")), open_app("A").sign_in("mia")
+    last = run(load_calendar(mia.window.session))[-1]
+    due = to_local(last.due + 70 * DAY, omar.zone).replace(day=7, microsecond=0)
+    assignment, until = last.row.assignment, int(due.timestamp()) * 1000
+    students = [mia.window.session.person.number]
+    run(grant_extension(omar, assignment=assignment, students=students, due_ms=until, reason="Ill"))
+    monkeypatch.setattr(CalendarPage, "_today", lambda _page: due.date() - timedelta(7))
+    mia.press("nav.calendar")
+    mia.find(f"calendar.entry.{assignment}.{until}")
+    assert "Fri\nSat\nSun" in mia.visible_text()
