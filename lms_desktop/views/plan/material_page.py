@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from PySide6.QtCore import QUrl
 from PySide6.QtGui import QResizeEvent
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.plan import load_plan
-from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.client.files.blobs import FileEntry, StoredFiles
+from lms_desktop.client.files.recordings import recording_of
 from lms_desktop.documents.preview.content import RichText
 from lms_desktop.documents.preview.sanitizer import render_content
 from lms_desktop.i18n import _
@@ -87,7 +90,8 @@ class MaterialPage(FilesPage):
         )
         self._link = EmptyState("globe", "", " ", self._browse)
         self._steps = PlanSteps(context)
-        header = wrap_layout(hbox(self._title, self._page_tools, self._edit, stretch=0))
+        self.file.media_tools_slot = media_tools = wrap_layout(hbox())
+        header = wrap_layout(hbox(self._title, media_tools, self._page_tools, self._edit, stretch=0))
         self.body.insertWidget(0, header)
         self.body.insertWidget(1, self._page, 1)
         for widget in (self._page, header):
@@ -99,6 +103,10 @@ class MaterialPage(FilesPage):
     def tutor_route(self) -> Route | None:
         """Return the route to the course's tutor."""
         return Route("ask", self.route.item, self.route.title) if self.route.item else None
+
+    def listed_files(self, files: Sequence[FileEntry]) -> Sequence[FileEntry]:
+        """Leave out the subtitles that the player offers."""
+        return [file for file in files if recording_of(files, file.name) is None]
 
     async def open_files(self) -> StoredFiles:
         """Return the material's files."""
@@ -149,7 +157,9 @@ class MaterialPage(FilesPage):
                 await PlanActions(self, plan).edit(item)
 
     def save(self) -> None:
-        if self._page_file is None:
+        if self._stored is not None and len(self._stored.files) > self.chooser.count() == 1:
+            self._save_files()  # a recording with its subtitles
+        elif self._page_file is None:
             super().save()
         else:
             self.files.save(*self._page_file)

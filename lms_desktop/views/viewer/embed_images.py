@@ -46,10 +46,12 @@ def _paint_formula(widget: QWidget, formula: FormulaImage) -> QImage:
     mask = mask.convertToFormat(QImage.Format.Format_ARGB32_Premultiplied).scaledToHeight(
         max(round(formula.height * scale), 1), Qt.TransformationMode.SmoothTransformation
     )
-    # Qt centres a middle-aligned image a quarter of the x-height above the baseline.
-    above = round(formula.ascent * em - widget.fontMetrics().xHeight() * ratio / 4)
+    # Qt centres a middle-aligned image in its line. If the image is at least as tall as the text, that is a
+    # quarter of the x-height above the baseline.
+    centre = widget.fontMetrics().xHeight() * ratio / 4
+    above = round(formula.ascent * em - centre)
     above = min(max(above, -ceil(em)), mask.height() + ceil(em))
-    half = max(above, mask.height() - above)
+    half = max(above, mask.height() - above, int(widget.fontMetrics().ascent() * ratio - centre))
     image = transparent_image(max(mask.width(), 1), 2 * half)
     with QPainter(image) as painter:
         painter.drawImage(0, half - above, mask)

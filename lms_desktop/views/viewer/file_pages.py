@@ -58,6 +58,7 @@ class FilesPage(Page):
         print_button = icon_button("print", "reader.print", _("Print (Ctrl+P)"), self.print)
         tools = (save_button, external_button, print_button, self.build_ask_button("reader.ask"))
         self.file = FileView("reader", self.tasks, tools=tools, on_open_externally=self.open_externally)
+        self.file.file_changed.connect(lambda: print_button.setVisible(not self.file.shows_recording))
         self.reader = self.file.reader
         shortcut(self, "Ctrl+S", self.save)
         shortcut(self, "Ctrl+O", self.open_externally)
@@ -78,6 +79,10 @@ class FilesPage(Page):
         """Return the files to display, ready to be decrypted."""
         raise NotImplementedError
 
+    def listed_files(self, files: Sequence[FileEntry]) -> Sequence[FileEntry]:
+        """Return the files that the chooser offers."""
+        return files
+
     def tutor_route(self) -> Route | None:
         """Return the route for asking the tutor about these files, or None if that does not apply."""
         return None
@@ -97,12 +102,12 @@ class FilesPage(Page):
         """Load the files and show the first. Later calls do nothing, so the view is stable while reading."""
         if self._stored is None:
             stored = await self.open_files()
-            self.chooser.show_files(stored.files)
-            self._save_all.setVisible(len(stored.files) > 1)
+            self.chooser.show_files(self.listed_files(stored.files))
+            self._save_all.setVisible(self.chooser.count() > 1)
             self._stored = stored
             try:
                 if stored.files:
-                    await self._show(default_file(stored.files))
+                    await self._show(self.chooser.currentData())
             except (NodeRequestError, NodeUnreachableError):
                 self._stored = None  # so that "Try again" downloads the file
                 raise
@@ -128,7 +133,7 @@ class FilesPage(Page):
 
     def print(self) -> None:
         """Show the print dialog for the current file."""
-        if self.file.has_file:
+        if self.file.has_file and not self.file.shows_recording:
             self.files.print(self.file.export_name, self.file.printable_data)
 
     def close_page(self) -> None:

@@ -37,7 +37,7 @@ from lms_desktop.views.viewer.archive_view import ArchiveView
 from lms_desktop.views.viewer.csv_view import CsvView
 from lms_desktop.views.viewer.file_actions import Siblings
 from lms_desktop.views.viewer.find_bar import TextFindBar
-from lms_desktop.views.viewer.media_view import MediaView
+from lms_desktop.views.viewer.media_view import MediaView, name_subtitles
 from lms_desktop.views.viewer.pdf_viewer import PROBLEM_MESSAGES, PdfViewer
 from lms_desktop.views.viewer.rich_text_view import RichTextView
 from lms_desktop.views.viewer.text_view import TextView
@@ -93,6 +93,8 @@ class FileView(QWidget):
         self._area = area
         self.format_name: Callable[[str], str] = str
         """Turns a file name into the text that is displayed for it."""
+        self.media_tools_slot: QWidget | None = None
+        """Holds the tools while a recording is shown, instead of a row above it."""
         self._tasks = tasks
         self._open_files: list[_OpenFile] = []  # enclosing archives, then the displayed file
         self._document: PreviewDocument | None = None  # set only for unpaginated content
@@ -153,6 +155,11 @@ class FileView(QWidget):
     def has_file(self) -> bool:
         """Whether a file is open."""
         return bool(self._open_files)
+
+    @property
+    def shows_recording(self) -> bool:
+        """Whether the open file is video or audio."""
+        return self.has_file and file_type(self.path[-1]) is FileType.MEDIA
 
     async def show_file(
         self,
@@ -316,9 +323,11 @@ class FileView(QWidget):
             subtitles = await read_subtitles(file.container, file.name)
         self._open_files = files
         self.reader.close_document()
-        player = MediaView(
-            self._area, file.data, {self.format_name(name): data for name, data in subtitles.items()}
-        )
+        names = map(self.format_name, name_subtitles(file.name, list(subtitles)))
+        player = MediaView(self._area, file.data, dict(zip(names, subtitles.values(), strict=True)))
+        if self.media_tools_slot is not None:
+            self._switch_to(player, player.surface, self.media_tools_slot)
+            return
         tools_slot = wrap_layout(hbox())
         self._switch_to(
             wrap_layout(vbox(hbox(None, tools_slot), player, stretch=1)), player.surface, tools_slot

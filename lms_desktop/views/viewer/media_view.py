@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+import re
+from collections.abc import Mapping, Sequence
 from contextlib import aclosing
 from functools import partial
+from pathlib import PurePosixPath
 
 from PySide6.QtCore import QLocale, QRect, QSignalBlocker, Qt, Signal
 from PySide6.QtGui import QCloseEvent, QColor, QHideEvent, QImage, QMouseEvent, QPainter, QPaintEvent, QPen
@@ -51,6 +53,20 @@ PROBLEMS = {
 }
 
 
+def name_subtitles(recording: str, files: Sequence[str]) -> list[str]:
+    """Name each file by its language, as in "talk.en.vtt", unless that is unknown or ambiguous."""
+
+    def language(file: str) -> str:
+        suffix = PurePosixPath(file).stem.removeprefix(PurePosixPath(recording).stem)
+        code = re.search(r"[._-]([a-z]{2})(?:[_-][A-Za-z]{2})?$", suffix)
+        if code is None or (locale := QLocale(code[1])).name()[:2] != code[1]:
+            return file
+        return QLocale.languageToString(locale.language())
+
+    names = [language(file) for file in files]
+    return [name if names.count(name) == 1 else file for name, file in zip(names, files, strict=True)]
+
+
 class VideoSurface(QAbstractButton):
     """The picture and its subtitle. It is a button, so that a click or Space plays and pauses."""
 
@@ -59,7 +75,7 @@ class VideoSurface(QAbstractButton):
         self.image = QImage()
         self.subtitle = ""
         self._is_audio = False
-        self.setMinimumSize(160, 90)
+        self.setMinimumSize(240, 135)
         self.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Expanding)
 
     def show_state(self, state: PlayerState) -> None:

@@ -9,6 +9,7 @@ import psutil
 import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import materials
 from lms_desktop.client.courses.course import list_courses
@@ -17,6 +18,7 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.documents.media.messages import VideoFrame
 from lms_desktop.resources import resource
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.viewer import media_view
 from lms_desktop.views.viewer.citation_panel import CitationPanel
 from lms_desktop.views.viewer.media_view import MediaView
 from tests.views.accessibility import find_label_problems
@@ -156,9 +158,17 @@ def test_course_video_opens_at_a_citation_and_stops_when_the_app_locks(
     mia.window.shell.navigate(Route("material", material, "Light", course))
     surface = mia.find("reader.picture")
     run.until(lambda: surface.subtitle.startswith("Sunlight"))
+    for name in ("files", "save_all", "print"):
+        assert not mia.page.findChild(QWidget, f"reader.{name}").isVisible()
     assert not mia.page.prevents_idle_lock
     mia.press("reader.play")
     assert mia.page.prevents_idle_lock
     assert decoders()
     mia.lock()
     run.until(lambda: not decoders())
+
+
+def test_subtitles_are_named_by_language_where_that_is_clear() -> None:
+    clear = ["how_to_captions_es.vtt", "how_to.pt-BR.srt"]
+    unclear = ["how_to.vtt", "how_to.zz.vtt", "how_to.en.vtt", "how_to.en.srt"]
+    assert media_view.name_subtitles("how_to.mp4", clear + unclear) == ["Spanish", "Portuguese", *unclear]

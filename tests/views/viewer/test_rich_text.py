@@ -150,3 +150,15 @@ def test_quote_card_fits_its_text_at_any_width(qtbot, run: Runner) -> None:
         page.resize(width, 300)
         run(wait_for_layout())
         assert 0 <= quote.viewport().height() - quote.document().size().height() < 5
+
+
+def test_a_short_formula_sits_on_the_baseline(view: GeneratedText, run: Runner) -> None:
+    def lowest_ink(text: str) -> int:
+        show(view, run, text)
+        image = view.grab().toImage()
+        return max(y for x in range(60) for y in range(min(40, image.height())) if is_ink(image, x, y))
+
+    def is_ink(image, x: int, y: int) -> bool:
+        return image.pixelColor(x, y).alpha() > 128 > image.pixelColor(x, y).lightness()
+
+    assert abs(lowest_ink("$c$ '") - lowest_ink("c '")) <= 1
