@@ -276,6 +276,8 @@ class Dialog(QDialog):
 
     def fit_to_content(self) -> None:
         """Resize to fit the content, including wrapped text, within the parent window. The rest scrolls."""
+        if self.isMaximized():  # the window manager would undo each resize
+            return
         self.body.activate()
         self._form.updateGeometry()
         layout, width = self.layout(), max(self.width(), self._required_width())
@@ -398,6 +400,8 @@ def _prepare_file_dialog(dialog: QFileDialog) -> None:
     """Install the session shortcuts and start in the last used folder, or in Documents."""
     dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
     install_session_shortcuts(dialog)
+    room = dialog.screen().availableSize() - QSize(WINDOW_MARGIN, WINDOW_MARGIN)
+    dialog.resize(dialog.size().boundedTo(room))  # Qt's own dialog is too tall at large display sizes
     app = QCoreApplication.instance()
     locations = (
         QStandardPaths.StandardLocation.DocumentsLocation,

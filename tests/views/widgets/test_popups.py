@@ -6,12 +6,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QLocale, QPoint, Qt
+from PySide6.QtCore import QLocale, QPoint, QSize, Qt
+from PySide6.QtGui import QScreen
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QCalendarWidget, QLineEdit, QListView, QMenu, QTableView, QWidget
 
 import lms_desktop.views
 from lms_desktop.views.widgets.common import Banner, badge, menu_button, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import choose_files
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import DropDown, make_completer, time_zone_combo
 
@@ -158,3 +160,11 @@ def test_widgets_without_a_parent_do_not_open_as_windows(window: QWidget) -> Non
     assert not any(widget.isVisible() for widget in widgets)
     place_widget(window, wrap_layout(vbox(*widgets)), 0)
     assert [widget.isVisible() for widget in widgets] == [True, True, True, False, False]
+
+
+def test_file_dialog_fits_a_small_screen(qtbot, monkeypatch) -> None:
+    monkeypatch.setattr(QScreen, "availableSize", lambda _screen: QSize(683, 384))
+    qtbot.addWidget(window := QWidget())
+    dialog = choose_files(window, "Choose files", "*", lambda _paths: None)
+    assert dialog.height() < 384
+    dialog.reject()

@@ -201,6 +201,8 @@ class AttemptView(QStackedWidget):
         self._columns.setDirection(directions.TopToBottom if is_narrow else directions.LeftToRight)
         self._overview.setMinimumWidth(OVERVIEW_WIDTH)
         self._overview.setMaximumWidth(NARROW_WIDTH if is_narrow else OVERVIEW_WIDTH)
+        self._scroll.body.activate()
+        self._scroll.updateGeometry()  # Qt has cached the minimum width of the other direction
 
     @property
     def _prompt(self) -> ItemPrompt:
