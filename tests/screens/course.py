@@ -123,9 +123,7 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
     route = Route("read_status", announcement.announcement, announcement.content.title, "announcement")
     await camera.capture_page("announcement-read-status", window, route)
     newest, *_older = await versions.list_revisions(session, Material, material.material)
-    await camera.capture_page(
-        "revision", window, Route("revision", newest.revision, newest.content.title, newest)
-    )
+    await camera.capture_page("revision", window, Route("revision", course, newest.content.title, newest))
     form = AnnouncementDialog(window, context, course, None, lambda: None)
     dialogs: dict[str, QDialog] = {
         "course-classes": CourseCohortsDialog(window, context, course),

@@ -17,10 +17,10 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.revisions import RevisionRow
 from lms_desktop.views.courses.base import format_file_set
-from lms_desktop.views.screen.page import PageContext, Route
+from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_pages import FilesPage
-from lms_desktop.views.widgets.common import button, hbox, label, vbox
+from lms_desktop.views.widgets.common import button, find_ancestor, hbox, label, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
@@ -89,8 +89,10 @@ class VersionHistory(QWidget):
     def _open(self) -> None:
         version = self.table.selected_row()
         if version is not None and _has_content(version):
+            page = find_ancestor(self, Page)
+            course = (page.course_id or 0) if page else 0
             self.opened.emit()
-            self._context.navigate(Route("revision", version.revision, version.content.title, version))
+            self._context.navigate(Route("revision", course, version.content.title, version))
 
     def _on_save(self) -> None:
         version = self.table.selected_row()
@@ -115,10 +117,11 @@ class VersionHistoryDialog(Dialog):
 
 
 class RevisionPage(FilesPage):
-    """Displays the files of the revision given as the route's `item`."""
+    """Displays the files of the revision given as the route's `item`. Its `key` is the course ID."""
 
     async def open_files(self) -> StoredFiles:
         """Return the revision's files, and show a notice if it is not the current revision."""
+        self.course_id = self.route.key
         version: Version = self.route.item
         if not version.current:
             self.note.setText(

@@ -243,7 +243,7 @@ class GradingPage(Page):
     async def _show_loaded(self, loading: Awaitable[GradingRoster]) -> None:
         saves_before = self.autosaver.completed_saves
         roster = await loading
-        self.menu.roster = roster
+        self.menu.roster, self.course_id = roster, roster.row.course
         self._live_button.setVisible(roster.row.quiz is None)
         if roster.row.quiz is not None:
             self._score_quiz()
