@@ -2,11 +2,11 @@
 
 import secrets
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.plan import PlanMove
+from lms_desktop.school.courses.plan import PlanMove, list_plan_entries
 from lms_desktop.school.courses.sections import list_sections
 
 
@@ -49,7 +49,15 @@ async def reserve(session: Session, course: int, place: Placement | None) -> int
 
 
 async def match_placement(session: Session, place: Placement, *, source: int, target: int) -> Placement:
-    """Translate a placement to a parallel course: into the section with the same title, or else plan ID."""
+    """Translate a placement to a parallel course: into the section with the same title, or else plan ID.
+
+    The item precedes the next one that both courses have, so the order of posting does not matter.
+    """
+    present = {row.plan_id for row in await session.query(list_plan_entries, target)}
+    entries = iter(await session.query(list_plan_entries, source))
+    if own := next((row for row in entries if row.plan_id == place.plan_id), None):
+        following = (row.plan_id for row in entries if row.is_section == own.is_section)
+        place = replace(place, before=next((key for key in following if key in present), None))
     sections = await session.query(list_sections, source)
     titles = {row.content.title.casefold() for row in sections if row.plan_id == place.section}
     for row in await session.query(list_sections, target):

@@ -41,8 +41,11 @@ def format_file_set(files: FileSet) -> str:
     return f"{summarize_names([file.name for file in files.files])}, {format_size(files.files_size)}"
 
 
-def format_publish_label(students: int) -> str:
-    """Return the label of a Publish button, including how many students will see the item."""
+def format_publish_label(students: int, other_courses: int = 0) -> str:
+    """Return the label of a Publish button, including how many students or courses will get the item."""
+    if other_courses:
+        count = other_courses + 1
+        return ngettext("&Post to {n} course", "&Post to {n} courses", count).format(n=count)
     if not students:
         return _("&Publish (no students enrolled)")
     return ngettext("&Publish to {n} student", "&Publish to {n} students", students).format(n=students)

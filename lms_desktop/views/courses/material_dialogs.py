@@ -25,6 +25,7 @@ from lms_desktop.client.files.preflight import (
     describe_warnings,
     recheck,
 )
+from lms_desktop.formats.subtitles import is_subtitle
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.courses.materials import Material, MaterialRow, Solutions
@@ -183,7 +184,7 @@ class MaterialFilesDialog(PublishDialog):
         files = [file for material in self._materials for file in material.files]
         self._warnings.set_message(describe_warnings(files), "warning")
         notes = [describe_renames(files)]
-        if any(len(material.files) > 1 for material in self._materials):
+        if any(sum(not is_subtitle(file.file.name) for file in item.files) > 1 for item in self._materials):
             notes.append(_(SKIPPED_FOLDERS_NOTICE))
         total_bytes = sum(material.size for material in self._materials)
         if total_bytes > LARGE_UPLOAD_BYTES:

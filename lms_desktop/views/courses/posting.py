@@ -5,7 +5,8 @@ from contextlib import suppress
 from typing import NamedTuple
 
 import msgspec
-from PySide6.QtCore import Signal
+from PySide6.QtCore import QTimer, Signal
+from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QSizePolicy, QWidget
 
 from lms_desktop.client.courses.course import (
@@ -24,6 +25,7 @@ from lms_desktop.views.widgets.common import (
     hbox,
     label,
     relabel,
+    scroll_into_view,
     set_visible,
     vbox,
     wrap_layout,
@@ -82,6 +84,12 @@ class _CourseChoice(QWidget):
             self.publish.at.dateTimeChanged,
         ):
             signal.connect(self.changed)
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        """Keep the dates in view when they appear at the bottom of a form."""
+        super().resizeEvent(event)
+        if self.box.hasFocus():
+            QTimer.singleShot(0, self, lambda: scroll_into_view(self.window(), self))
 
     def _suggest_due_date(self, is_checked: bool) -> None:
         if is_checked and self._default_due is not None:
@@ -175,6 +183,11 @@ class OtherCoursesField(QWidget):
         for target in targets:
             if target.course in self.choices:
                 self.choices[target.course].select(target)
+
+    @property
+    def selected_count(self) -> int:
+        """How many courses are ticked."""
+        return sum(choice.box.isChecked() for choice in self.choices.values())
 
     def targets(self) -> list[PostTarget]:
         """Return the selection. Raises `InvalidInputError` for a date that has passed."""

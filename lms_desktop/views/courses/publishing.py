@@ -86,10 +86,17 @@ class PublishDialog(FormDialog):
         if self._can_post:
             self._other_courses = field = OtherCoursesField(self.objectName(), self.context, self.course)
             self.add(field)
+            field.draft_changed.connect(
+                lambda: self.show_audience_size(self.course, self._format_submit_label)
+            )
             self.tasks.start(field.load(), on_error=self.show_error)
 
     def _format_submit_label(self, students: int) -> str:
-        return _("Save &privately") if self.release_warning else self._format_label(students)
+        if self.release_warning:
+            return _("Save &privately")
+        if self._other_courses is not None:
+            return format_publish_label(students, self._other_courses.selected_count)
+        return self._format_label(students)
 
     def set_release_warning(self, release_warning: str) -> None:
         """Make the main button save solutions as a draft. An empty warning makes it publish again."""

@@ -236,7 +236,7 @@ class CourseworkEditor(QWidget):
             text = (
                 _("&Save and post to the selected courses")
                 if self.work.row or is_scheduled
-                else _("&Publish in the selected courses too")
+                else format_publish_label(count, self._courses.selected_count)
             )
         elif selection == () and not (self.work.row or is_scheduled):
             text = _("&Publish")

@@ -15,7 +15,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.widgets.common import label, named, relabel
+from lms_desktop.views.widgets.common import label, named
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, default_publish_time, zone_hint
 from lms_desktop.views.widgets.fields import DropDown
@@ -35,17 +35,15 @@ class BulkDialog(Dialog):
             page.messages,
             risk="danger" if prompt.danger else "visible",
         )
-        self._action = action
-        self._message = label(prompt.message, wrap=True, selectable=True)
+        self._page, self._action = page, action
         self._progress = named(QProgressBar(textVisible=False), "bulk_dialog.progress", prompt.title)
         self._progress.hide()
         self.setAccessibleDescription(prompt.message)
-        self.add(self._message)
+        self.add(label(prompt.message, wrap=True, selectable=True))
         self.add_status(self._progress)
 
     def submit(self) -> None:
-        if self.submit_button.isVisible():  # Ctrl+Enter also reaches a hidden button
-            self.tasks.start(self._apply(), busy=self.submit_button, on_error=self.show_error)
+        self.tasks.start(self._apply(), busy=self.submit_button, on_error=self.show_error)
 
     def _show_progress(self, done: int, total: int) -> None:
         self._progress.setRange(0, total)
@@ -64,14 +62,12 @@ class BulkDialog(Dialog):
         report = "\n\n".join(
             (summary, *(f"{title}\n{reason}" for title, reason in (*result.failed, *result.notes)))
         )
-        self._message.setText(report)
-        self._progress.hide()
-        self.submit_button.hide()
-        relabel(self.cancel_button, _("Close"))
-        self.cancel_button.clicked.disconnect()
-        self.cancel_button.clicked.connect(self.accept)
-        self.cancel_button.setAccessibleDescription(report)
-        self.cancel_button.setFocus()
+        dialog = Dialog(self._page, "bulk_report", self.windowTitle(), _("Close"), self.messages)
+        dialog.cancel_button.hide()
+        dialog.add(label(report, wrap=True, selectable=True))
+        dialog.setAccessibleDescription(report)
+        self.accept()
+        dialog.open()
 
 
 class BulkScheduleDialog(BulkDialog):

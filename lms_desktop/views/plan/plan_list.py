@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from PySide6.QtCore import QEvent, QMimeData, QObject, QPoint, Qt, QTimer, Signal
+from PySide6.QtCore import QEvent, QMimeData, QObject, QPoint, QRect, Qt, QTimer, Signal
 from PySide6.QtGui import (
     QCursor,
     QDrag,
@@ -240,7 +240,9 @@ class PlanList(QWidget):
             drag, data = QDrag(self), QMimeData()
             data.setData(ITEM_MIME_TYPE, str(row.item.plan_id).encode())
             drag.setMimeData(data)
-            drag.setPixmap(row.main.grab(row.main.rect().adjusted(0, 0, -row.width() // 2, 0)))
+            area = QRect(row.main.mapTo(self.window(), QPoint()), row.main.size())
+            area.setWidth(area.width() // 2)
+            drag.setPixmap(self.window().grab(area))  # the button alone has no background
             drag.exec(Qt.DropAction.MoveAction)
             return True
         return False
@@ -302,5 +304,6 @@ class PlanList(QWidget):
         place, _y = self._drop_target(event)
         if items := self._dragged_items(event):
             self.move_requested.emit(items, place)
+            self.focus_item(items[0].plan_id if items[0].plan_id in self._shown else place.section or 0)
         elif paths := dropped_paths(event):
             self.files_dropped.emit(paths, place)

@@ -12,6 +12,7 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.placement import move
 from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.demo.plan import seed_light_week
@@ -25,6 +26,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.plan.plan_list import ITEM_MIME_TYPE
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets.common import ScrollPage
 from tests.views.actor import Actor
 from tests.views.course_page import add_item, course_details, open_tab, outline, row_of, trigger_menu_item
 
@@ -92,7 +94,7 @@ def test_items_are_reordered_by_mouse_and_keyboard(omar: Actor) -> None:
     fill(omar, "ONE a b TWO")
     fill(omar, "c", drafts.save_draft)
     drop_above(omar, "TWO", "ONE")
-    assert outline(omar) == "TWO c ONE a b"
+    assert (outline(omar), focused_title(omar)) == ("TWO c ONE a b", "TWO")
     row_of(omar, "a").main.setFocus()
     for _step in range(2):  # The second move is made before the first commits.
         omar.press_keys("Alt+Up")
@@ -151,8 +153,8 @@ def test_bulk_publishing_reports_what_it_could_not_publish(omar: Actor, open_app
     row_of(omar, "ONE").controls["select"].click()
     omar.press("course.publish")
     omar.press("bulk_dialog.ok")
-    assert "3 of 4 done\n\nempty" in omar.visible_text(omar.dialog("bulk_dialog"))
-    submit(omar, "bulk_dialog", "cancel")
+    assert "3 of 4 done\n\nempty" in omar.visible_text(omar.dialog("bulk_report"))
+    submit(omar, "bulk_report")
     omar.press(f"{row_of(omar, 'd').name}.publish")
     mia.wait_until(lambda: outline(mia) == "ONE a b TWO d")
     undo(omar)
@@ -180,7 +182,7 @@ def test_week_is_posted_to_a_parallel_class_with_later_dates(omar: Actor) -> Non
     assert (quiz.due, later.draft.row.scheduled_at) == (due_in_days(6, "17:00"), due_in_days(3, "08:00"))
     trigger_menu_item(omar, f"{row_of(omar, 'Week 1: Light in the sea').name}.more", "Unpublish")
     omar.press("bulk_dialog.ok")
-    submit(omar, "bulk_dialog", "cancel")
+    submit(omar, "bulk_report")
     omar.press("course.student_view")
     assert outline(omar) == "WEEK 1: LIGHT IN THE SEA Light and depth"
     omar.press("course.continue")
@@ -278,3 +280,61 @@ def test_founder_creates_and_teaches_a_course(open_app) -> None:
     assert (outline(ines), course_details(ines).row.content.colour) == ("FORCES", 2)
     open_tab(ines, "gradebook")
     ines.wait_for_text("No students enrolled")
+
+
+def test_copies_keep_their_order_whichever_is_posted_first(omar: Actor) -> None:
+    session, course = omar.window.session, omar.page.course_id
+    other = omar.run(courses_api.create_course(session, Course("Parallel", "8C", ""))).record_id
+    fill(omar, "ONE a b c TWO d")
+    for item in [row_of(omar, title).item.plan_id for title in "dbca"]:
+        omar.run(post_to_course(session, course=course, item=item, target=PostTarget(other)))
+    assert outline(visit(omar, other)) == "ONE a b c TWO d"
+
+
+def test_ticking_another_course_shows_its_dates_and_changes_the_button(omar: Actor) -> None:
+    other = omar.run(courses_api.create_course(omar.window.session, Course("Zoo", "Z", ""))).record_id
+    omar.window.resize(1366, 600)
+    add_item(omar, "Page")
+    box = omar.find(f"page_dialog.courses.{other}")
+    box.window().activateWindow()
+    box.setFocus()
+    omar.wait_until(box.hasFocus)
+    box.click()
+    publish = omar.find("page_dialog.ok")
+    omar.wait_until(lambda: publish.text() == "&Post to 2 courses")
+    omar.wait_until(lambda: not box.parentWidget().publish.visibleRegion().isEmpty())
+
+
+def test_maximised_form_keeps_its_size(omar: Actor) -> None:
+    add_item(omar, "Page")
+    dialog = omar.dialog("page_dialog")
+    dialog.showMaximized()
+    omar.settle()
+    size = dialog.size()
+    omar.press("page_dialog.ok")
+    omar.wait_for_text("Enter a title")
+    assert (dialog.isMaximized(), dialog.size()) == (True, size)
+
+
+def test_link_in_the_version_history_opens_its_item(omar: Actor) -> None:
+    fill(omar, "a b")
+    link = QUrl(f"item:{row_of(omar, 'b').item.plan_id}")
+    trigger_menu_item(omar, f"{row_of(omar, 'a').name}.more", "Version history")
+    omar.settle()
+    omar.press("versions.open")
+    omar.page.file.view.anchorClicked.emit(link)
+    omar.wait_until(lambda: omar.page.route.title == "b")
+
+
+def test_quiz_fits_a_window_that_becomes_narrow(omar: Actor, open_app) -> None:
+    course = omar.page.course_id
+    omar.run(seed_light_week(omar.window.session, course, due_in_days(4, "17:00")))
+    mia = visit(open_app("B").sign_in("mia"), course)
+    row_of(mia, "Light and depth").main.click()
+    mia.press("quiz.start")
+    mia.find("attempt.submit")
+    mia.page.findChild(ScrollPage).updateGeometry()  # as any change of style does
+    mia.settle()
+    side_by_side = mia.page.minimumSizeHint().width()
+    mia.window.resize(683, 384)
+    mia.wait_until(lambda: mia.page.minimumSizeHint().width() < min(side_by_side, 683))
