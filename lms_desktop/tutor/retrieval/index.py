@@ -22,6 +22,8 @@ from numpy.typing import NDArray
 
 from lms_desktop.documents.text.markup import read_markdown
 from lms_desktop.errors import Text, join_texts, translatable
+from lms_desktop.formats.file_types import FileType, file_type
+from lms_desktop.formats.subtitles import belongs_to, is_subtitle
 from lms_desktop.protocol.tutor import Document
 from lms_desktop.system import filesystem
 from lms_desktop.tutor.ingest.chunking import (
@@ -56,6 +58,7 @@ _NO_TEXT_NOTE: Final = translatable("The tutor found no text to quote in this fi
 UNSUPPORTED_NOTE: Final = translatable(
     "The tutor does not read this file type. To include its text, upload it as a PDF."
 )
+_NO_SUBTITLES_NOTE: Final = translatable("Upload it with subtitles so that the tutor can quote it.")
 _MAX_NAMES_PER_NOTE: Final = 5
 _TEXT_KEY_PREFIX: Final = b"f"
 _OCR_KEY_PREFIX: Final = b"p"
@@ -440,7 +443,7 @@ def _summarize(documents: Sequence[Document], contents: Sequence[_Content]) -> B
     notes, unread = [], []
     for document in documents:
         number = document.document
-        names: dict[Text, list[str]] = {UNSUPPORTED_NOTE: [*document.skipped]} if document.skipped else {}
+        names = _explain_skipped(document)
         for file in document.files:
             is_blank = number not in pending and (number, file.number) not in with_text
             if reason := reasons.get((number, file.number), _NO_TEXT_NOTE if is_blank else ""):
@@ -453,6 +456,19 @@ def _summarize(documents: Sequence[Document], contents: Sequence[_Content]) -> B
             unread.append(number)
     done = len(documents) - len({content.document for content in incomplete})
     return BuildProgress(done, len(documents), tuple(sorted(notes)), tuple(sorted(pending)), tuple(unread))
+
+
+def _explain_skipped(document: Document) -> dict[Text, list[str]]:
+    """Group the skipped files by reason. A recording with subtitles counts as read."""
+    names: dict[Text, list[str]] = {}
+    subtitles = [file.name for file in document.files if is_subtitle(file.name)]
+    recordings = {name for name in document.skipped if file_type(name) is FileType.MEDIA}
+    for name in document.skipped:
+        if name not in recordings:
+            names.setdefault(UNSUPPORTED_NOTE, []).append(name)
+        elif not any(len(recordings) == 1 or belongs_to(track, name) for track in subtitles):
+            names.setdefault(_NO_SUBTITLES_NOTE, []).append(name)
+    return names
 
 
 def _list_names(names: Sequence[str]) -> str:

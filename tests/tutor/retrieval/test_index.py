@@ -413,3 +413,11 @@ def test_unwritable_path_raises(tmp_path: Path, encoder: RecordingEncoder) -> No
     (tmp_path / "file").touch()
     with pytest.raises(IndexUnavailableError, match="Cannot use the tutor's index"):
         open_index(tmp_path / "file" / "index.db", encoder)
+
+
+def test_only_a_recording_without_subtitles_is_reported(index: IndexStore, tmp_path: Path) -> None:
+    (track := tmp_path / "tides.vtt").write_text(f"WEBVTT\n\n00:01.000 --> 00:04.000\n{TIDES[0]}\n")
+    file = DocumentFile(0, str(track), hashlib.sha256(track.read_bytes()).digest(), track.name)
+    videos = Document(1, "material", "Videos", "", (file,), ("tides.mp4", "fugue.mp4"))
+    [(_document, note)] = build(index, COURSE, videos).notes
+    assert str(note).startswith("fugue.mp4: Upload it with subtitles")
