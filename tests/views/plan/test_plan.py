@@ -305,17 +305,6 @@ def test_ticking_another_course_shows_its_dates_and_changes_the_button(omar: Act
     omar.wait_until(lambda: not box.parentWidget().publish.visibleRegion().isEmpty())
 
 
-def test_maximised_form_keeps_its_size(omar: Actor) -> None:
-    add_item(omar, "Page")
-    dialog = omar.dialog("page_dialog")
-    dialog.showMaximized()
-    omar.settle()
-    size = dialog.size()
-    omar.press("page_dialog.ok")
-    omar.wait_for_text("Enter a title")
-    assert (dialog.isMaximized(), dialog.size()) == (True, size)
-
-
 def test_link_in_the_version_history_opens_its_item(omar: Actor) -> None:
     fill(omar, "a b")
     link = QUrl(f"item:{row_of(omar, 'b').item.plan_id}")

@@ -13,9 +13,10 @@ from PySide6.QtWidgets import QApplication, QCalendarWidget, QLineEdit, QListVie
 
 import lms_desktop.views
 from lms_desktop.views.widgets.common import Banner, badge, menu_button, vbox, wrap_layout
-from lms_desktop.views.widgets.dialogs import choose_files
+from lms_desktop.views.widgets.dialogs import Dialog, choose_files
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import DropDown, make_completer, time_zone_combo
+from lms_desktop.views.widgets.notifications import Notifier
 
 VIEWS = Path(lms_desktop.views.__file__).parent
 LONG = "Introduction to Algorithms and Data Structures, the second half of the year"
@@ -167,4 +168,15 @@ def test_file_dialog_fits_a_small_screen(qtbot, monkeypatch) -> None:
     qtbot.addWidget(window := QWidget())
     dialog = choose_files(window, "Choose files", "*", lambda _paths: None)
     assert dialog.height() < 384
+    dialog.reject()
+
+
+def test_maximised_form_keeps_its_size(qtbot) -> None:
+    qtbot.addWidget(window := QWidget())
+    dialog = Dialog(window, "form", "Form", "Save", Notifier())
+    dialog.showMaximized()
+    qtbot.waitUntil(lambda: dialog.height() > 2 * dialog.sizeHint().height())
+    size = dialog.size()
+    dialog.fit_to_content()
+    assert (dialog.isMaximized(), dialog.size()) == (True, size)
     dialog.reject()
