@@ -24,6 +24,7 @@ from lms_desktop.assessment.code_tests import (
     is_query,
 )
 from lms_desktop.assessment.output_comparison import normalize_output, sort_printed_sets
+from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.i18n import _
 from lms_desktop.sandbox import layout
 from lms_desktop.sandbox.folders import ProgramFilesError
@@ -247,9 +248,11 @@ class Autograder:
             layout.overlay(files, provided), script, stdin=case.text, provided=tuple(provided), limits=limits
         )
         self.peak_fuel = max(self.peak_fuel, run.fuel_used)
-        return self._compare(case, run, is_query(script))
+        query = (decode_text(submitted[scripts[0]]) or "") if is_query(script) else None
+        return self._compare(case, run, query)
 
-    def _compare(self, case: CodeTest, run: RunResult, has_rows: bool) -> CaseResult:
+    def _compare(self, case: CodeTest, run: RunResult, query: str | None) -> CaseResult:
+        has_rows = query is not None
         comparison, answers = self._suite.comparison, [case.expected]
         with_prompts = run.text("stdout", "prompt")  # a query's column names are as optional as prompts
         output = run.text("stdout") if self._suite.ignore_prompts or has_rows else with_prompts
@@ -273,8 +276,9 @@ class Autograder:
             output = with_prompts  # otherwise the diff would blame the prompts
         if run.text("different"):
             return CaseResult(case, case.name, *_explain(run), output)
+        has_hidden_key = _has_unselected_sort_key(query or "", "|".join(prompts))
         has_ties = has_rows and any(
-            _may_differ_in_ties(answer, text) for answer in answers for text in outputs
+            _may_differ_in_ties(answer, text, has_hidden_key) for answer in answers for text in outputs
         )
         if (
             comparison.review_differences
@@ -334,12 +338,21 @@ class Autograder:
         return marked
 
 
-def _may_differ_in_ties(expected: str, actual: str) -> bool:
-    """Return whether the rows are the same, and a column that could be the sort key is in the same order."""
+def _has_unselected_sort_key(query: str, header: str) -> bool:
+    """Return whether an ORDER BY term may be none of the columns in `header`, which "|" separates."""
+    code = " ".join(re.sub(r"(?s)--[^\n]*|/\*.*?(\*/|\Z)", " ", query.lower()).split())
+    clauses = re.findall(r"\border by\b(.*?)(?:\blimit\b|;|$)", code)
+    terms = (term for clause in clauses for term in clause.split(","))
+    keys = {re.sub(r"\b(\w+\.|(asc|desc)\b)", "", term).strip() for term in terms}
+    return not all(map(str.isdecimal, keys - set(header.lower().split("|"))))
+
+
+def _may_differ_in_ties(expected: str, actual: str, has_hidden_key: bool) -> bool:
+    """Return whether the rows are the same, and the sort key could be in the same order."""
     wanted, rows = ([line.split("|") for line in normalize_output(text)] for text in (expected, actual))
     columns = zip(zip(*wanted, strict=False), zip(*rows, strict=False), strict=False)
-    return sorted(wanted) == sorted(rows) and any(
-        left == right and len(set(left)) > 1 for left, right in columns
+    return sorted(wanted) == sorted(rows) and (
+        has_hidden_key or any(left == right and len(set(left)) > 1 for left, right in columns)
     )
 
 

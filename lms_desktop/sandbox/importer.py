@@ -163,11 +163,16 @@ class _Importer:
         return bool(uses_others and (has_tests or has_asserts or only_examples))
 
     def _take_test_files(self) -> None:
+        notebooks = "\n".join(text for name, text in self._texts.items() if name.endswith(".ipynb"))
+        inlined = {PurePosixPath(path).stem for path in re.findall(r"%run +-i[ \\\"']+([\w./-]+)", notebooks)}
         for name, text in list(self._texts.items()):
             if not name.endswith(".py"):
                 continue
             if re.search(r"(?m)^(test = \{|import check50)", text):
                 self._skip(name, _("OK, Otter and check50 tests are not supported. Rewrite them for pytest."))
+            elif PurePosixPath(name).stem in inlined and self._is_test(name, text):
+                reason = _("A notebook starts it with {command}. Move its checks into cells of asserts.")
+                self._skip(name, reason.format(command="%run -i"))
             elif re.search(r"\.discover\(|pytest\.main\(", text) and not (
                 _TEST_FUNCTION.search(text) or self._is_imported(name)
             ):
@@ -386,15 +391,13 @@ def _notebook_tests(name: str, text: str) -> tuple[list[CodeTest], list[int]]:
     """
     module, cases, manual = PurePosixPath(name).stem, [], []
     keys: Counter[str] = Counter()
-    defined: set[str] = set()
     hidden_cells: dict[str, str] = {}  # those whose definitions the students' copies lack
     for number, cell in enumerate(json.loads(text)["cells"], 1):
         grading = cell.get("metadata", {}).get("nbgrader", {})
         code = "".join(cell["source"]) if cell["cell_type"] == "code" else ""
-        asserts, definitions = _ASSERT_LINE.findall(code), re.findall(r"(?m)^(?:def|class) (\w+)", code)
+        asserts = _ASSERT_LINE.findall(code)
         key = grading.get("grade_id") or "".join(asserts[:1])
         keys[key] += 1
-        defined.update(definitions)
         if not (grading.get("grade", asserts) or grading.get("task")):
             continue
         is_empty = not re.sub(r'(?s)""".*?"""|#[^\n]*', "", code).strip()
@@ -402,8 +405,8 @@ def _notebook_tests(name: str, text: str) -> tuple[list[CodeTest], list[int]]:
             manual.append(number)
             continue
         is_hidden, stop = "BEGIN HIDDEN TESTS" in code, "before"
-        has_setup = re.search(r"(?m)^(?!assert|print\()\w", code)
-        if not grading and has_setup and (definitions or defined.isdisjoint(re.findall(r"\w+", code))):
+        has_setup = re.search(r"(?m)^(?!assert\b|assert\w*\(|print\()[\w(\[%]", code)
+        if not grading and has_setup:
             code, stop = _only_asserts(code), "after"  # the rest of the cell may be the answer
         arguments = [repr(module), *([f"{stop}={key!r}"] if key else [])]
         if key and keys[key] > 1:
@@ -426,12 +429,13 @@ def _notebook_tests(name: str, text: str) -> tuple[list[CodeTest], list[int]]:
 
 
 def _only_asserts(code: str) -> str:
-    """Return a cell's `assert` statements, or "" unless they all come at its end."""
+    """Return a cell's `assert` statements, or "" unless they are its only checks and come at its end."""
     with suppress(SyntaxError):
         body = ast.parse(code).body if len(code) <= _MAX_PARSED_CHARS else []
         statements = [text for text in map(ast.unparse, body) if not text.startswith("print(")]
         asserts = [*filter(_ASSERT_LINE.match, statements)]
-        if statements[-len(asserts) :] == asserts:
+        setup = (text for text in statements[: -len(asserts)] if not text.startswith(("def ", "class ", "@")))
+        if statements[-len(asserts) :] == asserts and not re.search(r"\b(assert|raise\b)", "\n".join(setup)):
             return "\n".join(asserts)
     return ""
 

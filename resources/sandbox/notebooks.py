@@ -7,6 +7,8 @@ import sys
 import textwrap
 from pathlib import Path
 
+from wit_world import call
+
 HARMLESS = (
     r"%(matplotlib|(re)?load_ext|autoreload|config|timeit|whos?|pwd|ls)\b.*|%%time|[%!](pip3?|conda) .*"
     r"|\?+[\w.]+|[\w.]+\?+"
@@ -90,6 +92,8 @@ def run_notebook(name, before=None, after=None, occurrence=1, replace=None):
             print(f"Code cell {number}: {type(error).__name__}: {error}")
         if not occurrence:
             break
+    if after and occurrence:  # the missing cell may have prepared the test's values
+        call("different", f"No cell has the line: {after[:200]}\n")
     namespace["__name__"] = test_name
 
 

@@ -341,3 +341,38 @@ class Cases(unittest.TestCase):
 """
     program = "t, half = 0.726542528005361, 0.49999999999999994"
     assert_named_statuses(grade(sandbox, {"test.py": source}, {"main.py": program}), source)
+
+
+def test_an_answer_that_calls_a_helper_is_not_copied_into_its_test(sandbox: Sandbox) -> None:
+    answer = "n = area(2, 3) - 1\nassert n == 5"
+    tests = {"hw.ipynb": notebook(AREA, answer)}
+    for cell, status in ((answer, "passed"), (answer.replace("-", "+"), "failed"), ("", "unsupported")):
+        [result] = grade(sandbox, tests, {"hw.ipynb": notebook(AREA, cell)})
+        assert result.status == status
+        assert "area" not in result.case.text
+
+
+def test_checks_that_cannot_be_separated_from_an_answer_are_reported() -> None:
+    cells = "n = area(1, 2)\nassert n\nn += 1\nassert n", "for n in 1, 2: assert area(n, n)\nassert area"
+    imported = recognize_tests(encoded({"hw.ipynb": notebook(AREA, *cells)}))
+    assert [case.kind for case in imported.cases] == [CaseKind.SOLUTION]
+    assert "3, 4" in imported.notes["hw.ipynb"]
+
+
+def test_a_file_that_needs_the_variables_of_a_notebook_is_skipped() -> None:
+    files = {"lab/hw.ipynb": notebook(AREA, "%run -i ./test_area.py"), "lab/test_area.py": CHECK}
+    assert "%run -i" in recognize_tests(encoded(files)).skipped["lab/test_area.py"]
+
+
+def test_rows_may_tie_in_a_column_that_is_not_selected(sandbox: Sandbox) -> None:
+    tests = {
+        "schema.sql": "create table t(name, n); insert into t values ('a', 1), ('b', 1), ('c', 2)",
+        "q.sql": "select name from t order by n",
+    }
+    for rest, status in (
+        ("ORDER BY n, name DESC", "unsupported"),
+        ("ORDER BY t.name DESC; -- order by n", "failed"),
+        ("WHERE n = 1 ORDER BY n", "failed"),
+    ):
+        [result] = grade(sandbox, tests, {"q.sql": f"SELECT name FROM t {rest}"})
+        assert result.status == status
