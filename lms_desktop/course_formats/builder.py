@@ -133,7 +133,7 @@ class _ModelBuilder:
                 for track in self._subtitles
                 if track.area == file.area and belongs_to(track.name, file.name)
             ]
-        entry = self._file_entries[key] = SourceItem(key, Kind.FILE, basename(file.name))
+        entry = self._file_entries[key] = SourceItem(key, Kind.FILE, basename(file.name), needs_link=True)
         entry.files = [file._replace(name=basename(file.name)) for file in files]
         self._used.update(file.member for file in files)
         if file.is_hidden:
@@ -202,10 +202,17 @@ class _ModelBuilder:
         return item_url(self._plan_id(target))
 
     def _follow_links(self) -> None:
-        """Publish only the files that published items link to, and report links that students cannot open."""
-        visible = [entry for entry in self._links if not (entry.draft_reason or entry.is_skipped)]
-        linked = {target for entry in visible for target in self._links[entry]}
-        for entry in set(self._file_entries.values()) - linked:
+        """Make drafts of the items that students cannot reach, and report links that students cannot open."""
+        entries = {*self._entries.values(), *self._file_entries.values()}
+        unreached = {entry for entry in entries if entry.needs_link}
+        pending = entries - unreached
+        while pending:
+            entry = pending.pop()
+            if not (entry.draft_reason or entry.is_skipped):
+                linked = unreached.intersection(self._links[entry])
+                unreached -= linked
+                pending |= linked
+        for entry in unreached:
             entry.keep_as_draft(_("Draft: no published item links to it."))
         for entry, targets in self._links.items():
             for target in targets:

@@ -27,6 +27,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 
+_PAGES_TAB = 2
 _RESTRICTIONS = (
     "unlock_at",
     "delayed_post_at",
@@ -48,6 +49,15 @@ def read_visibility(entry: SourceItem, settings: Element) -> None:
         entry.hide()
     elif any(is_set(settings, tag) for tag in _RESTRICTIONS) or settings.xpath("prerequisites/*"):
         entry.restrict()
+
+
+def hides_pages(settings: Element) -> bool:
+    """Return whether the course's navigation hides the list of pages, or is unreadable."""
+    try:
+        tabs = json.loads(child_text(settings, "tab_configuration") or "[]")
+        return any(str(tab["id"]) == str(_PAGES_TAB) and tab.get("hidden") for tab in tabs)
+    except (ValueError, LookupError, TypeError, RecursionError):
+        return True
 
 
 def _due_date(settings: Element) -> int:

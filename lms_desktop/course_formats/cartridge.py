@@ -89,7 +89,7 @@ class _CartridgeReader:
             self._read_modules(modules)
         else:
             self._read_organization()
-        self._read_unlisted()
+        self._read_unlisted(canvas.hides_pages(settings))
         course.files = [file for member, file in self._files.items() if member not in self._consumed]
         with reporting_errors(course.reporter(_("Grading scheme"))):
             canvas.read_scheme(
@@ -260,7 +260,7 @@ class _CartridgeReader:
         """Canvas exports its LTI tools and launch records as resources, even if no item uses them."""
         return self._is_canvas and str(resource.get("type")).startswith("imsbasiclti")
 
-    def _read_unlisted(self) -> None:
+    def _read_unlisted(self, hides_pages: bool) -> None:
         dependencies = set(self._manifest.xpath("//dependency/@identifierref"))
         for key, resource in self._resources.items():
             kind, members = resource.get("type", ""), self._members(resource)
@@ -279,6 +279,7 @@ class _CartridgeReader:
                 for name in members
             ):
                 entry = SourceItem(key, Kind.OTHER, "")
+                entry.needs_link = hides_pages and any(name.startswith("wiki_content/") for name in members)
                 self._place(entry, key)
                 if not self._is_canvas:  # Only Canvas shows these.
                     entry.keep_as_draft(_("Draft: it was not in the course's outline."))
@@ -383,6 +384,7 @@ class _CartridgeReader:
         settings = _page_settings(html)
         entry.title = entry.title or child_text(settings, "title")
         entry.html.append((html, partial(self._resolve, name)))
+        entry.needs_link &= not is_set(settings, "front_page")
         canvas.read_visibility(entry, settings)
 
     def _read_web_content(self, entry: SourceItem, members: list[str]) -> None:

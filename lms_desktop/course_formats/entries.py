@@ -82,6 +82,7 @@ class SourceItem:
         category: The key of its grade category, or None if it does not count.
         is_untitled: Students saw only its text.
         is_link_only: Students could open it, but it was not listed.
+        needs_link: It becomes a draft unless links lead to it from a published item.
     """
 
     key: str
@@ -103,6 +104,7 @@ class SourceItem:
     extra_credit: bool = False
     is_untitled: bool = False
     is_link_only: bool = False
+    needs_link: bool = False
 
     def hide(self) -> None:
         self.published, self.draft_reason = False, _("Draft: it was hidden from students.")

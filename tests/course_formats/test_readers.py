@@ -362,3 +362,20 @@ def test_notes_name_missing_files_as_their_author_did(read: Read) -> None:
     url = "$IMS-CC-FILEBASE$/Week%201/d%C3%ADa.png?canvas_download=1"
     model = read(canvas_course() | {"wiki_content/welcome.html": f'<a href="{url}">a</a><img src="{url}">'})
     assert [" Week 1/día.png " in note for note in find(model, "Welcome").notes] == [True, True]
+
+
+@pytest.mark.parametrize("entrance", ["", "link", "front page"])
+def test_without_the_pages_tab_only_reachable_pages_are_published(read: Read, entrance: str) -> None:
+    link, tabs = '<a href="$WIKI_REFERENCE$/pages/{}">Next</a>'.format, '[{"id":0},{"id":2,"hidden":true}]'
+    meta = '<meta name="front_page" content="true"/>' if entrance == "front page" else ""
+    key = '<a href="$IMS-CC-FILEBASE$/key.txt">Key</a>'
+    files = canvas_course() | {
+        "course_settings/course_settings.xml": f"<course>{tags(tab_configuration=tabs)}</course>",
+        "wiki_content/welcome.html": link("extra") if entrance == "link" else "Hello",
+        "wiki_content/extra.html": f"<title>Extra</title>{meta}<body>{link('plan')}",
+        "wiki_content/plan.html": f"<title>Plan</title><body>{link('extra')} {key}",
+    }
+    model = read(files)
+    assert not find(model, "Welcome").draft_reason
+    for title in ("Extra", "Plan", "key.txt"):
+        assert bool(find(model, title).draft_reason) == (not entrance)
