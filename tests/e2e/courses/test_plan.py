@@ -1,6 +1,7 @@
 """A plan keeps its order and its secrets through publishing, scheduling, course copy and recovery."""
 
 import asyncio
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -21,12 +22,13 @@ from lms_desktop.school.audit.audit import list_erasable_entries
 from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.plan import NO_SECTION
-from lms_desktop.school.courses.sections import Section, list_sections
+from lms_desktop.school.courses.sections import Section, SectionPublish, list_sections
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.courses.test_solutions import SECRET, add_solutions, copy_course, is_on_disk
 from tests.e2e.lab import Classroom, temporary_classroom
 from tests.e2e.recovery.test_orphans import wait_for_lost_changes
+from tests.e2e.test_saved_work import Events
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 
@@ -145,3 +147,32 @@ def test_invalid_draft_is_refused_and_the_plan_still_loads(classroom: Classroom)
         assert await entries(staff, course) == before
 
     asyncio.run(scenario())
+
+
+def test_order_and_sections_survive_a_key_reset_an_erasure_and_a_restore(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async def outline(session: Session) -> list[tuple[int, int]]:
+        return [(item.plan_id, item.section) for item in (await load_plan(session, classroom.course)).items]
+
+    async def scenario(events: Events) -> None:
+        staff, course, admin = classroom.instructor, classroom.course, classroom.admin
+        ((essay, _title),) = await entries(staff, course)
+        contents: list[drafts.Content] = [Section("Week"), Material("Notes", text="x"), Section(SECRET)]
+        for plan_id, content in enumerate(contents, 1):
+            await drafts.publish(staff, course=course, content=content, place=Placement(plan_id))
+        await move(staff, course=course, items=[essay], section=3)
+        expected = [(1, 1), (2, 1), (3, 3), (essay, 3)]
+        assert await outline(await events.passphrase_reset()) == expected
+        rows = await admin.query(list_erasable_entries, staff.person.number)
+        last = max(row.position for row in rows if row.kind == SectionPublish.KIND)
+        await erase(admin, entries=[last], reason="Names a student")
+        assert await outline(staff) == expected
+        student = await events.restore_from_backup()
+        assert await outline(student) == expected
+        titles = dict(await entries(student, course))
+        assert titles[1] == "Week"
+        assert SECRET not in titles.values()
+
+    with ExitStack() as cleanup:
+        asyncio.run(scenario(Events(classroom, tmp_path, cleanup)))

@@ -8,6 +8,7 @@ from unittest.mock import patch
 import pytest
 
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan
+from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, course, drafts
 from lms_desktop.client.courses.audience import assign_to, load_audience, save_selection
 from lms_desktop.client.courses.overrides import load_accommodations, load_overrides
@@ -23,6 +24,7 @@ from lms_desktop.client.records import load_records
 from lms_desktop.client.recovery import restorer
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.school.audit.audit import list_erasures
 from lms_desktop.school.courses.assignments import Assignment, get_assignment
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
@@ -164,5 +166,22 @@ def test_quiz_reaches_its_students_if_publishing_is_cancelled_and_repeated(class
             await publish_quiz_draft(bank, 7, draft)
         (record,) = await load_records(bank.session, QuizDraft, course=bank.course)
         assert "due" in await lists_with(mia, classroom, record.content.published_as)
+
+    asyncio.run(scenario())
+
+
+def test_selection_survives_the_erasure_of_its_students(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff, admin = classroom.instructor, classroom.admin
+        mia, yusuf = (student.person.number for student in classroom.students)
+        work = await schedule_for_first_student(classroom)
+        for person in (mia, yusuf):
+            content = await erasure.find_personal_content(admin, person=person)
+            await erasure.erase(admin, entries=content.own, reason="Asked", person=person)
+            assert person in {row.person for row in await admin.query(list_erasures)}
+            await erasure.erase_names(admin, person=person, entries=content.names, reason="Asked")
+        await Rewrapper(staff).run()
+        assert (await load_audience(staff, classroom.course, work, selected_only=True)).assigned == {mia}
+        assert await lists_with(classroom.students[1], classroom, work) == set()
 
     asyncio.run(scenario())

@@ -12,6 +12,7 @@ from lms_desktop.assessment.grading_scheme import GradeCategory, GradingScheme
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw
 from lms_desktop.client.batch import offline_error
 from lms_desktop.client.courses import course, drafts
+from lms_desktop.client.courses.images import read_image, store_image
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.scheme import load_scheme, store_scheme
@@ -24,6 +25,7 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_paper
 from lms_desktop.client.records import load_record
 from lms_desktop.client.session import Session
+from lms_desktop.formats.markdown import IMAGE_URL
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment, list_assignments
 from lms_desktop.school.courses.courses import Course
@@ -32,6 +34,7 @@ from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.lab import DAY_MS, Classroom, read_single_file
+from tests.support.images import png
 from tests.support.quiz_items import ITEMS
 from tests.support.rubrics import RUBRIC
 
@@ -165,5 +168,20 @@ def test_duplicate_of_a_published_quiz_does_not_bring_back_a_corrected_question(
         record = await load_record(staff, QuizDraft, course=bank.course, slot=slot)
         assert record is not None
         assert record.content.plan == plan
+
+    asyncio.run(scenario())
+
+
+def test_student_of_the_other_course_sees_the_image_of_a_posted_page(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff, home, mia = classroom.instructor, classroom.course, classroom.students[0]
+        other, url = await parallel_course(staff), await store_image(staff, home, png())
+        await course.unenrol(staff, course=home, student=mia.person.number)
+        await course.enrol(staff, course=other, students=(mia.person.number,))
+        sent = await drafts.publish(staff, course=home, content=Material("Light", text=f"![Prism]({url})"))
+        await post_to_course(staff, course=home, item=sent.record_id, target=PostTarget(other))
+        (copy,) = (await load_plan(mia, other)).items
+        (posted,) = IMAGE_URL.findall((await course.get_material(mia, copy.record)).content.text)
+        assert await read_image(mia, posted) == await read_image(staff, url)
 
     asyncio.run(scenario())

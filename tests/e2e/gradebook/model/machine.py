@@ -30,10 +30,12 @@ from lms_desktop.assessment.rubrics import (
     set_score,
 )
 from lms_desktop.assessment.types.short_answer import ShortAnswer
+from lms_desktop.client.bulk_publishing import publish_items
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import copy, extensions
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses.audience import assign_to, load_audience
+from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.gradebook import changes, editing, settings, transfers
 from lms_desktop.client.gradebook.loading import load_gradebook
@@ -415,15 +417,15 @@ class SchoolYear(RuleBasedStateMachine):
     @rule(student=STUDENTS, shift=st.booleans())
     @blocking
     async def copy_course(self, student: str, shift: bool) -> None:
-        """Copy the course for a new class, publish its quiz and move the student there."""
+        """Copy the course for a new class, publish its drafts in bulk and move the student there."""
         if len(self.courses) == MAX_COURSES:
             return
         original, days = self._course_of(student), self.today * shift
         plan = await copy.preview_copy(self.staff, course=original.id, days=days, setup_ms=None)
         number, result = await copy.copy_course(self.staff, plan=plan, content=COURSE)
         assert not result.rejected
-        (draft,) = await load_records(self.staff, QuizDraft, course=number)
-        await publish_quiz_draft(ItemBank(self.staff, number), draft.row.slot, draft.content)
+        copied = await load_plan(self.staff, number)
+        assert not (await publish_items(self.staff, copied, copied.items)).failed
         model = original.model.copy(days, bank_key=ITEMS["quiz"].key)
         await self._move(student, await self._add_course(number, model))
 
