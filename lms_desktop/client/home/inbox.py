@@ -4,8 +4,8 @@ Items never contain grades, feedback or question text, so they are safe to show 
 """
 
 import time
-from collections.abc import Collection, Hashable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Hashable, Sequence
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from lms_desktop.client.cohorts.year_end import is_awaiting_roster
@@ -52,6 +52,7 @@ INBOX_CHANGES = (
 )
 """The kinds of ledger change after which the inbox must be reloaded."""
 MAX_QUESTIONS = 20
+MAX_UNGROUPED = 5  # More new materials or assignments in one course become a single item.
 SYNC_NOTICE_DELAY_MS = 60_000  # Commands that sync within this time are not reported.
 OFFLINE_NOTICE_DELAY_MS = 7 * DAY_MS
 COPY_NOTICE_TTL_MS = 120 * DAY_MS  # Outlasts the summer holidays.
@@ -92,7 +93,7 @@ class InboxItem:
     Attributes:
         key: Identifies the item across reloads.
         timestamp_ms: Time of the event in ms UTC, or 0 if it has none.
-        number: Id of the record to open. Its type depends on `kind`.
+        number: Id of the record to open. Its type depends on `kind`. A group has none.
         course: Id of the related course, or 0.
     """
 
@@ -164,6 +165,17 @@ def _sort_items(items: Sequence[InboxItem]) -> tuple[InboxItem, ...]:
     return tuple(sorted(items, key=lambda item: (item.timestamp_ms != 0, -item.timestamp_ms)))
 
 
+def _group_by_course(items: Sequence[InboxItem], title: Callable[[int], str]) -> list[InboxItem]:
+    """Replace each course's items with one if there are many. `title` gives its template for a count."""
+    courses: dict[int, list[InboxItem]] = {}
+    for item in _sort_items(items):
+        courses.setdefault(item.course, []).append(item)
+    for course, group in courses.items():
+        if (n := len(group)) > MAX_UNGROUPED:
+            courses[course] = [replace(group[0], title=title(n).format(n=n), number=0)]
+    return [item for group in courses.values() for item in group]
+
+
 def _student_items(overview: StudentOverview) -> list[InboxItem]:
     items = [
         InboxItem(
@@ -188,7 +200,7 @@ def _student_items(overview: StudentOverview) -> list[InboxItem]:
             title = _("{name} replied to your question").format(name=reply.name)
         key = (kind, reply.item)
         items.append(InboxItem(kind, key, title, subtitle, reply.timestamp, number, reply.course))
-    items += [
+    materials = [
         InboxItem(
             InboxKind.MATERIAL,
             (InboxKind.MATERIAL, row.material, row.timestamp),
@@ -202,6 +214,9 @@ def _student_items(overview: StudentOverview) -> list[InboxItem]:
         )
         for row in overview.materials
     ]
+    items += _group_by_course(
+        materials, lambda n: ngettext("{n} new or updated material", "{n} new or updated materials", n)
+    )
     items += [
         InboxItem(
             InboxKind.PENDING_REWRAP,
@@ -223,7 +238,8 @@ def _student_items(overview: StudentOverview) -> list[InboxItem]:
 async def _assignment_items(session: Session, outstanding: Sequence[SubmissionStatusRow]) -> list[InboxItem]:
     """Return an item per assignment that the student has not opened yet, or must resubmit."""
     unseen = await load_unseen_assignments(session, outstanding)
-    items = []
+    returned: list[InboxItem] = []
+    new: list[InboxItem] = []
     for row in outstanding:
         if row.needs_resubmission:
             title, timestamp = _("Resubmission requested: “{title}”"), row.released_at or 0
@@ -233,8 +249,11 @@ async def _assignment_items(session: Session, outstanding: Sequence[SubmissionSt
             continue
         kind, title = InboxKind.ASSIGNMENT, title.format(title=row.title)
         key = (kind, row.assignment, row.submission)
+        items = returned if row.needs_resubmission else new
         items.append(InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course))
-    return items
+    return returned + _group_by_course(
+        new, lambda n: ngettext("{n} new assignment", "{n} new assignments", n)
+    )
 
 
 async def _submission_conflict_items(session: Session) -> list[InboxItem]:

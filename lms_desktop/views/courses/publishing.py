@@ -261,8 +261,8 @@ async def notify_drafted(
     """Say that a draft was saved or scheduled, or that it conflicts with a colleague's edit."""
     if await api.is_conflicting(context.session, course=course, draft=sent.record_id):
         context.messages.warning(
-            _("Someone else changed or published “{title}” while you were editing.").format(title=title),
-            hint=_("Your changes were saved as a separate draft. Review both versions."),
+            _("“{title}” was changed, published or deleted while you were editing.").format(title=title),
+            hint=_("Your changes were saved as a separate draft. Check it on the course page."),
         )
     elif publish_at is None:
         context.messages.success(_("“{title}” saved as a draft").format(title=title))

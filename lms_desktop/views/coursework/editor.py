@@ -312,6 +312,8 @@ class CourseworkEditor(QWidget):
         self._set_busy(True)
         try:
             current = await find_coursework(self.session, work.course, work.plan_id)
+            if current is None and (work.draft or work.quiz_draft):
+                raise InvalidInputError(_("This draft was deleted. Restore it to save your changes."))
             if current is not None and _version(current) != _version(work):
                 self.attach_autosaves()
                 self.outdated.emit()

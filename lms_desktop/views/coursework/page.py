@@ -7,15 +7,18 @@ from PySide6.QtCore import Qt, QTimer
 from PySide6.QtWidgets import QApplication
 from shiboken6 import isValid
 
+from lms_desktop.client.batch import require_committed, require_online
 from lms_desktop.client.courses.course import (
     get_assignment,
     get_course,
 )
+from lms_desktop.client.courses.drafts import copy_as_draft
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.assignments import Assignment
@@ -77,6 +80,9 @@ class CourseworkPage(Page):
         self._needs_new_editor = self._was_saved = False
         self._title, self._summary = label("", "title", wrap=True), label("", "muted", wrap=True)
         self._state, self._notice = pill(), Banner()
+        restore = button(_("Restore draft"), "coursework.restore")
+        restore.clicked.connect(lambda: self.tasks.start(self._restore(), busy=restore))
+        self._deleted = Banner("", "warning", restore)
         self._preview = button(_("View as student"), "coursework.preview", on_click=self._open_preview)
         self._live = button(_("Live class view"), "coursework.live", on_click=partial(self._open, "live"))
         self._grade = button(_("&Grade"), "coursework.grade", on_click=partial(self._open, "grading"))
@@ -93,12 +99,19 @@ class CourseworkPage(Page):
         self.set_content(
             wrap_layout(
                 vbox(
-                    self._heading, self._notice, self.tabs, self._footer, margins=(24, 16, 24, 12), stretch=2
+                    self._heading,
+                    self._notice,
+                    self._deleted,
+                    self.tabs,
+                    self._footer,
+                    margins=(24, 16, 24, 12),
+                    stretch=3,
                 )
             )
         )
 
-    async def _find(self) -> Coursework:
+    async def _find(self) -> Coursework | None:
+        """Return the item, or None if it is a draft that was deleted while it was open."""
         route, is_new = self._route, self._route.name.startswith("new_")
         if self.work is not None:
             course, item = self.work.course, self.work.plan_id
@@ -108,6 +121,8 @@ class CourseworkPage(Page):
             course, item = (await get_assignment(self.session, route.key)).course, route.key
         if work := await find_coursework(self.session, course, item):
             return work
+        if self.work is not None and (self.work.draft or self.work.quiz_draft):
+            return None
         if is_new:
             return Coursework.new(course, item, self.context.zone, is_quiz=route.name == "new_quiz")
         raise InvalidInputError(
@@ -116,6 +131,10 @@ class CourseworkPage(Page):
 
     async def load(self) -> None:
         work = await self._find()
+        deleted = _("This draft was deleted. Restore it to save your changes.")
+        self._deleted.set_message("" if work else deleted, "warning")
+        if work is None:
+            return
         course = await get_course(self.session, work.course)
         data = await EditorData.load(self.session, work) if course.is_staff and not course.archived else None
         self._bank = self._bank or ItemBank(self.session, work.course)
@@ -243,6 +262,25 @@ class CourseworkPage(Page):
             _("Not saved yet, because this item changed while you were editing."),
             hint=_("The form now shows the latest version with your changes. Check it and save again."),
         )
+
+    async def _restore(self) -> None:
+        """Store the deleted draft again. The new editor restores the input on top of it."""
+        work, session = self.work, self.session
+        assert work is not None
+        await require_online(session)
+        if work.quiz_draft:
+            bank = ItemBank(session, work.course)
+            sent = await save_quiz_draft(bank, work.plan_id, work.quiz_draft.content)
+        else:
+            place = Placement(work.plan_id)
+            sent = await copy_as_draft(
+                session, course=work.course, content=work.content, source=work.draft, place=place
+            )
+            self.messages.warning(
+                _("Restored without any rubric, tests, category, schedule or selected students.")
+            )
+        require_committed(sent)
+        self._reset_editor()
 
     def _reset_editor(self) -> None:
         self._needs_new_editor = True

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable
+from hashlib import sha256
 
 from PySide6.QtCore import QUrl
 from PySide6.QtWidgets import QCheckBox, QSpinBox, QWidget
@@ -15,6 +16,7 @@ from lms_desktop.formats.html_to_markdown import web_link
 from lms_desktop.formats.markdown import ITEM_URL, TEX, item_url
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.limits import MAX_LINK_LENGTH
+from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import button, named, wrap_layout
@@ -33,6 +35,12 @@ TEMPLATES = (
     ("→", N_("Arrow"), r"\rightarrow "),
     ("π", N_("Pi"), r"\pi "),
 )
+
+
+def _draft_name(field: QWidget, span: Span) -> str:
+    """An element has no ID, so its field and its content identify it."""
+    content = repr((span.text, span.src, span.href))
+    return f"{field.objectName()}/{sha256(content.encode()).hexdigest()}"
 
 
 class FormulaDialog(Dialog):
@@ -73,6 +81,7 @@ class FormulaDialog(Dialog):
         for signal in (self.tex.textChanged, self.is_display.toggled):
             signal.connect(lambda: self._preview.set_text(self._formula()))
         self.on_submit = self._submit
+        FormAutosave(self, context, _draft_name(parent, span))
 
     def _insert(self, template: str) -> None:
         before, brace, after = template.partition("}")
@@ -121,6 +130,7 @@ class ImageDialog(Dialog):
         self.accepted.connect(
             lambda: on_done(span._replace(text=description.text().strip(), width=width.value()))
         )
+        FormAutosave(self, context, _draft_name(parent, span))
 
 
 class TextLinkDialog(Dialog):
@@ -147,6 +157,7 @@ class TextLinkDialog(Dialog):
         self.on_submit = self._submit
         if course:
             self.tasks.start(self._load_items(context, course))
+        FormAutosave(self, context, _draft_name(parent, span))
 
     async def _load_items(self, context: PageContext, course: int) -> None:
         for item in (await load_plan(context.session, course)).items:

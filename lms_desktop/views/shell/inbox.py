@@ -55,6 +55,8 @@ SEVERITY_LABELS = {"success": N_("Done"), "warning": N_("Notice"), "danger": N_(
 def route_for_item(item: InboxItem, role: Role) -> Route | None:
     """Return the page that an inbox item opens, or None if it opens the sync status dialog."""
     match item.kind:
+        case InboxKind.ASSIGNMENT | InboxKind.MATERIAL if not item.number:
+            return Route("course", item.course, item.subtitle)
         case InboxKind.ASSIGNMENT | InboxKind.FEEDBACK:
             return Route("assignment", item.number, item.subtitle)
         case InboxKind.CONFLICT if role is Role.STUDENT:

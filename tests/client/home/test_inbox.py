@@ -114,3 +114,16 @@ def test_assistant_sees_course_announcement_until_read() -> None:
     assert announcement_titles() == []
     (announcement,) = asyncio.run(list_recent_announcements(session))
     assert (announcement.content.title, announcement.can_edit) == ("Room 12", False)
+
+
+def test_many_new_items_are_grouped_by_course() -> None:
+    class_ = Classroom()
+    world, instructor = class_.world, class_.instructor
+    session = cast(Any, FakeSession(world, class_.ann, Role.STUDENT))
+    for number in range(6):
+        world.add_material(instructor, class_.course, f"Page {number}")
+        world.add_assignment(instructor, class_.course, f"Task {number}")
+    assert {(item.title, item.number, item.course) for item in asyncio.run(load_inbox(session))} == {
+        ("6 new or updated materials", 0, class_.course),
+        ("7 new assignments", 0, class_.course),
+    }

@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.rubrics import Rubric
 from lms_desktop.client.batch import offline_error
+from lms_desktop.client.bulk_publishing import delete_draft
 from lms_desktop.client.courses import announcements, course, drafts
 from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.courses.plan import load_plan
@@ -251,3 +252,20 @@ def test_unpublishing_reports_no_error(omar: Actor) -> None:
     open_coursework(omar, sent.record_id, Tab.SETTINGS)
     omar.press("coursework.unpublish")
     assert not any("not on this computer" in message.text for message in omar.window.messages.history)
+
+
+def test_draft_that_was_deleted_meanwhile_can_be_restored_with_the_input(omar: Actor) -> None:
+    staff, home = omar.window.session, first_course(omar)
+    omar.run(drafts.save_draft(staff, course=home, content=replace(LAB, text="Saved")))
+    omar.run(save_quiz_draft(ItemBank(staff, home), 7, QuizDraft("Check", "Saved", NO_DUE_DATE)))
+    for item in omar.run(load_plan(staff, home)).items[-2:]:
+        omar.window.shell.navigate(Route("coursework", home, "", item.plan_id))
+        editor = switch_to(omar, Tab.DETAILS)
+        omar.type("coursework.title", "Mine")
+        omar.run(delete_draft(staff, item))
+        omar.press("coursework.save_draft")
+        assert "was deleted" in editor.error_banner.text()
+        omar.press("coursework.restore")
+        omar.press("coursework.save_draft")
+        assert (omar.page.work.content.title, omar.page.work.content.text) == ("Mine", "Saved")
+        assert "was deleted" not in omar.visible_text()

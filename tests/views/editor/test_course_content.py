@@ -2,6 +2,7 @@
 
 import socket
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -15,11 +16,13 @@ from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.images import read_image, store_image
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.formats.html_blocks import Span
 from lms_desktop.formats.markdown import IMAGE_URL
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.courses.announcements import AnnouncementDialog
 from lms_desktop.views.courses.material_dialogs import PageDialog
+from lms_desktop.views.editor.text_edit import RichTextEdit
 from lms_desktop.views.screen.item_routes import item_route
 from lms_desktop.views.viewer.rich_text_view import RichTextView
 from tests.support.disk_scan import find_secrets, samples
@@ -186,3 +189,22 @@ def test_a_50_megapixel_paste_and_a_dropped_document_lose_no_input(omar: Actor, 
         QApplication.sendEvent(editor.field.viewport(), event)
     omar.wait_for_text("notes.docx: This image is damaged")
     assert IMAGE_URL.sub("", editor.value()) == "Mine![]()![]()"
+
+
+def test_locking_keeps_the_input_of_the_editors_dialogs(omar: Actor) -> None:
+    openers: tuple[tuple[str, Callable[[RichTextEdit], None]], ...] = (
+        ("formula_dialog.tex", lambda field: QTest.keySequence(field, "Ctrl+M")),
+        ("image_dialog.alt", lambda field: field.edit_embed(Span("image", "A prism"))),
+        ("text_link.address", lambda field: field.edit_link()),
+    )
+    for name, start in openers:
+        start(open_form(omar, AnnouncementDialog, None).text.field)
+        omar.type(name, "unfinished")
+        omar.lock()
+        omar.unlock("omar")
+        form = open_form(omar, AnnouncementDialog, None)
+        start(form.text.field)
+        omar.settle()
+        assert omar.find(name).text() == "unfinished"
+        omar.find(name).window().close()
+        form.close()

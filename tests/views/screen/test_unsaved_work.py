@@ -41,7 +41,6 @@ WITHOUT_AUTOSAVE = {
     "_CohortListDialog": "a search box",
     "DraftQuestionsDialog": "chooses a material; the question editor autosaves",
     "CourseImportDialog": "a resumed import takes its options from the course",
-    **dict.fromkeys(("FormulaDialog", "ImageDialog", "TextLinkDialog"), "one element of an autosaved text"),
     "CrashDialog": "read-only",
     "LostChangesDialog": "read-only",
     "PlacementDialog": "a question about the files just dropped",
