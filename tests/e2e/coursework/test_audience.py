@@ -29,7 +29,7 @@ from lms_desktop.school.courses.assignments import Assignment, get_assignment
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.submissions.submission_status import list_outstanding_assignments
-from tests.e2e.lab import DAY_MS, Classroom, temporary_classroom
+from tests.e2e.lab import DAY_MS, Classroom, submit_file, temporary_classroom
 from tests.e2e.recovery.test_orphans import wait_for_lost_changes
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
@@ -170,11 +170,14 @@ def test_quiz_reaches_its_students_if_publishing_is_cancelled_and_repeated(class
     asyncio.run(scenario())
 
 
-def test_selection_survives_the_erasure_of_its_students(classroom: Classroom) -> None:
+def test_selection_survives_the_erasure_of_its_students(classroom: Classroom, tmp_path: Path) -> None:
     async def scenario() -> None:
         staff, admin = classroom.instructor, classroom.admin
         mia, yusuf = (student.person.number for student in classroom.students)
         work = await schedule_for_first_student(classroom)
+        (path := tmp_path / "work.txt").write_text("Mine")
+        for student in classroom.students:
+            await submit_file(student, classroom.assignment, path)
         for person in (mia, yusuf):
             content = await erasure.find_personal_content(admin, person=person)
             await erasure.erase(admin, entries=content.own, reason="Asked", person=person)
