@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock, patch
 import pytest
 
 from lms_desktop.client.courses import extensions, staff
-from lms_desktop.client.courses.course import get_assignment, load_course_details
+from lms_desktop.client.courses.course import load_course_details
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.discussions import discussions
 from lms_desktop.client.encryption import GradeContent, SubmissionContent
@@ -17,9 +17,10 @@ from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
-from lms_desktop.client.session import Role, Session, WriteResult
+from lms_desktop.client.session import CommandRef, Role, Session, WriteResult
 from lms_desktop.resources import resource
 from lms_desktop.school.changes import ChangeScope, ChangeSet
+from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.submissions.submissions import list_assignment_submissions
 from tests.e2e.lab import Classroom, new_assignment, submit_file, temporary_classroom
@@ -134,11 +135,15 @@ def test_rewrap_for_group_continues_after_a_rejected_override(
                     instructor, assignment=assignment_id, students=[student], exempt=True, reason="Ill"
                 )
             staff_key = await instructor.decryptor.staff_recipient(classroom.course)
-            title = (await get_assignment(instructor, full)).content.title
             send = instructor.send
 
             async def rejecting_send(command: Any, *, label: str, **options: Any) -> WriteResult:
-                if title in label:
+                built = (
+                    command(CommandRef(instructor.person.number, bytes(16), 1))
+                    if callable(command)
+                    else command
+                )
+                if isinstance(built, Override) and built.assignment == full:
                     raise CommandRejectedError(Outcome.TOO_MANY_OVERRIDES, "This assignment has too many.")
                 return await send(command, label=label, **options)
 

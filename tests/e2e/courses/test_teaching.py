@@ -563,7 +563,7 @@ def test_a_course_is_copied_by_reference_with_later_due_times_and_its_comment_ba
         created, batch = await course_copy.copy_course(
             instructor, plan=plan, content=Course("Biology again", "B-2", "")
         )
-        assert (batch.rejected, batch.pending_count, len(batch.sent)) == ((), 0, 4)
+        assert (batch.rejected, batch.pending_count, len(batch.sent)) == ((), 0, 5)  # one sets the order
         page = await course.load_course_details(instructor, course=created)
         assert (page.row.content, page.row.is_staff) == (Course("Biology again", "B-2", ""), True)
         assert [item for item in page.members if not item.staff] == []

@@ -291,7 +291,11 @@ def test_viewer_prints_and_opens_document_externally(open_app, tmp_path: Path) -
 
 @pytest.mark.parametrize(
     ("username", "query", "route_name"),
-    [("mia", "search by ha", "assignment"), ("omar", "search by ha", "grading"), ("ines", "alg", "course")],
+    [
+        ("mia", "search by ha", "assignment"),
+        ("omar", "search by ha", "coursework"),
+        ("ines", "alg", "course"),
+    ],
 )
 def test_search_palette_navigates_by_keyboard(open_app, username: str, query: str, route_name: str) -> None:
     actor: Actor = open_app("B").sign_in(username)
