@@ -36,6 +36,9 @@ class EssayInput(QPlainTextEdit):
     def value(self) -> str:
         return self.toPlainText()[:MAX_ESSAY_LENGTH]
 
+    def set_value(self, value: str) -> None:
+        self.setPlainText(value)
+
     def set_read_only(self, read_only: bool) -> None:
         self.setReadOnly(read_only)
 
