@@ -45,6 +45,8 @@ class StudyKind(IntEnum):
     """The question's text is a quiz question, and its attached text is the student's answer."""
     QUESTION_DRAFT = 4
     """For course staff only."""
+    CONCEPT = 5
+    """Like `EXPLANATION`, but the text has no correct answer, because the student may not see one."""
 
 
 class StudyTask(Record):

@@ -18,7 +18,6 @@ from lms_desktop.tutor.relevance.coverage import check_coverage, is_answered_by_
 from lms_desktop.tutor.retrieval.evidence import Evidence, find_evidence
 from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.reranker import Reranker
-from lms_desktop.tutor.retrieval.search import follow_up_prior
 from lms_desktop.tutor.task_hints import TOPICALITY_REASONS, apply_assignment_context, identify_task
 
 TASK_REASONS: Final = (RelevanceReason.TASK, RelevanceReason.HINT)
@@ -77,13 +76,8 @@ class QuestionRouter:
 
     def search(self, request: AuthorisedQuestion, result: Classification) -> Evidence:
         """Find the answer in the materials that the student may read. Assignments contain no answers."""
-        prior = (
-            follow_up_prior(self.index, request.history[-1][1], result.follow_up_prob)
-            if request.history
-            else 0.0
-        )
         excluded = {*request.closed, *request.solutions, *self.tasks}
-        return find_evidence(self.index, self.reranker, result.query, result.vector, excluded, prior)
+        return find_evidence(self.index, self.reranker, result.query, result.vector, excluded)
 
     def _weigh_evidence(self, request: AuthorisedQuestion, routed: RoutedQuestion) -> RoutedQuestion:
         """Revise the decision according to whether the materials really answer the question."""
@@ -165,7 +159,7 @@ def _continue_topic(result: Classification, previous: Classification) -> Classif
     if decision.reason == RelevanceReason.REPHRASE:
         if previous.decision.reason in (*TASK_REASONS, RelevanceReason.CLOSED):
             return previous  # rephrasing must not turn a hint into a generated solution
-        return previous._replace(decision=decision, follow_up_prob=1.0)
+        return previous._replace(decision=decision)
     if decision.reason == RelevanceReason.HINT and decision.score < decision.threshold:
         return previous._replace(decision=decision)
     return result

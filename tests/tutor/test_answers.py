@@ -42,6 +42,7 @@ def test_response_is_good(trial: Trial, row: dict[str, str]) -> None:
     [
         ("what is a restriction enzyme", "", "not_in_material"),
         ("what is a restriction enzyme", "what is osmosis", "not_in_material"),
+        ("what is a pot", "", "not_in_material"),  # the course mentions only a potato
         ("explain osmosis briefly", "", "on_topic"),
         ("wats osmossis", "", "on_topic"),
         ("pourquoi les cellules musculaires ont beaucoup de mitochondries", "", "on_topic"),
@@ -75,3 +76,12 @@ def test_without_the_reranker_the_tutor_answers_and_says_how_to_get_it(
     assert "loses its shape" in result.quotes[0].quote
     (warning,) = trial.problems
     assert "tutor get minilm" in warning
+
+
+def test_textbook_is_found_by_its_reference(tmp_path: Path) -> None:
+    (folder := tmp_path / "course").mkdir()
+    (folder / "Syllabus.txt").write_text("Text\n\nCells and Tissues, 3rd Edition; Okafor & Lind, 2021.")
+    (folder / "Slides.txt").write_text("We need a stain to see cells. This example is from the textbook.")
+    with closing(Trial(load_trial_course(folder), tmp_path, None)) as trial:
+        trial.build_index(lambda done, total: None)
+        assert "Okafor" in trial.ask(TrialQuestion("what textbook do we need")).quotes[0].quote

@@ -201,8 +201,8 @@ def _is_about(wanted: Reference, question: QuizQuestion, section: str) -> bool:
     )
 
 
-def describe_response(scored: ScoredResponse) -> tuple[str, str]:
-    """Return the message and the attached text that ask the tutor to explain a quiz answer.
+def describe_response(scored: ScoredResponse) -> tuple[str, str, StudyTask]:
+    """Return the message, the attached text and the task that ask the tutor to explain a quiz answer.
 
     They have only what the student's results show: no correct answer unless it was released.
     """
@@ -211,7 +211,8 @@ def describe_response(scored: ScoredResponse) -> tuple[str, str]:
     if solution := _plain_answer(prompt, Response(prompt.item, scored.result.review.solution)):
         question += "\n" + _("Correct answer: {answer}").format(answer=solution)[:limit]
     answer = _plain_answer(prompt, scored.response)[:limit]
-    return question, _("My answer: {answer}").format(answer=answer) if answer else ""
+    task = StudyTask(StudyKind.EXPLANATION if solution else StudyKind.CONCEPT)
+    return question, _("My answer: {answer}").format(answer=answer) if answer else "", task
 
 
 def _plain_answer(prompt: ItemPrompt, response: Response) -> str:

@@ -28,6 +28,7 @@ from lms_desktop.trust.tutor_messages import StudyKind, TutorQuestion
 MAX_QUESTION_AGE_MS = 10 * 60_000
 HOUR_S = 3_600.0
 MAX_RATE_LIMIT_KEYS = 10_000
+PRACTICE_REQUESTS_PER_HOUR = 200  # these use no language model, so they are counted separately
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +50,8 @@ class QuestionAuthoriser:
         self._db = db
         self._cluster_id = cluster_id
         self._now_ms = now_ms
-        self._recent: dict[tuple[int, int], dict[bytes, float]] = {}  # (author, course) -> digest -> time
+        # (author, course, is_practice) -> digest -> time
+        self._recent: dict[tuple[int, int, bool], dict[bytes, float]] = {}
 
     def authorise(self, raw: bytes) -> TutorPermit:
         """Verify a signed question and count it against its author's hourly limit.
@@ -107,9 +109,11 @@ class QuestionAuthoriser:
 
     def _check_rate_limit(self, request: TutorQuestion, setting: TutorPolicyRow) -> None:
         """Count each question once, even if it returns after rebalancing."""
+        is_practice = request.study is not None and request.study.kind is StudyKind.PRACTICE
+        limit = PRACTICE_REQUESTS_PER_HOUR if is_practice else setting.per_hour
         now, key, digest = (
             time.monotonic(),
-            (request.author, request.course),
+            (request.author, request.course, is_practice),
             request.digest(self._cluster_id),
         )
         recent = {
@@ -118,13 +122,11 @@ class QuestionAuthoriser:
         self._recent[key] = recent  # reinserted for LRU eviction
         if len(self._recent) > MAX_RATE_LIMIT_KEYS:
             del self._recent[next(iter(self._recent))]
-        if digest not in recent and len(recent) >= setting.per_hour:
+        if digest not in recent and len(recent) >= limit:
             minutes = int((HOUR_S - (now - min(recent.values()))) // 60) + 1
             raise PeerError(
                 "tutor_limit",
-                translatable(
-                    "You have reached the limit of {limit} questions per hour", limit=setting.per_hour
-                ),
+                translatable("You have reached the limit of {limit} questions per hour", limit=limit),
                 hint=translatable("Try again in {minutes} min, or ask your instructor.", minutes=minutes),
             )
         recent.setdefault(digest, now)

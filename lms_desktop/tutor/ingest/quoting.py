@@ -10,7 +10,9 @@ from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK
 MAX_MARKDOWN_CHARS: Final = 800  # the limit of `QuotedPassage.quote`
 
 _MIN_LINE_WIDTH: Final = 50  # characters; a short excerpt may contain no full line
-_BULLET: Final = re.compile(r"[•◦▪‣⁃●○■□➢✓\uf0a7\uf0b7]\s*|[*-] ")
+_FULL_LINE: Final = 0.8  # of the longest line; characters differ in width
+_PROSE_OR_FORMULA: Final = re.compile(r"(?<!etc)[.。।][\"”»)]?(?: |$)|[=。]")
+_BULLET: Final = re.compile(r"[•◦▪‣⁃●○■□➢✓\uf0a7\uf0b7]\s*|[*-] |[–—] (?=[^\W\d]{2})")
 _NUMBER: Final = re.compile(r"\d{1,3}[.)] ")
 _LETTER: Final = re.compile(r"\(?[a-z]\) ")
 _LINE_TAIL: Final = re.compile(r"^(\w[\w ,]{0,40})\n(?=[A-Z]\w)")  # would be mistaken for a heading
@@ -92,16 +94,26 @@ def _format_prose(lines: list[str]) -> str:
     """Rejoin wrapped lines. A blank line, a list marker or a short last line starts a new block."""
     blocks: list[tuple[str, list[str]]] = []  # list marker and words
     previous, width = "", max(_MIN_LINE_WIDTH, *map(len, lines))
+    is_slide = sum(map(bool, lines)) > 2 and not any(map(_PROSE_OR_FORMULA.search, lines))
     for line in map(str.strip, lines):
-        if bullet := _BULLET.match(line):
+        bullet = _BULLET.match(line)
+        if line.startswith(("–", "—")) and not is_slide and len(previous) > width * _FULL_LINE:
+            bullet = bullet if blocks[-1][0] else None  # outside a list, this is a dash in a sentence
+        if bullet:
             blocks.append(("- ", line[bullet.end() :].split()))
         elif number := _NUMBER.match(line):
             blocks.append((number[0], line[number.end() :].split()))
-        elif line and (not previous or _LETTER.match(line) or _ends_block(previous, line, width)):
+        elif line and (
+            not previous
+            or _LETTER.match(line)
+            or _ends_block(previous, line, width)
+            or (is_slide and _ends_point(previous, line, width))
+        ):
             blocks.append(("", line.split()))
         elif line:
             blocks[-1][1].extend(line.split())
-        previous = line[number.end() :].lstrip() if (number := _NUMBER.match(line)) else line
+        previous = line[prefix.end() :].lstrip() if (prefix := bullet or _NUMBER.match(line)) else line
+        previous = previous or line  # a marker may be on a line of its own
     return "\n\n".join(
         ("\n" if kind else "\n\n").join(marker + _escape(" ".join(words)) for marker, words in group)
         for kind, group in groupby(blocks, lambda block: block[0].lstrip("0123456789"))
@@ -112,6 +124,13 @@ def _ends_block(line: str, following: str, width: int) -> bool:
     """Return whether `line` is too short to have been wrapped, and `following` starts a new sentence."""
     is_complete = line.endswith((".", "?", "!")) or (line[0].isupper() and line[-1].isalnum())
     return len(line) < width / 2 and is_complete and following[0].isupper()
+
+
+def _ends_point(line: str, following: str, width: int) -> bool:
+    """Slides may have neither bullets nor full stops. A point ends where the next word would have fitted."""
+    word = following.split(maxsplit=1)[0]
+    is_complete = len(line) > 3 and (line[-1].isalnum() or line[-1] in ":)?")
+    return is_complete and len(f"{line} {word}") < width * (1 if word.istitle() else _FULL_LINE)
 
 
 def _escape(text: str) -> str:

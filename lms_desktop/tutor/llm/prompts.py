@@ -10,7 +10,7 @@ from functools import partial
 from typing import Final
 
 from lms_desktop.protocol.tutor import AuthorisedQuestion, RelevanceReason
-from lms_desktop.trust.tutor_messages import QuotedPassage
+from lms_desktop.trust.tutor_messages import QuotedPassage, StudyKind
 from lms_desktop.tutor.llm.answer_filter import CONTEXT_LABEL, QUESTION_LABEL
 from lms_desktop.tutor.llm.backend import Prompt
 from lms_desktop.tutor.retrieval.text_analysis import detect_language
@@ -54,6 +54,7 @@ _INSTRUCTIONS: Final[Mapping[str, str]] = {
     RelevanceReason.SUMMARY: "Summarise the text above in three short sentences.",
     RelevanceReason.EXPLANATION: "Explain why the correct answer is right.",
 }
+_EXPLAIN_CONCEPT: Final = "Explain the idea that this question tests. Do not say which answer is correct."
 _DRAFT_INSTRUCTION: Final = (
     "Write one multiple-choice question about the main fact of the text, in the language of the text. Give "
     "one short correct answer and three short answers that are plausible but false."
@@ -103,6 +104,8 @@ def build_prompts(
         del quotes[-1]
     question = request.text
     instruction = _INSTRUCTIONS.get(reason, _CALCULATE if _CALCULATION.search(question) else _CHECK_PREMISE)
+    if request.study is not None and request.study.kind is StudyKind.CONCEPT:
+        instruction = _EXPLAIN_CONCEPT
     if request.attached_text:
         label = "" if reason == RelevanceReason.EXPLANATION else f"{STUDENT_WORK_LABEL} "
         question += f"\n{label}{request.attached_text[-MAX_STUDENT_WORK_CHARS:]}"

@@ -16,10 +16,15 @@ from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.retrieval.bm25 import fold_accents
 from lms_desktop.tutor.retrieval.evidence import Evidence
 from lms_desktop.tutor.retrieval.index import CourseIndex
-from lms_desktop.tutor.retrieval.queries import ASKS_FOR_WEIGHT, COMMON_WORD_RANK, rewrite_query
+from lms_desktop.tutor.retrieval.queries import (
+    ASKS_FOR_TEXTBOOK,
+    ASKS_FOR_WEIGHT,
+    BOOK_REFERENCE,
+    COMMON_WORD_RANK,
+    rewrite_query,
+)
 from lms_desktop.tutor.retrieval.text_analysis import content_words, refers_back
 
-CERTAIN_LOGIT: Final = 6.0  # even if the course uses other words
 ANSWERS_LOGIT: Final = 1.0
 DOUBTFUL_LOGIT: Final = -2.5
 UNRELATED_LOGIT: Final = -4.3
@@ -27,10 +32,12 @@ _MAX_SEARCH_WORDS: Final = 7  # a question this short resembles the reranker's t
 _MENTION_DEPTH: Final = 30  # passages, by BM25
 
 _SUFFIX: Final = re.compile(r"(?<=\w{4})(?:i[sz]\w+|ations?|ions?|ing|ies|ic|al|ed|es|e|y)$|(?<=\w{3})s$")
+_ENDING: Final = (  # what may follow a stem: "moment" is not "momentum"
+    r"(?:i[sz]|at|ion|ing|ic|al|ed|er|or|en|ent|an|ant|nc|ment|ness|ist|ism|it|iv|ous|abl|ly|[eisy])"
+)
 _PLAIN_QUESTION: Final = re.compile(
     r"(?:what|who|when|where|why|how|which|is|are|does|did|explain|describe|define)(?: [\w'-]+){1,11}[ ?.]*"
 )
-_FORMAL_QUESTION: Final = re.compile(r"[A-Z][^.?!]*[.?]")
 _NAMED_TERM: Final = re.compile(
     r"(?:(?:what|who) (?:is|are|was|were|caused|causes|happened (?:to|at|in))|explain|describe|define"
     r"|how (?:do i|do you|to) (?:calculate|find|draw|use)"
@@ -58,6 +65,8 @@ def is_answered_by_materials(
         return False
     if ASKS_FOR_WEIGHT.search(request.text):
         return bool(re.search(r"\d ?(?:%|per ?cent|points)", evidence.quotes[0].quote))
+    if _names_textbook(request.text, evidence):
+        return True
     if evidence.logit is None:
         return False
     if _POLICY.search(request.text):
@@ -81,15 +90,13 @@ def check_coverage(
     """
     if evidence.logit is None or ASKS_FOR_WEIGHT.search(question):
         return decision
+    if _names_textbook(question, evidence):
+        return replace(decision, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.ON_TOPIC)
     query = rewrite_query(question, course.lexical.words, dictionary)
-    is_short, is_formal = len(query.split()) <= _MAX_SEARCH_WORDS, bool(_FORMAL_QUESTION.fullmatch(question))
-    is_plain = is_formal or bool(_PLAIN_QUESTION.fullmatch(query))
+    is_short = len(query.split()) <= _MAX_SEARCH_WORDS
+    is_plain = bool(_PLAIN_QUESTION.fullmatch(query))
     named = None if refers_back(query) else _NAMED_TERM.fullmatch(query)
-    has_new_term = (
-        named is not None
-        and evidence.logit < CERTAIN_LOGIT
-        and not _is_mentioned(_topic_words(named["term"]), course)
-    )
+    has_new_term = named is not None and not _is_mentioned(_topic_words(named["term"]), course)
     has_new_word = is_plain and any(
         dictionary.get(word, COMMON_WORD_RANK) >= COMMON_WORD_RANK and not _is_mentioned([word], course)
         for word in _topic_words(query)
@@ -108,7 +115,7 @@ def check_coverage(
         verdict, reason = AnswerStatus.ANSWERED, RelevanceReason.ON_TOPIC
     elif (
         decision.reason == RelevanceReason.UNSURE
-        or (is_doubtful and (named or (has_new_word and (is_short or is_formal))))
+        or (is_doubtful and (named or (has_new_word and is_short)))
         or (is_unrelated and (is_dissimilar or is_short))
     ):
         verdict, reason = AnswerStatus.BORDERLINE, RelevanceReason.UNSURE
@@ -117,6 +124,10 @@ def check_coverage(
     else:
         return decision
     return replace(decision, verdict=verdict, reason=reason, nearest=evidence.quotes[0])
+
+
+def _names_textbook(question: str, evidence: Evidence) -> bool:
+    return bool(ASKS_FOR_TEXTBOOK.search(question) and BOOK_REFERENCE.search(evidence.quotes[0].quote))
 
 
 def _topic_words(text: str) -> list[str]:
@@ -132,4 +143,6 @@ def _is_mentioned(words: list[str], course: CourseIndex) -> bool:
     texts = (
         fold_accents(passage.text[start:end]) for passage in passages for start, end in passage.sentences
     )
-    return any(all(re.search(rf"\b{stem}", text) for stem in stems) for text in texts)
+    patterns = [re.compile(rf"\b{stem}{stem[-1]}?{_ENDING}{{0,4}}(?![a-z])") for stem in stems]
+    points = (point for text in texts for point in text.split("•"))  # short list items share a sentence
+    return any(all(pattern.search(point) for pattern in patterns) for point in points)

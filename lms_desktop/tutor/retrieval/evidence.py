@@ -14,7 +14,12 @@ from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import normalize_for_index
 from lms_desktop.tutor.retrieval.encoder import FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
-from lms_desktop.tutor.retrieval.queries import ASKS_FOR_WEIGHT, rewrite_query
+from lms_desktop.tutor.retrieval.queries import (
+    ASKS_FOR_TEXTBOOK,
+    ASKS_FOR_WEIGHT,
+    BOOK_REFERENCE,
+    rewrite_query,
+)
 from lms_desktop.tutor.retrieval.reranker import Reranker
 from lms_desktop.tutor.retrieval.search import MAX_QUOTES, Hit, quotable_sentences, retrieve, select_quotes
 from lms_desktop.tutor.retrieval.text_analysis import content_words, detect_language
@@ -43,20 +48,23 @@ def find_evidence(
     query: str,
     vector: FloatArray,
     excluded: Collection[int] = (),
-    prior: FloatArray | float = 0.0,
 ) -> Evidence:
     """Search a course and rerank the results. The other arguments are those of `retrieve`."""
     if ASKS_FOR_WEIGHT.search(query):
         query += " grade weight %"  # a syllabus answers with a table, which has none of the question's words
-    hits = retrieve(course, query, vector, RETRIEVAL_DEPTH, excluded, prior)
+    if asks_for_textbook := ASKS_FOR_TEXTBOOK.search(query):
+        query += " course text edition"  # and with a bare reference
+    hits = retrieve(course, query, vector, RETRIEVAL_DEPTH, excluded)
     hits = [hit for hit in hits if quotable_sentences(hit.passage)] or hits
+    if asks_for_textbook:
+        hits = [hit for hit in hits if BOOK_REFERENCE.search(hit.passage.layout)] or hits
     sentences = [_sentence_texts(hit) for hit in hits]
     texts = [" ".join(passage.values()) for passage in sentences]
     if reranker is None or not any(texts) or not all(map(_is_english, (query, texts[0], " ".join(texts)))):
         return Evidence(hits)
     query = rewrite_query(query[-_MAX_QUERY_CHARS:], course.lexical.words, reranker.vocabulary)
     logits = reranker.score(query, texts)
-    scores = logits - np.log1p(np.arange(len(hits)))  # the search's rank decides when the reranker is unsure
+    scores = logits - 2 * np.log1p(np.arange(len(hits)))  # the search decides when the reranker is unsure
     order = [rank for rank in np.argsort(-scores) if logits[rank] > logits.max() - _MAX_LOGIT_GAP]
     best_logit = float(logits.max())
     for rank in order[:MAX_QUOTES]:
@@ -64,9 +72,7 @@ def find_evidence(
         combined = np.array(hits[rank].sentence_scores)
         combined[list(sentences[rank])] += sentence_logits / _LOGITS_PER_COSINE
         hits[rank] = replace(hits[rank], sentence_scores=tuple(combined))
-        scores[rank] += (sentence_logits.max() - logits[rank]) / 2
         best_logit = max(best_logit, float(sentence_logits.max()))
-    order[:MAX_QUOTES] = sorted(order[:MAX_QUOTES], key=lambda rank: -scores[rank])
     return Evidence([hits[rank] for rank in order], best_logit)
 
 

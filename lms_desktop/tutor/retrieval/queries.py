@@ -13,6 +13,12 @@ ASKS_FOR_WEIGHT: Final = re.compile(
     r"|\b(?:exams?|tests?|midterms?|final|quizzes|homework|labs|participation) (?:worth|count|weighted)\b",
     re.IGNORECASE,
 )
+ASKS_FOR_TEXTBOOK: Final = re.compile(
+    r"\b(?:what|which)(?:'?s| is)?(?: the| our)? (?:text ?)?books?"
+    r"(?:\W*$| (?:do|should|are) (?:we|i)\b| for\b)",
+    re.IGNORECASE,
+)
+BOOK_REFERENCE: Final = re.compile(r"\b(?:[Ee]dition|ISBN|Text(?:book)?s?[:\n])")
 _REWRITES: Final = (
     (r"\b(do|does|did|is|are|was|were|ca|wo|has|have)nt\b", r"\1n't"),
     (r"\bw[ao]t\b", "what"),

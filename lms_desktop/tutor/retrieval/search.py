@@ -5,6 +5,7 @@ Dense scores are standardised across the course, which makes them independent of
 added to weighted BM25 scores.
 """
 
+import math
 import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
@@ -15,7 +16,7 @@ import numpy as np
 
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import Passage, normalize_whitespace
-from lms_desktop.tutor.ingest.non_answers import asks_for_overview, is_question
+from lms_desktop.tutor.ingest.non_answers import asks_for_overview, is_list_item, is_question
 from lms_desktop.tutor.ingest.quoting import is_below_table_header
 from lms_desktop.tutor.retrieval.encoder import FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
@@ -23,11 +24,13 @@ from lms_desktop.tutor.retrieval.index import CourseIndex
 MAX_QUOTES: Final = 3
 MAX_QUOTE_CHARS: Final = 600
 _LEXICAL_WEIGHT: Final = 3.0  # standard deviations added by a word unique to one passage
-_FOLLOW_UP_BOOST: Final = 1.0  # standard deviations added to the previously quoted passage
 _STD_EPSILON: Final = 0.01  # stabilises z-scores when there are very few passages
 _SENTENCE_WEIGHT: Final = 0.7  # the whole-passage embedding gets the remainder
 _CENTROID_WEIGHT: Final = 0.5  # fraction of the course centroid subtracted from the query
-_MIN_QUOTE_CHARS: Final = 300  # about two sentences of a textbook
+_TARGET_QUOTE_CHARS: Final = 400  # about three sentences of a textbook
+_TEMPERATURE: Final = 0.25  # of the softmax over a passage's sentence scores
+_PASSED_WEIGHT: Final = 0.3
+_KEPT_WEIGHT: Final = 0.9  # a quote starts as late as it can with this share of the best run's weight
 _HEADING: Final = re.compile(r"(?:[\d.]+ )?[A-Z](?:[^.\n=]{2,60}[a-zA-Z]$|[\w ]{4,18}\n[A-Z])")
 _CONTINUATION: Final = re.compile(r"(?:It|They|This|These|That|Such|He|She|Thus|Therefore|Cela|Dies|Esto)\b")
 
@@ -52,7 +55,6 @@ def retrieve(
     vector: FloatArray,
     limit: int,
     closed: Collection[int] = (),
-    prior: FloatArray | float = 0.0,
 ) -> list[Hit]:
     """Return the passages that best match a query, best first. Those with only non-answers come last.
 
@@ -62,7 +64,6 @@ def retrieve(
         vector: L2-normalised query embedding, shape (384,).
         limit: Maximum number of hits.
         closed: IDs of documents to exclude.
-        prior: Added to the scores. A scalar, or shape (passages,) as from `follow_up_prior`.
     """
     if not course.passages or limit < 1:
         return []
@@ -77,7 +78,7 @@ def retrieve(
     )
     scores = _SENTENCE_WEIGHT * best + (1 - _SENTENCE_WEIGHT) * passage_scores
     scores = (scores - scores.mean()) / (scores.std() + _STD_EPSILON)
-    scores += _LEXICAL_WEIGHT * course.lexical.scores(query) + prior
+    scores += _LEXICAL_WEIGHT * course.lexical.scores(query)
     ranked = (
         row for row in np.lexsort((-scores, ~has_answer)) if course.passages[row].document not in closed
     )
@@ -89,15 +90,6 @@ def retrieve(
             passage = replace(passage, non_answers=frozenset())
         hits.append(Hit(passage, float(best[row]), tuple(cosines)))
     return hits
-
-
-def follow_up_prior(course: CourseIndex, answer: str, follow_up_prob: float) -> FloatArray:
-    """Return a score boost, shape (passages,), for passages that match the previous `answer`.
-
-    A follow-up such as "why tho" is usually about the page that was just quoted.
-    """
-    scores = course.lexical.scores(answer)
-    return scores * np.float32(_FOLLOW_UP_BOOST * follow_up_prob / (scores.max(initial=0.0) or 1))
 
 
 def select_quotes(hits: Sequence[Hit], limit: int = MAX_QUOTES) -> tuple[QuotedPassage, ...]:
@@ -154,12 +146,30 @@ def quotable_sentences(passage: Passage) -> list[int]:
     ]
 
 
+def _answer_weights(hit: Hit, texts: Sequence[str], quotable: Collection[int]) -> list[float]:
+    """Return how likely each sentence is to hold the answer, up to a common factor.
+
+    Rankers favour the sentence that names a topic, but the explanation often follows. So a sentence passes
+    some of its weight to the next one, and a heading, a question or the opening of a list passes more than
+    it has: a definition under its title beats a later mention.
+    """
+    weights, passed = [], 0.0
+    for index, (text, score) in enumerate(zip(texts, hit.sentence_scores, strict=True)):
+        own, passed = (math.exp(score / _TEMPERATURE), passed) if index in quotable else (0.0, 0.0)
+        weight = own + passed
+        is_lead_in = is_question(text) or text.endswith(":") or _HEADING.fullmatch(text)
+        passed = own / _PASSED_WEIGHT + passed if is_lead_in else weight * _PASSED_WEIGHT
+        weights.append(weight * _PASSED_WEIGHT if is_lead_in else weight)
+    return weights
+
+
 def _extract_quote(hit: Hit) -> QuotedPassage:
-    """Quote the best sentence and what follows it, since an explanation comes after its topic is named."""
+    """Quote the run of sentences, within one section, that is likeliest to hold the answer."""
     passage, spans = hit.passage, hit.passage.sentences
     quotable = quotable_sentences(passage) or range(len(spans))
-    first = last = best = max(quotable, key=hit.sentence_scores.__getitem__)
+    explanations = [index for index in quotable if index not in passage.non_answers] or quotable
     texts = passage.sentences_with_lines()
+    weights = _answer_weights(hit, texts, quotable)
     headings = [
         index
         for index in range(1, len(spans))
@@ -169,18 +179,25 @@ def _extract_quote(hit: Hit) -> QuotedPassage:
     def fits(first: int, last: int, limit: int = MAX_QUOTE_CHARS) -> bool:
         if any(first < heading <= last for heading in headings):
             return False
-        return first in quotable and last in quotable and spans[last][1] - spans[first][0] <= limit
+        return first in explanations and last in quotable and spans[last][1] - spans[first][0] <= limit
 
-    if _CONTINUATION.match(passage.sentence(best)) and fits(first - 1, last):
+    def end_of_run(first: int) -> int:
+        last = first
+        while fits(first, last + 1) and fits(first, last, _TARGET_QUOTE_CHARS):
+            last += 1
+        return last if last in explanations else last - 1
+
+    totals = {first: sum(weights[first : end_of_run(first) + 1]) for first in explanations}
+    first = max(first for first, total in totals.items() if total >= _KEPT_WEIGHT * max(totals.values()))
+    last = end_of_run(first)
+    if _CONTINUATION.match(texts[first]) and fits(first - 1, last):
         first -= 1
     while fits(first - 1, last) and is_below_table_header(passage.layout, passage.text, spans[first][0]):
         first -= 1
-    while fits(first, last + 1) and (
-        last == best or last in passage.non_answers or fits(first, last, _MIN_QUOTE_CHARS)
-    ):
+    while last + 1 in explanations and fits(first, last + 1) and is_list_item(texts[last + 1]):
         last += 1
     # A recording plays from the start of its quote, so that is not padded.
-    while not passage.times_ms and fits(first - 1, last) and fits(first, last, _MIN_QUOTE_CHARS):
+    while not passage.times_ms and fits(first - 1, last) and fits(first, last, MAX_QUOTE_CHARS // 2):
         first -= 1
     start = spans[first][0]
     end = start + len(truncate_quote(passage.text[start : spans[last][1]]))

@@ -95,7 +95,7 @@ class StudyHelp:
                 )
             case StudyKind.PRACTICE:
                 return self._practise(text, task.offset)
-            case StudyKind.EXPLANATION:
+            case StudyKind.EXPLANATION | StudyKind.CONCEPT:
                 sources = self.search(text)
                 return StudyAnswer(
                     RelevanceReason.EXPLANATION if sources else RelevanceReason.NOT_IN_MATERIAL, sources

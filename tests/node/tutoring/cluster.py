@@ -21,7 +21,7 @@ from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.manifest import manifest_hash
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.receipts import FileEntry
-from lms_desktop.trust.tutor_messages import TutorAnswer, TutorQuestion
+from lms_desktop.trust.tutor_messages import StudyTask, TutorAnswer, TutorQuestion
 from tests.node.blobs.files import manifest_of, store_blob
 from tests.node.endpoints import connect_all, now_ms
 from tests.node.in_process import VOTERS, InProcessCluster, InProcessNode, SeededSchool
@@ -117,6 +117,7 @@ class TutorCluster:
         time_ms: int | None = None,
         history: Sequence[tuple[str, str]] = (),
         confirmed: bool = False,
+        study: StudyTask | None = None,
         question_id: bytes | None = None,
     ) -> TutorQuestion:
         """Return a signed question, by default from Alice."""
@@ -130,6 +131,7 @@ class TutorCluster:
             text=text,
             history=tuple(history),
             confirmed=confirmed,
+            study=study,
         ).sign(self.school.cluster_id, key or author.key)
 
     def set_gpu_host(self, machine: int, enabled: bool = True) -> None:

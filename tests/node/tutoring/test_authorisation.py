@@ -12,7 +12,7 @@ from lms_desktop.school.schema import Command, derive_record_id
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode
 from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.trust.tutor_messages import AnswerStatus, TutorAnswer, TutorQuestion
+from lms_desktop.trust.tutor_messages import AnswerStatus, StudyKind, StudyTask, TutorAnswer, TutorQuestion
 from lms_desktop.wire import InvalidDataError
 from tests.node.endpoints import now_ms
 from tests.node.tutoring.cluster import (
@@ -171,6 +171,21 @@ def test_hourly_limit_is_enforced(tmp_path: Path) -> None:
                 host.submit(signed.raw, WORKSTATION)
                 host.release_all()
                 host.submit(signed.raw, WORKSTATION)  # a resend is not counted
+
+    run(scenario())
+
+
+def test_review_questions_neither_use_nor_need_the_hourly_limit(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with tutor_cluster(tmp_path, hosts=[HOST]) as cluster:
+            await set_tutor(cluster, per_hour=1)
+            host, practice = cluster.node(HOST).tutoring.dispatcher, StudyTask(StudyKind.PRACTICE)
+            for study in (practice, None, practice):
+                signed = cluster.make_question(study=study)
+                host.submit(signed.raw, WORKSTATION)
+                host.cancel(signed.question_id, WORKSTATION)
+            with pytest.raises(PeerError, match="per hour"):
+                host.submit(cluster.make_question(study=StudyTask(StudyKind.EXPLANATION)).raw, WORKSTATION)
 
     run(scenario())
 

@@ -147,3 +147,18 @@ def test_numbered_heading_is_not_joined_to_its_paragraph() -> None:
 def test_sentence_that_starts_at_the_end_of_a_line_is_one_paragraph() -> None:
     (passage,) = chunk_page(1, 1, "Every cell of the body has the same genes. The\nDNA is in the nucleus.")
     assert passage.markdown(*passage.sentences[1]) == "The DNA is in the nucleus."
+
+
+def test_dashes_start_list_items_except_within_a_sentence() -> None:
+    assert to_markdown("• Organelles\n– nucleus\n– ribosome") == "- Organelles\n- nucleus\n- ribosome"
+    sentence = "The nucleus, which has a membrane, is the largest organelle\n– at least in animals."
+    assert to_markdown(sentence) == sentence.replace("\n", " ")
+
+
+def test_points_of_a_slide_without_bullets_stay_apart() -> None:
+    points = ["Roots have two tasks:", "anchoring", "taking up water and dissolved minerals from the\nsoil"]
+    assert to_markdown("\n".join(points)).split("\n\n") == [point.replace("\n", " ") for point in points]
+
+
+def test_paragraph_is_not_joined_to_the_last_item_of_a_list() -> None:
+    assert to_markdown("• Stem\n• Root\nThese are organs.") == "- Stem\n- Root\n\nThese are organs."

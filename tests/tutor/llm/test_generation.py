@@ -14,6 +14,7 @@ from lms_desktop.protocol.tutor import (
     WorkerBusy,
     WorkerReport,
 )
+from lms_desktop.trust.tutor_messages import StudyKind, StudyTask
 from lms_desktop.tutor.llm.backend import Backend, BackendError, Chunk, EngineStoppedError, Prompt
 from lms_desktop.tutor.llm.generation import (
     STALL_TIMEOUT_S,
@@ -207,3 +208,10 @@ def test_silent_engine_counts_as_hung_only_while_it_has_work(harness: Harness) -
             harness.generator.check_health()
 
     asyncio.run(scenario())
+
+
+@pytest.mark.parametrize("kind", [StudyKind.EXPLANATION, StudyKind.CONCEPT])
+def test_only_a_released_answer_is_justified(kind: StudyKind) -> None:
+    request = replace(make_request(1, "Which organ makes bile?"), study=StudyTask(kind))
+    content = next(build_prompts(request, "explanation", [SOURCE])).messages[-1]["content"]
+    assert ("why the correct answer is right" in content) == (kind is StudyKind.EXPLANATION)

@@ -9,13 +9,13 @@ import pytest
 from lms_desktop.documents.text.layout import table_row
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import Passage, chunk_page
+from lms_desktop.tutor.ingest.non_answers import mark_non_answers
 from lms_desktop.tutor.retrieval.bm25 import Bm25Index
 from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.search import (
     MAX_QUOTE_CHARS,
     Hit,
     extractive_answer,
-    follow_up_prior,
     retrieve,
     select_quotes,
 )
@@ -117,18 +117,6 @@ def test_dense_and_lexical_scores_are_combined() -> None:
     assert [hit.passage.document for hit in retrieve(course, "Which number?", question, 2, {3})] == [2, 4]
 
 
-@pytest.mark.parametrize(("follow_up_prob", "first"), [(0.0, 1), (0.9, 2)])
-def test_follow_up_prefers_previously_quoted_passage(follow_up_prob: float, first: int) -> None:
-    texts = ["Frost breaks the rock.", "A delta grows into the sea.", "Dikes are walls of earth."]
-    similarities = np.array([0.3, 0.28, 0.1], np.float32)
-    vectors = np.stack([similarities, np.sqrt(1 - similarities**2)], axis=1)
-    chunks = tuple(chunk_page(number, 1, text)[0] for number, text in enumerate(texts, 1))
-    course = CourseIndex(chunks, vectors, vectors, np.arange(3, dtype=np.int32), Bm25Index(texts))
-    prior = follow_up_prior(course, f"“{texts[1]}” [1]", follow_up_prob)
-    (hit,) = retrieve(course, "why tho", np.array([1, 0], np.float32), 1, prior=prior)
-    assert hit.passage.document == first
-
-
 def quote_around(passage: Passage, word: str) -> QuotedPassage:
     scores = tuple(float(word in sentence) for sentence in passage.sentences_with_lines())
     return select_quotes([Hit(passage, 1.0, scores)])[0]
@@ -143,3 +131,25 @@ def test_row_is_quoted_with_the_header_of_its_table() -> None:
     rows = [["Kind of work", "Share of the grade"], ["Weekly laboratory reports", "40%"]]
     (passage,) = chunk_page(1, 1, "\n".join([*map(table_row, rows), PAGE]))
     assert quote_around(passage, "40%").quote.startswith("| Kind of work |")
+
+
+@pytest.mark.parametrize("word", ["Why", "expel"])
+def test_question_never_opens_a_quote(word: str) -> None:
+    answer = "They expel their algae in warm water."
+    (passage,) = mark_non_answers(chunk_page(1, 1, f"Why do corals turn white? {answer}"))
+    assert quote_around(passage, word).quote == answer
+
+
+def test_list_is_quoted_to_its_last_item() -> None:
+    items = [f"• Zone {number} lies a little deeper and gets less light than the last" for number in range(8)]
+    (passage,) = chunk_page(1, 1, "\n".join(["A reef has the following parts:", *items]))
+    assert "Zone 7" in quote_around(passage, "parts").quote
+
+
+def test_definition_under_a_heading_is_preferred_to_a_later_mention() -> None:
+    remarks = (
+        "Divers have reported this from nearly every tropical coast, and more often in recent years. " * 5
+    )
+    page = f"Bleaching of reef corals\n\nWarm corals expel their algae. {remarks}Bleaching is in the news."
+    (passage,) = chunk_page(1, 1, page)
+    assert "expel" in select_quotes([make_hit(passage, 0.8, *[0.0] * 6, 0.9)])[0].quote

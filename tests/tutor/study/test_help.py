@@ -149,6 +149,7 @@ def test_unknown_name_is_not_replaced_by_another(course: Course, text: str) -> N
         *("help me with the review question about osmosis", "can the doctor test me for diabetes"),
         *("do we need to write a summary", "to recap, does osmosis move water?"),
         *("hi, how do I write a summary", "pourquoi faire un résumé"),
+        "give me some problems with nuclear power",
     ],
 )
 def test_other_questions_are_left_alone(course: Course, text: str) -> None:

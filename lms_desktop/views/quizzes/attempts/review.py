@@ -16,7 +16,6 @@ from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.review import ReviewedAttempt, load_own_review
 from lms_desktop.client.quizzes.submitting import read_response_file
 from lms_desktop.client.tutor.practice import describe_response
-from lms_desktop.client.tutor.tutor import StudyKind, StudyTask
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.outcomes import Changes
@@ -66,10 +65,8 @@ def explain_button(name: str, context: PageContext, quiz: QuizRow, scored: Score
         if key in context.tutor_chats:
             context.run_in_background(context.tutor_chats[key].cancel())
         chat = context.tutor_chats[key] = TutorChat(context.session, *key)
-        question, answer = describe_response(scored)
-        context.run_in_background(
-            chat.ask(question, attached_text=answer, study=StudyTask(StudyKind.EXPLANATION))
-        )
+        question, answer, task = describe_response(scored)
+        context.run_in_background(chat.ask(question, attached_text=answer, study=task))
         context.navigate(Route("ask", quiz.course, quiz.title, quiz.assignment))
 
     return button(_("Explain this"), name, icon_name="tutor", on_click=explain)
