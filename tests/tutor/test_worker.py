@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import pytest
 from msgspec import structs
@@ -35,6 +36,7 @@ from lms_desktop.tutor import worker
 from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import Encoder
+from lms_desktop.tutor.retrieval.index import IndexStore
 from lms_desktop.tutor.retrieval.reranker import RERANKER, OnnxReranker
 from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
 from tests.support.polling import until
@@ -204,9 +206,9 @@ def test_question_about_new_material_is_not_declined_while_it_is_indexed(
     indexer, entered, release = running.thread, threading.Event(), threading.Event()
     indexer.submit(IndexCourse(7, 1, earlier, False))
     until(lambda: running.ready(7))
-    build = worker.IndexStore.build
+    build = IndexStore.build
 
-    def held_build(*arguments):
+    def held_build(*arguments: Any) -> Any:
         entered.set()
         release.wait(60)
         return build(*arguments)
@@ -217,7 +219,7 @@ def test_question_about_new_material_is_not_declined_while_it_is_indexed(
             pass
         return end.code if isinstance(end, AnswerFailed) else end.text
 
-    monkeypatch.setattr(worker.IndexStore, "build", held_build)
+    monkeypatch.setattr(IndexStore, "build", held_build)
     monkeypatch.setattr(worker, "INDEX_WAIT_S", 0)
     retrieval = RetrievalThread(indexer, None, reports.put)
     retrieval.start()
