@@ -148,6 +148,7 @@ async def capture_student(camera: Camera, school: DemoSchool) -> None:
     checked = await submit_api.prepare_submission(session, assignment=due.assignment, paths=[sample])
     submit_panel = current_page(window).submit_panel
     submit_panel.selection.show_selection(checked)
+    await wait_for_render(window)
     camera.capture("submission-review", window)
     submit_panel.selection.start_over()
     await submission_screens(camera, window)

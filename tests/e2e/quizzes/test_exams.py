@@ -134,7 +134,7 @@ def test_staff_actions_reach_a_running_attempt(classroom: Classroom) -> None:
         assert minutes_left(attempt) == 50
         (live,) = await proctoring.load_live_attempts(staff, quiz)
         assert live.presence is not None
-        assert (live.presence.answered, live.presence.total, live.presence.window_exits) == (1, 9, 1)
+        assert (live.presence.answered, live.presence.total, live.presence.window_exits) == (1, 10, 1)
         interrupted = dataclasses.replace(live, silent_ms=150_000)
         for _click in range(2):
             await proctoring.give_back_time(staff, interrupted)
