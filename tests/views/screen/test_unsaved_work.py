@@ -208,11 +208,11 @@ def test_lists_and_files_are_restored_but_secrets_are_not(open_app: OpenApp, tmp
     assert staff.recovery_key.text() == ""
     staff.cancel_button.click()
 
-    files = open_form(omar, MaterialFilesDialog, None)
+    files = open_form(omar, MaterialFilesDialog)
     files.add_paths([write(tmp_path / "notes.txt")])
     omar.type("material_dialog.title.1", "Week 1")
     escape(files)
-    open_form(omar, MaterialFilesDialog, None)
+    open_form(omar, MaterialFilesDialog)
     assert omar.find("material_dialog.title.1").text() == "Week 1"
     omar.press("material_dialog.cancel")
 
