@@ -64,7 +64,8 @@ def test_maximum_length_course_title_is_accepted(omar: Actor) -> None:
 
 
 def test_number_shortcuts_follow_sidebar_order(omar: Actor) -> None:
-    for position, page in enumerate(("page.instructor", "page.staff_questions", "page.course"), start=1):
+    pages = ("page.instructor", "page.staff_questions", "page.calendar", "page.course")
+    for position, page in enumerate(pages, start=1):
         omar.press_keys(f"Ctrl+{position}")
         omar.settle()
         assert omar.page.objectName() == page
