@@ -14,6 +14,8 @@ import threading
 from contextlib import suppress
 from pathlib import Path
 
+from PySide6.QtWidgets import QApplication, QTextBrowser
+
 from lms_desktop.assessment.interchange.reader import read_questions
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.client.courses import course as courses
@@ -82,9 +84,12 @@ class BlindStudent(KeyboardDriver):
         for _press in range(MAX_TAB_PRESSES):
             if re.search(pattern, self.orca.speech):
                 return
+            before = QApplication.focusWidget()
             await self.press(key)
-            with suppress(TimeoutError):  # an empty line is silent
+            with suppress(TimeoutError):
                 await eventually(lambda: self.orca.speech, timeout_s=5)
+            if not (isinstance(before, QTextBrowser) and before.hasFocus()):  # a link or empty line is silent
+                await self.hear(r"\w")
             heard = None
             while heard != self.orca.speech:  # the log does not mark the end of an utterance
                 heard = self.orca.speech
@@ -97,6 +102,8 @@ class BlindStudent(KeyboardDriver):
 
 
 async def sign_in(mia: BlindStudent, code: str) -> None:
+    await mia.press("Tab", "Tab")  # Orca says nothing about the first field of a new window
+    await mia.hear("Show passphrase")
     await mia.choose("invitation code")
     await mia.hear("Invitation code")
     await mia.press("Return")
@@ -106,6 +113,7 @@ async def sign_in(mia: BlindStudent, code: str) -> None:
     passphrase = await mia.hear(r"Your passphrase: ([a-z -]+)\.")
     await mia.hear("Your username: mia")
     await mia.choose("written it down")
+    await mia.hear("checked")
     await mia.choose("Continue")
     await mia.settle()
     await mia.press("ctrl+l")

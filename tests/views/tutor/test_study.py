@@ -229,16 +229,10 @@ def test_withdrawn_items_leave_answers_and_practice_at_once(
     mia.wait_for_text("No practice questions")
 
 
-def test_instructor_sees_what_is_asked_and_reviews_drafts(
+@pytest.mark.llm
+def test_instructor_reviews_drafted_questions(
     biology: Biology, open_app: OpenApp, run: Runner, tmp_path: Path
 ) -> None:
-    async def ask(session: Session, *texts: str) -> None:
-        for text in texts:
-            async for _update in tutor.ask(
-                session, course=biology.course, conversation=tutor.new_conversation_id(), text=text
-            ):
-                pass
-
     omar = open_app("A").sign_in("omar")
     visit(omar, Route("item_bank", biology.course, "Biology", "bank"))
     omar.press("bank.draft")
@@ -269,6 +263,17 @@ def test_instructor_sees_what_is_asked_and_reviews_drafts(
             )
         )
 
+
+def test_instructor_sees_what_is_asked(biology: Biology, open_app: OpenApp, run: Runner) -> None:
+    async def ask(session: Session, *texts: str) -> None:
+        for text in texts:
+            async for _update in tutor.ask(
+                session, course=biology.course, conversation=tutor.new_conversation_id(), text=text
+            ):
+                pass
+
+    run(biology.start_tutor(None), timeout_s=TIMEOUT_S)
+    omar = open_app("A").sign_in("omar")
     hot, absent = "why does an enzyme stop working when it is too hot", "how do volcanoes form"
     run(
         ask(biology.student, hot, hot, absent, "who won the football match", "i want to die", "quiz me"),
