@@ -132,7 +132,9 @@ def choose(actor: Actor, option: int) -> None:
     actor.press("practice.check")
 
 
-@pytest.mark.parametrize("generated", ["", GENERATED], ids=["quotes", "llm"])
+@pytest.mark.parametrize(
+    "generated", ["", pytest.param(GENERATED, marks=pytest.mark.llm)], ids=["quotes", "llm"]
+)
 def test_student_revises_for_a_test(
     biology: Biology, open_app: OpenApp, run: Runner, tmp_path: Path, generated: str
 ) -> None:
