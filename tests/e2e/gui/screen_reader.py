@@ -167,6 +167,8 @@ async def take_quiz(mia: BlindStudent) -> None:
     await mia.choose("Submit quiz")
     await mia.hear("You cannot change your answers")
     await mia.press("Return")
+    await eventually(lambda: mia.active_window() is mia.window)
+    await mia.activate()  # as a window manager would
     await mia.hear("You scored 3 of 3")
 
 

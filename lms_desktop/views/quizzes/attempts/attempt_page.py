@@ -305,7 +305,9 @@ class AttemptView(QStackedWidget):
         self._timer.stop()
         self._done.message.setText(message)
         self.setCurrentWidget(self._done)
-        announce(self, f"{self._done.title.text()}. {message}")
+        if QAccessible.isActive():  # an announcement would be lost while the confirmation closes
+            self._done.title.setAccessibleName(f"{self._done.title.text()}. {message}")
+            self._done.title.setFocus()
 
     @property
     def _can_review(self) -> bool:
