@@ -285,7 +285,7 @@ class KeyboardScenario:
         omar.screenshot(self.folder / "reset-slip.png")
         table = omar.active_widgets("invitations.table")[0]
         assert isinstance(table, QAbstractItemView)
-        code = table.model().index(0, 2).data()
+        code = table.model().index(0, 3).data()
         await omar.press_button("invitations.ok")
         await omar.enter_file_path(self.folder / "invitation.pdf")
         await eventually((self.folder / "invitation.pdf").exists, "the invitation PDF")

@@ -68,7 +68,7 @@ def test_number_shortcuts_follow_sidebar_order(omar: Actor) -> None:
     for position, page in enumerate(pages, start=1):
         omar.press_keys(f"Ctrl+{position}")
         omar.settle()
-        assert omar.page.objectName() == page
+        assert omar.window.shell.page.objectName() == page
 
 
 def test_narrow_window_shows_sidebar_on_demand(omar: Actor) -> None:
