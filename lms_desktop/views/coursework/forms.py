@@ -105,7 +105,7 @@ class DetailsForm(QWidget):
 
 
 class SubmissionForm(QWidget):
-    """What students hand in for an assignment."""
+    """What students submit for an assignment."""
 
     def __init__(self, host: FormHost, context: PageContext, work: Coursework) -> None:
         super().__init__()

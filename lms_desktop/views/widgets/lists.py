@@ -12,7 +12,6 @@ from PySide6.QtWidgets import QMenu, QPushButton, QVBoxLayout, QWidget
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import (
     Card,
-    EmptyState,
     LayoutItem,
     add_to_layout,
     button,
@@ -131,20 +130,6 @@ class ListCard(Card):
         self.rows = LazyList(object_name, heading, dividers=True)
         self.body.addLayout(self.rows)
         self.rows.set_items(items, make_row)
-
-
-class RowsCard(Card):
-    """A card that contains a list of rows."""
-
-    def __init__(self) -> None:
-        self._rows = DividedRows()
-        super().__init__(self._rows, gap=0, padding=6)
-
-    def show_rows(self, rows: Sequence[QWidget], empty: EmptyState) -> None:
-        """Replace the rows, showing `empty` if there are none."""
-        clear_layout(self._rows.box)
-        for item in rows or (empty,):
-            self._rows.box.addWidget(item)
 
 
 def more_menu(object_name: str, accessible_name: str, *groups: MenuActions) -> QPushButton:
