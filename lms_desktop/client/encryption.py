@@ -43,7 +43,17 @@ from lms_desktop.trust.item_encryption import (
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import EncryptionKey
 from lms_desktop.trust.receipts import MAX_FILE_LIST_BYTES, FileEntries, SubmissionFiles
-from lms_desktop.wire import Count, Hash, InvalidDataError, Number, Record, WireError, decode, encode
+from lms_desktop.wire import (
+    MAX_ARRAY_ITEMS,
+    Count,
+    Hash,
+    InvalidDataError,
+    Number,
+    Record,
+    WireError,
+    decode,
+    encode,
+)
 
 SUBMISSION, GRADE, OVERRIDE = "submission", "grade", "override"
 EXCHANGE, QUESTION, POST = "exchange", "question", "post"
@@ -454,7 +464,9 @@ class Decryptor:
     ) -> list[tuple[OverrideRow, OverrideContent]]:
         """Return the overrides that the user can decrypt, with their contents. Results are cached."""
         uncached = tuple(override_id for override_id in override_ids if override_id not in self._overrides)
-        rows = await self._link.query(list_overrides, uncached) if uncached else []
+        rows: list[OverrideRow] = []
+        for start in range(0, len(uncached), MAX_ARRAY_ITEMS):
+            rows += await self._link.query(list_overrides, uncached[start : start + MAX_ARRAY_ITEMS])
         groups = {}
         if not as_student:
             groups = {

@@ -10,8 +10,11 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from lms_desktop.client.encryption import OverrideContent
+from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Role, Session
+from lms_desktop.i18n import _
 from lms_desktop.school.courses.overrides import (
+    MAX_ACCOMMODATIONS,
     Accommodation,
     Accommodations,
     ExtensionPermit,
@@ -47,7 +50,18 @@ class Overrides:
 
     @property
     def accommodations(self) -> Accommodations:
-        """The effective extensions and exemptions, in the form that queries accept."""
+        """The effective extensions and exemptions, in the form that queries accept.
+
+        Raises:
+            ClientError: There are more than a query can take. Leaving some out would change grades.
+        """
+        if len(self.effective) > MAX_ACCOMMODATIONS:
+            raise ClientError(
+                _(
+                    "Your courses have too many extensions and exemptions to load. Ask an administrator to "
+                    "remove you from the staff of old courses."
+                )
+            )
         return tuple(
             Accommodation(*target, override.content.until, override.content.exempt, override.content.resubmit)
             for target, override in self.effective.items()

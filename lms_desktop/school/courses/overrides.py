@@ -50,7 +50,7 @@ from lms_desktop.school.schema import (
     length_range,
 )
 from lms_desktop.trust.item_encryption import permit_commitment
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
+from lms_desktop.wire import Record
 
 
 class Override(Command):
@@ -180,7 +180,7 @@ class OverrideRow(EncryptedRow):
 def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
     """Return the IDs of unerased overrides in the courses that a person teaches, takes or took.
 
-    Only the newest `MAX_ARRAY_ITEMS` are returned, in log order.
+    They are in log order.
     """
     cursor = db.execute(
         """
@@ -191,11 +191,11 @@ def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
         ) f
         CROSS JOIN school_overrides o ON o.course = f.course
         CROSS JOIN school_items i ON i.item = o.override
-        WHERE i.ciphertext <> x'00' ORDER BY o.position DESC LIMIT :limit
+        WHERE i.ciphertext <> x'00' ORDER BY o.position
         """,
-        {"person": person, "limit": MAX_ARRAY_ITEMS},
+        {"person": person},
     )
-    return fetch_rows(OverrideIdRow, cursor)[::-1]
+    return fetch_rows(OverrideIdRow, cursor)
 
 
 @query
@@ -220,7 +220,9 @@ class Accommodation(Record):
     """The submission that was returned for resubmission."""
 
 
-Accommodations = Annotated[tuple[Accommodation, ...], length_range(0, MAX_ARRAY_ITEMS)]
+MAX_ACCOMMODATIONS = 48_000
+"""As many as fit in one message."""
+Accommodations = Annotated[tuple[Accommodation, ...], length_range(0, MAX_ACCOMMODATIONS)]
 
 ACCOMMODATIONS_CTE = """
 WITH accommodations (assignment, student, until, exempt, resubmit) AS MATERIALIZED (

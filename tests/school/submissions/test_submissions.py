@@ -3,6 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school import limits, rules
 from lms_desktop.school.courses import assignments, overrides
 from lms_desktop.school.courses.assignments import (
@@ -19,6 +20,7 @@ from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Outcome
 from lms_desktop.school.submissions import submission_status, submissions
 from lms_desktop.school.submissions.submissions import Submission
+from lms_desktop.wire import decode, encode
 from tests.school.world import (
     ADMIN,
     DAY,
@@ -335,3 +337,23 @@ def test_duplicate_reference_is_rejected(classroom: Classroom) -> None:
     applied = world.apply(classroom.instructor, command)
     result = rules.apply_command(world.db, command.KIND, command.body(), replace(applied.context, index=999))
     assert result.code == Outcome.ALREADY_EXISTS
+
+
+def test_old_overrides_stay_in_force_however_many_follow(classroom: Classroom) -> None:
+    world = classroom.world
+    first = world.accept(classroom.instructor, make_override(classroom.assignment, classroom.ann))
+    for table, key in (("school_overrides", "override"), ("school_items", "item")):
+        columns = [row[1] for row in world.db.execute(f"PRAGMA table_info({table})")]
+        values = ", ".join(f"{name} + :n" if name in (key, "position") else name for name in columns)
+        world.db.executemany(
+            f"INSERT INTO {table} SELECT {values} FROM {table} WHERE {key} = {first}",
+            [{"n": number} for number in range(1, 20_000)],
+        )
+    listed = overrides.list_override_ids(world.db, classroom.ann)
+    assert (listed[0].override, len(listed)) == (first, 20_000)
+
+
+def test_the_most_accommodations_fit_in_one_query() -> None:
+    largest = 2**63 - 1
+    most = (overrides.Accommodation(largest, largest, START, True, largest),) * overrides.MAX_ACCOMMODATIONS
+    assert decode(overrides.Accommodations, encode(most), limit=MAX_MESSAGE_BYTES * 9 // 10) == most
