@@ -47,6 +47,14 @@ MEGABYTE = 1_000_000
 # Approximate sizes by extra; "" is the application. On Linux, PyPI's torch includes CUDA.
 DOWNLOAD_MB = {"": 400, "dev": 30, "tutor": 35, "gpu": 3_000, "served": 10}
 DISK_MB = {"": 2_200, "dev": 200, "tutor": 150, "gpu": 6_000, "served": 50}
+PACKAGING_TOOLS = {
+    "binutils": "/usr/bin/objdump",
+    "gcc-mingw-w64-x86-64-win32": "/usr/bin/x86_64-w64-mingw32-gcc",
+    "mmdebstrap": "/usr/bin/mmdebstrap",
+    "msitools": "/usr/bin/msibuild",
+    "osslsigncode": "/usr/bin/osslsigncode",
+    "wixl": "/usr/bin/wixl",
+}
 FULL_TIER_PACKAGES = {
     # Real windows on a virtual display
     "xvfb": "/usr/bin/Xvfb",
@@ -70,12 +78,7 @@ FULL_TIER_PACKAGES = {
     "libc6-dev": "/usr/include/stdio.h",
     # Installers and Wine
     "adduser": "/usr/sbin/adduser",
-    "binutils": "/usr/bin/objdump",
-    "gcc-mingw-w64-x86-64-win32": "/usr/bin/x86_64-w64-mingw32-gcc",
-    "mmdebstrap": "/usr/bin/mmdebstrap",
-    "msitools": "/usr/bin/msibuild",
-    "osslsigncode": "/usr/bin/osslsigncode",
-    "wixl": "/usr/bin/wixl",
+    **PACKAGING_TOOLS,
 }
 """Debian packages that `test --all` needs, each with a file that shows it is installed."""
 CHECKS = {

@@ -4,8 +4,9 @@
     python packaging/build.py deb [--revision N]     build/lms-desktop_VERSION-N_ARCH.deb
     python packaging/build.py tutor [--revision N]   build/lms-desktop-tutor_VERSION-N_ARCH.deb
     python packaging/build.py windows                build/*_VERSION.msi, cross-built on Debian
+    python packaging/build.py release                build/release/, with everything to publish
 
-Requires Python 3.11 to 3.13 with a shared libpython. If PyInstaller is missing, the project's `.venv` is set
+Requires Python 3.11 to 3.13 with a shared libpython. If a build tool is missing, the project's `.venv` is set
 up first. The frozen app is rebuilt only if its sources have changed. Exits with 2 on failure.
 """
 
@@ -79,7 +80,7 @@ def build_frozen() -> Path:
     command = [sys.executable, "-m", "PyInstaller", "--noconfirm", "--log-level", "ERROR"]
     command += ["--distpath", str(BUNDLE.parent), "--workpath", str(WORK), str(SPEC)]
     environment = {**os.environ, "PYTHONHASHSEED": "0", "SOURCE_DATE_EPOCH": str(source_date())}
-    print(f"Building {BUNDLE}; this takes half a minute.", flush=True)
+    print(f"Building {BUNDLE}; this takes a few minutes.", flush=True)
     if subprocess.run(command, cwd=ROOT, env=environment).returncode:
         raise SetupError("PyInstaller failed. See its output above.")
     if sys.platform.startswith("linux"):
@@ -102,14 +103,48 @@ def lower_glibc_requirement() -> None:
     print(f"Requires glibc {'.'.join(map(str, oldest))} or newer (because of {names}).")
 
 
-def prepare(arguments: list[str]) -> int | None:
-    """If PyInstaller is missing, set up `.venv`, rerun this script in it and return its exit status."""
-    if importlib.util.find_spec("PyInstaller") is not None:
+def build_addon(revision: int) -> Path:
+    """Build the Debian package of the tutor add-on and return its path."""
+    import addon
+    import deb
+
+    return deb.build_addon(addon.gather(FROZEN / addon.FOLDER), BUILD, revision, source_date())
+
+
+def build_release(python_dir: Path | None, certificate: Path | None) -> list[Path]:
+    """Build every file of a release and return their paths. The arguments are those of `windows.build`."""
+    import addon
+    import deb
+    import release
+    import windows
+
+    program, tutor = windows.build(python_dir, certificate, source_date())
+    installers = {
+        program: windows.BUNDLE,
+        tutor: windows.ADDON / addon.FOLDER,
+        deb.build(build_frozen(), BUILD, 1, source_date()): BUNDLE,
+        build_addon(1): FROZEN / addon.FOLDER,
+    }
+    return release.assemble(installers, BUILD / "release", source_date())
+
+
+def install_packaging_tools() -> None:
+    """Install the Debian packages that build the installers. Raises SetupError."""
+    if missing := [name for name, file in bootstrap.PACKAGING_TOOLS.items() if not Path(file).exists()]:
+        bootstrap.install_system_packages(missing, as_root=os.geteuid() == 0)
+
+
+def prepare(command: str, arguments: list[str]) -> int | None:
+    """If a build tool is missing, set up `.venv`, rerun this script in it and return its exit status."""
+    needs_addon = command in ("tutor", "release")
+    tools = ("PyInstaller", "xllamacpp", "cyclonedx") if needs_addon else ("PyInstaller",)
+    missing = [name for name in tools if importlib.util.find_spec(name) is None]
+    if not missing:
         return None
-    bootstrap.set_up(frozenset({"dev"}))
+    bootstrap.set_up(frozenset({"dev", "tutor"} if needs_addon else {"dev"}))
     bootstrap.require_encoder()
-    if Path(sys.prefix).resolve() == bootstrap.VENV.resolve():
-        raise SetupError("PyInstaller is missing from .venv: delete that folder and run this again.")
+    if bootstrap.run("python", "-c", f"import {', '.join(missing)}"):
+        raise SetupError("A build tool is missing from .venv: delete that folder and run this again.")
     return bootstrap.run("python", __file__, *arguments)
 
 
@@ -123,12 +158,16 @@ def main(arguments: list[str]) -> int:
     tutor = subparsers.add_parser("tutor", help="build the tutor add-on for Debian and Ubuntu")
     tutor.add_argument("--revision", type=int, default=1, metavar="N", help="package revision")
     installer = subparsers.add_parser("windows", help="build both Windows installers under Wine")
-    installer.add_argument("--python", type=Path, metavar="DIR", help="an official Python for Windows")
-    installer.add_argument("--certificate", type=Path, metavar="FILE", help="sign with this PKCS #12 file")
+    everything = subparsers.add_parser("release", help="build the wheel, all installers and their checksums")
+    for command in (installer, everything):
+        command.add_argument("--python", type=Path, metavar="DIR", help="an official Python for Windows")
+        command.add_argument("--certificate", type=Path, metavar="FILE", help="sign with this PKCS #12 file")
     installer.add_argument("--lock", action="store_true", help="only regenerate the wheel hashes")
     options = parser.parse_args(arguments)
     try:
-        status = prepare(arguments)
+        if options.command == "release":
+            install_packaging_tools()
+        status = prepare(options.command, arguments)
         if status is not None:
             return status
         import strings
@@ -139,11 +178,9 @@ def main(arguments: list[str]) -> int:
 
             artifacts = [deb.build(options.bundle or build_frozen(), BUILD, options.revision, source_date())]
         elif options.command == "tutor":
-            import addon
-            import deb
-
-            gathered = addon.gather(FROZEN / addon.FOLDER)
-            artifacts = [deb.build_addon(gathered, BUILD, options.revision, source_date())]
+            artifacts = [build_addon(options.revision)]
+        elif options.command == "release":
+            artifacts = build_release(options.python, options.certificate)
         elif options.command == "windows":
             import windows
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ast
 import importlib.metadata
+import json
 import platform
 import re
 import shutil
@@ -23,6 +24,7 @@ from lms_desktop.tutor.model_catalog import SEARCH_MODELS, PinnedModel
 
 FOLDER = "licences"
 LIST = "THIRD-PARTY.txt"
+_INDEX = "index.json"
 _TEXT_KINDS = ("", ".txt", ".md", ".rst", ".APACHE", ".BSD")
 _TEXT = re.compile(r"(licen[cs]e|copying|notice|authors)", re.IGNORECASE)
 _HEADING = """\
@@ -47,11 +49,15 @@ class Component:
     version: str
     licence: str
     texts: tuple[Path, ...]
+    registry: str = "generic"
+    """The type and namespace of its package URL (ECMA-427), such as "pypi" or "deb/debian"."""
 
 
 _TESSERACT = Component("tesseract-ocr", "5.5", "Apache-2.0", (contents.ROOT / "LICENSE",))
 """The library in tesserocr's wheels, and its model in `resources/tutor`."""
-_SANDBOX = Component("componentize-py", "0.25.1", "Apache-2.0, PSF-2.0", (contents.ROOT / "LICENSE",))
+_SANDBOX = Component(
+    "componentize-py", "0.25.1", "Apache-2.0 AND PSF-2.0", (contents.ROOT / "LICENSE",), "pypi"
+)
 """The runtime and the CPython in the sandbox's image, which also contains `_SANDBOX_PACKAGES`."""
 _SANDBOX_PACKAGES = ("pytest",)
 
@@ -87,6 +93,15 @@ def write(bundle: Path, components: Sequence[Component]) -> None:
         for component in components
     ]
     (bundle / LIST).write_text(_HEADING + "".join(lines), "utf-8")
+    index = [(part.name, part.version, part.licence, part.registry) for part in components]
+    (bundle / FOLDER).mkdir(exist_ok=True)
+    (bundle / FOLDER / _INDEX).write_text(json.dumps(index), "utf-8")
+
+
+def read(bundle: Path) -> list[Component]:
+    """Return the components that `write` recorded in `bundle`, without their texts."""
+    index = json.loads((bundle / FOLDER / _INDEX).read_text("utf-8"))
+    return [Component(name, version, licence, (), registry) for name, version, licence, registry in index]
 
 
 def _python() -> Component:
@@ -95,8 +110,10 @@ def _python() -> Component:
 
 
 def _model(model: PinnedModel) -> Component:
-    name = model.repository.rpartition("/")[2].lower()
-    return Component(name, model.revision[:12], "Apache-2.0", (contents.ROOT / "LICENSE",))
+    owner, _, name = model.repository.lower().partition("/")
+    return Component(
+        name, model.revision[:12], "Apache-2.0", (contents.ROOT / "LICENSE",), f"huggingface/{owner}"
+    )
 
 
 def distribution(installed: importlib.metadata.Distribution) -> Component:
@@ -117,7 +134,7 @@ def distribution(installed: importlib.metadata.Distribution) -> Component:
         texts += [Path("/usr/share/common-licenses", kind) for kind in ("LGPL-3", "GPL-3")]
     name = canonicalize_name(installed.name)
     return Component(
-        name, installed.version, licence or "see licence text", tuple(filter(Path.is_file, texts))
+        name, installed.version, licence or "see licence text", tuple(filter(Path.is_file, texts)), "pypi"
     )
 
 
@@ -130,7 +147,7 @@ def _system(work: Path) -> Iterator[Component]:
     for package in sorted(set(packages_of(names).values())):
         text = Path("/usr/share/doc", package, "copyright")
         version = _output("dpkg-query", "-W", "-f", "${Version}", package)
-        yield Component(package, version, "see licence text", (text,) if text.exists() else ())
+        yield Component(package, version, "see licence text", (text,) if text.exists() else (), "deb/debian")
 
 
 def _is_system_library(source: str) -> bool:
