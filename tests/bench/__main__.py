@@ -23,43 +23,16 @@ NAMES = (
     "answers",
     "app",
     "autograde",
-    "backup",
-    "bulk",
-    "catchup",
     "cluster",
-    "coldstart",
-    "course_plan",
-    "course_import",
-    "demo",
-    "encoder",
     "exam",
-    "workspace",
     "failover",
-    "flood",
-    "frozen",
-    "generation",
-    "gradebook",
-    "grading",
-    "guests",
-    "hosts",
-    "idle",
-    "learners",
+    "gateway",
     "llm",
-    "machines",
-    "people",
     "relevance",
-    "retrieval",
     "rush",
     "safety",
-    "scans",
     "school_year",
-    "scoring",
-    "setback",
-    "storage",
-    "submit",
-    "tutor",
-    "windows",
-    "year",
+    "upgrade",
 )
 
 
@@ -68,15 +41,6 @@ def main() -> int:
     parser.add_argument("name", choices=NAMES)
     parser.add_argument("--quick", action="store_true", help="finish within 50 s")
     parser.add_argument("--long", action="store_true", help="run the ten-minute variant (failover)")
-    parser.add_argument("--seconds", type=float, help="duration of the run (machines)")
-    parser.add_argument(
-        "--installed",
-        metavar="COMMAND",
-        help="measure this installed command instead of the source (machines)",
-    )
-    parser.add_argument(
-        "--program", metavar="COMMAND", help="also measure this lms-desktop executable (machines)"
-    )
     parser.add_argument("--folder", type=Path, help="a course and its questions (answers)")
     parser.add_argument("--against", metavar="COMMIT", help="compare with this commit in alternating runs")
     parser.add_argument(
@@ -102,11 +66,7 @@ def main() -> int:
         comparison.print_table(arguments.against)
         _write(arguments.json, {**document, "against": arguments.against, **comparison.to_json()})
         return 0
-    bench_options = {
-        name: value
-        for name in ("seconds", "installed", "program", "folder")
-        if (value := getattr(arguments, name)) is not None
-    }
+    bench_options = {"folder": arguments.folder} if arguments.folder else {}
     metrics: Mapping[str, float] = (
         module.measure_long() if arguments.long else module.measure(arguments.quick, **bench_options)
     )

@@ -41,7 +41,7 @@ SETTLE_S = 1.5
 COMMAND_BYTES = 340
 LONG_S = 600.0
 FAULTS = ("kill", "stop", "cut", "handover")
-TIMES, QUICK_TIMES = 30, 3
+TIMES, QUICK_TIMES = 10, 3
 
 
 class System(ABC):

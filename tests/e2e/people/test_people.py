@@ -19,8 +19,8 @@ from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import AccountRow, PersonAdd
 from lms_desktop.trust.keyring import derive_invitation_key, generate_invitation_code
-from tests.bench.people import INVALID_ROWS, make_roster_csv
 
+INVALID_ROWS = 50
 STUDENTS = 2_000
 ARABIC = "ليلى حسن"
 MARKUP = "<b>Bobby</b> & <img src=x onerror=alert(1)>"
@@ -243,3 +243,18 @@ def test_stopped_import_of_10_000_rows_resumes_and_then_changes_nothing(tmp_path
         asyncio.run(run())
     finally:
         school.close()
+
+
+def make_roster_csv(students: int) -> str:
+    """Return a roster with 50 invalid rows: a bad username, no name, a duplicate or an unknown role."""
+    bad = (
+        "Nobody Known,has spaces,",
+        ",no.name,",
+        "Twice Named,student.0,",
+        "Wrong Role,wrong.role,headmaster",
+    )
+    rows = [f"Student Number {number},student.{number}," for number in range(students - INVALID_ROWS)]
+    step = len(rows) // INVALID_ROWS
+    for number in range(INVALID_ROWS):
+        rows.insert(1 + number * (step + 1), bad[number % len(bad)])
+    return "name,login,role\n" + "\n".join(rows) + "\n"
