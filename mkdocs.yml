@@ -13,6 +13,7 @@ validation:
 not_in_nav: /adr/0*.md
 nav:
   - Home: index.md
+  - Tutorial: tutorial.md
   - Guides:
       - guides/student.md
       - guides/accessibility.md
