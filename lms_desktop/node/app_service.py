@@ -214,7 +214,9 @@ class AppService:
                 translatable("The file was only partly saved on this computer"),
                 hint=translatable("Choose the file again."),
             )
-        return await _saved_record(self._dispatcher.submit(request.envelope, manifest, request.label))
+        return await _saved_record(
+            self._dispatcher.submit(request.envelope, manifest, request.label, self._receipts.attest_arrival)
+        )
 
     async def _items(self, request: local.ListOutbox) -> tuple[OutboxItem, ...]:
         return tuple(item.as_record() for item in await self._outbox.list_items(request.author))

@@ -61,7 +61,7 @@ class ScheduledPublisher:
         if not self._host.health.clock.is_in_sync:  # a premature attempt would leave plaintext in the log
             return
         now = asyncio.get_running_loop().time()
-        due = list_due_drafts(self._ledger.db, self._cluster_time_ms())
+        due = list_due_drafts(self._ledger.db, self._host.cluster_time_ms())
         decryptable = [row for row in due if self._host.machine in _key_holders(row)]
         self._attempt_at = {
             row.draft: self._attempt_at.get(row.draft) or now + self._stagger_delay_s(row)
@@ -73,10 +73,6 @@ class ScheduledPublisher:
         ready = [row for row in decryptable if self._attempt_at[row.draft] <= now]
         if ready:
             self._task = asyncio.create_task(self._publish(ready))
-
-    def _cluster_time_ms(self) -> int:
-        clock = self._host.clock.utc_ms() + self._host.health.clock.cluster_offset_ms
-        return max(clock, self._ledger.timestamp)
 
     def _stagger_delay_s(self, row: DraftRow) -> float:
         """Return how long to wait for the storage nodes that go before this one."""
@@ -143,7 +139,7 @@ class ScheduledPublisher:
         """Sign the command as this machine. Return None if a dry run rejects it."""
         command_id = self._host.machine, random_bytes(CLIENT_SESSION_BYTES), 0
         body = command.body()
-        context = rules.CommandContext(1 << 62, self._cluster_time_ms(), *command_id, self._cluster_id)
+        context = rules.CommandContext(1 << 62, self._host.cluster_time_ms(), *command_id, self._cluster_id)
         if rules.dry_run(self._ledger.db, command.KIND, body, context):
             return None
         return Envelope(*command_id, command.KIND, body).sign(self._cluster_id, self._identity.signing)

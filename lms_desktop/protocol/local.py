@@ -91,6 +91,7 @@ class NodeInfo(Extensible):
     Attributes:
         protocol: The highest version that both sides support.
         nonce: Changes at every boot.
+        remote: The app is connected through the gateway, and must mark its submissions as remote.
     """
 
     protocol: int
@@ -102,6 +103,7 @@ class NodeInfo(Extensible):
     zone: str | None
     rules_version: int
     nonce: bytes
+    remote: bool = False
 
 
 class Hello(Request[NodeInfo]):
@@ -503,6 +505,7 @@ class OutboxItem(Extensible):
         copies: The machines that hold an encrypted copy until the cluster can commit (hinted handoff).
         finished: The outbox has nothing left to do. With too few storage nodes an item finishes as
             `accepted`.
+        arrival: The signed `ArrivalProof` of a remote submission.
     """
 
     author: int
@@ -520,6 +523,7 @@ class OutboxItem(Extensible):
     manifest: bytes | None
     copies: Machines
     finished: bool = False
+    arrival: bytes | None = None
 
     @property
     def key(self) -> tuple[int, bytes, int]:
@@ -532,6 +536,8 @@ MAX_BATCH_COMMANDS = 100
 
 class Submit(Request[OutboxItem]):
     """Add a command to the outbox. Idempotent; responds once the command is on the local disk.
+
+    The gateway's node adds an arrival proof to a remote submission. Other nodes fail with `not_gateway`.
 
     Attributes:
         manifest: The hash of the command's blob, which must already be complete in the local store.

@@ -17,12 +17,12 @@ from lms_desktop.protocol.consensus import Configuration, Entry, Incarnation, Po
 from lms_desktop.protocol.rpc import MAX_WAIT_MS, CommandRequest, Request
 from lms_desktop.protocol.tutor import AnswerUpdate, DocumentStatuses, MessageText, QuestionId, WorkerState
 from lms_desktop.trust.envelope import (
-    MAX_ATTESTATION_BYTES,
     MAX_ATTESTATIONS,
     MAX_ENVELOPE_BYTES,
     MAX_PAYLOAD_BYTES,
     Attestations,
     ClientSessionId,
+    SignedAttestation,
 )
 from lms_desktop.trust.manifest import MAX_MANIFEST_BYTES
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
@@ -57,7 +57,6 @@ ShortString = Annotated[str, Meta(max_length=200)]
 Time = Annotated[int, Meta(ge=0, le=MAX_TIME_MS)]
 Host = Annotated[str, Meta(max_length=253)]
 Payload = Annotated[bytes, Meta(max_length=MAX_PAYLOAD_BYTES)]
-SignedAttestation = Annotated[bytes, Meta(max_length=MAX_ATTESTATION_BYTES)]
 SignedCommand = Annotated[bytes, Meta(max_length=MAX_ENVELOPE_BYTES)]
 SignedAnnouncement = Annotated[bytes, Meta(max_length=CommitAnnouncement.MAX_BYTES)]
 
@@ -486,10 +485,12 @@ class StoreBlob(Request[bytes | FetchProgress]):
     """Ask a storage node to store a command's blob.
 
     Responds with its signed attestation, or with `FetchProgress`, in which case the caller polls again.
+    `arrival` is the arrival proof of a remote submission.
     """
 
     envelope: SignedCommand
     manifest: Annotated[bytes, Meta(max_length=MAX_MANIFEST_BYTES)]
+    arrival: SignedAttestation | None = None
 
 
 class OrphanDetails(Record):
@@ -561,12 +562,14 @@ class StoreHandoff(Request[bool]):
 
     Attributes:
         attestations: (storage node, signed attestation) pairs collected so far.
+        arrival: The arrival proof of a remote submission.
     """
 
     envelope: SignedCommand
     manifest: Hash | None
     label: Annotated[str, Meta(max_length=MAX_LABEL_LENGTH)]
     attestations: Annotated[tuple[tuple[Number, SignedAttestation], ...], Meta(max_length=MAX_ATTESTATIONS)]
+    arrival: SignedAttestation | None = None
 
 
 # --- Files port: GPU hosts ---

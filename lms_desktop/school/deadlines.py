@@ -98,7 +98,7 @@ def classify_timing(deadline: Deadline, accepted: int, queued_at: int) -> Timing
 
     Args:
         deadline: The student's effective deadline.
-        accepted: Cluster time of acceptance, which is authoritative.
+        accepted: Cluster time of acceptance or of arrival at the gateway, which is authoritative.
         queued_at: Time on the student's computer. It is untrusted, so at best it gives `QUEUED_ON_TIME`.
     """
     if not has_passed(deadline.due, accepted):

@@ -85,6 +85,7 @@ class CommandContext(Struct, frozen=True, gc=False):
         voters: The number of voters in the configuration at `index`.
         signer: The author, if the caller has already looked them up.
         erased: The command was accepted earlier and is being replayed from its tombstone.
+        arrival: (machine, time) of a validly signed arrival proof. The machine may not be a gateway.
     """
 
     index: int
@@ -98,6 +99,7 @@ class CommandContext(Struct, frozen=True, gc=False):
     signer: Principal | None = None
     log: LogView | None = None
     erased: bool = False
+    arrival: tuple[int, int] | None = None
 
     @property
     def record_id(self) -> int:

@@ -45,9 +45,9 @@ _pack_entry_header = struct.Struct(">QQBq").pack
 _pack_outcome = struct.Struct(">Qq").pack
 
 ClientSessionId = Annotated[bytes, Meta(min_length=CLIENT_SESSION_BYTES, max_length=CLIENT_SESSION_BYTES)]
-Attestations = Annotated[
-    tuple[Annotated[bytes, Meta(max_length=MAX_ATTESTATION_BYTES)], ...], Meta(max_length=MAX_ATTESTATIONS)
-]
+SignedAttestation = Annotated[bytes, Meta(max_length=MAX_ATTESTATION_BYTES)]
+"""A raw `StorageAttestation` or `ArrivalProof`."""
+Attestations = Annotated[tuple[SignedAttestation, ...], Meta(max_length=MAX_ATTESTATIONS)]
 
 
 class Envelope(SignedRecord):
@@ -120,10 +120,12 @@ class Tombstone(Record):
     Attributes:
         body: The encoded command with its content fields blanked.
         attestations: (machine, time in ms) of each attestation that was counted.
+        arrival: The same for its arrival proof.
     """
 
     body: bytes
     attestations: Annotated[tuple[tuple[Number, Int64], ...], Meta(max_length=MAX_ATTESTATIONS)]
+    arrival: tuple[Number, Int64] | None = None
 
 
 class ErasedPayload(Record):

@@ -1,4 +1,4 @@
-"""Storage attestations and submission receipts.
+"""Storage attestations, arrival proofs and submission receipts.
 
     commitment   in the submission's signed body: BLAKE2b("LMS/v1/files\\0" + nonce + file list)
     short code   the first 40 bits of BLAKE2b("LMS/v1/short-code\\0" + cluster_id + H(envelope)), in base32
@@ -18,6 +18,8 @@ from lms_desktop.trust.envelope import (
     MAX_ENVELOPE_BYTES,
     MAX_PAYLOAD_BYTES,
     Attestations,
+    Envelope,
+    SignedAttestation,
     envelope_hash,
 )
 from lms_desktop.trust.primitives import domain_tag, random_bytes, tagged_hash
@@ -79,6 +81,52 @@ class StorageAttestation(SignedRecord):
     time: Count
 
 
+class ArrivalProof(SignedRecord, tag="arrival"):
+    """A gateway's signed statement that it had every byte of a remote submission at `time` (Unix ms).
+
+    The signature's scope is the cluster ID followed by H(envelope), which covers the author, the assignment
+    and the hash of every chunk. In the log, the proof is one of the payload's attestations.
+    """
+
+    TAG = domain_tag("arrival")
+    MAX_BYTES = MAX_ATTESTATION_BYTES
+
+    gateway: Number
+    time: Count
+
+
+class ArrivalReceipt(Record, tag="arrival"):
+    """The student's copy of an `ArrivalProof`, which needs no quorum. Otherwise like `FileReceipt`."""
+
+    cluster_id: Hash
+    envelope: Annotated[bytes, Meta(max_length=MAX_ENVELOPE_BYTES)]
+    proof: SignedAttestation
+    nonce: Hash
+    files: SubmissionFiles
+
+    @classmethod
+    def parse(cls, raw: bytes) -> Self:
+        """Decode a receipt without verifying it.
+
+        Raises:
+            WireError: The receipt, its envelope or its proof is malformed.
+        """
+        receipt = decode(cls, raw, limit=MAX_RECEIPT_BYTES + MAX_FILE_LIST_BYTES)
+        Envelope.parse(receipt.envelope)
+        ArrivalProof.parse(receipt.proof)
+        return receipt
+
+    @property
+    def time(self) -> int:
+        """When the submission arrived, as Unix time in ms."""
+        return ArrivalProof.parse(self.proof).time
+
+    @property
+    def code(self) -> str:
+        """The confirmation code, which the later `Receipt` shares."""
+        return short_code(self.cluster_id, self.envelope)
+
+
 class Receipt(SignedRecord):
     """A voter's signed statement that a submission was accepted and committed.
 
@@ -89,6 +137,7 @@ class Receipt(SignedRecord):
         timestamp: Timestamp of that entry, as Unix time in ms.
         voters: The voters that store the entry.
         signer: The voter that issued the receipt.
+        arrived: When it reached the gateway, if the ledger accepted an `ArrivalProof` for it.
     """
 
     TAG = domain_tag("receipt")
@@ -103,6 +152,7 @@ class Receipt(SignedRecord):
     attestations: Attestations
     voters: Annotated[tuple[Number, ...], Meta(max_length=MAX_VOTERS)]
     signer: Number
+    arrived: Count | None = None
 
     @property
     def code(self) -> str:

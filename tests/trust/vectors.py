@@ -54,6 +54,7 @@ def deterministic_vectors() -> dict[str, bytes]:
     envelope = Envelope(3, CLIENT_SESSION, 7, 100, encode(BODY)).sign(CLUSTER, KEY)
     scope = CLUSTER + envelope_hash(envelope.raw)
     attestation = receipts.StorageAttestation(2, 1_700_000_000_000).sign(scope, KEY).raw
+    arrival = receipts.ArrivalProof(2, 1_700_000_000_000).sign(scope, KEY).raw
     payload = encode_payload(envelope.raw, [attestation])
     tombstone = Tombstone(encode((1, "")), ((2, 1_700_000_000_000),))
     fields = (CLUSTER, 1, 5, bytes([9]) * 32, 1_700_000_000_000, envelope.raw, (attestation,), (2, 5), 2)
@@ -95,6 +96,7 @@ def deterministic_vectors() -> dict[str, bytes]:
         "envelope": envelope.raw,
         "envelope_hash": envelope_hash(envelope.raw),
         "attestation": attestation,
+        "arrival_receipt": encode(receipts.ArrivalReceipt(CLUSTER, envelope.raw, arrival, NONCE, FILES)),
         "payload": payload,
         "payload_hash": payload_hash(1, payload),
         "erased": encode(erase_payload(payload, 0, bytes([5]) * 32, tombstone)),

@@ -12,14 +12,20 @@ from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_details
 from lms_desktop.i18n import _, format_integer
-from lms_desktop.protocol.local import GetReceipt, ItemState, ListEarlierReceipts
+from lms_desktop.protocol.local import GetEnvelope, GetReceipt, ItemState, ListEarlierReceipts, OutboxItem
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.receipts import FileReceipt, Receipt, StorageAttestation, required_attestations
+from lms_desktop.trust.receipts import (
+    ArrivalReceipt,
+    FileReceipt,
+    Receipt,
+    StorageAttestation,
+    required_attestations,
+)
 from lms_desktop.wire import InvalidDataError, decode, encode
 
 MAX_PRINTED_FILES = 100
@@ -132,7 +138,33 @@ async def iter_earlier_receipts(session: Session) -> AsyncIterator[bytes]:
 async def _complete_earlier_receipt(session: Session, part: bytes) -> bytes | None:
     """Add the file list to a receipt from its own envelope, since the ledger may lack the submission."""
     receipt = Receipt.parse(part)
-    envelope = Envelope.parse(receipt.envelope)
+    try:
+        details = await _decrypt_envelope(session, receipt.envelope, receipt.timestamp)
+    # Encrypted to an old key: the receipt still proves the time, but not the files.
+    except CannotDecryptError:
+        return encode(FileReceipt(part, _UNKNOWN_NONCE, ()))
+    return None if details is None else encode(FileReceipt(part, details.nonce, details.files))
+
+
+async def load_arrival_receipt(session: Session, *, item: OutboxItem) -> ArrivalReceipt | None:
+    """Return the student's proof that a submission reached the gateway, or None if there is none.
+
+    It needs no quorum. `lms-desktop verify` checks its encoding. A list of over `MAX_FILES` files is omitted.
+
+    Raises:
+        CannotDecryptError: The student's keys have been reset since.
+    """
+    if item.arrival is None or (envelope := await session.link.call(GetEnvelope(*item.key))) is None:
+        return None
+    details = await _decrypt_envelope(session, envelope, item.queued_ms)
+    if details is None:
+        return None
+    return ArrivalReceipt(session.cluster_id, envelope, item.arrival, details.nonce, details.files)
+
+
+async def _decrypt_envelope(session: Session, raw: bytes, timestamp: int) -> SubmissionContent | None:
+    """Decrypt a submission that the ledger may lack. Return None if its assignment is unknown."""
+    envelope = Envelope.parse(raw)
     command = decode(Submission, envelope.body)
     assignments = await session.query(get_assignment, command.assignment)
     if not assignments:
@@ -145,7 +177,7 @@ async def _complete_earlier_receipt(session: Session, part: bytes) -> bytes | No
         envelope.author,
         envelope.client_session,
         envelope.seq,
-        receipt.timestamp,
+        timestamp,
         encrypted.ciphertext,
         encrypted.commitment,
         encrypted.staff.key,
@@ -154,12 +186,7 @@ async def _complete_earlier_receipt(session: Session, part: bytes) -> bytes | No
         student_key.ciphertext,
         encrypted.group,
     )
-    try:
-        details = session.decryptor.decrypt_as_student(row, SubmissionContent)
-    # Encrypted to an old key: the receipt still proves the time, but not the files.
-    except CannotDecryptError:
-        return encode(FileReceipt(part, _UNKNOWN_NONCE, ()))
-    return encode(FileReceipt(part, details.nonce, details.files))
+    return session.decryptor.decrypt_as_student(row, SubmissionContent)
 
 
 async def render_receipt_pdf(session: Session, *, receipt: ReceiptDetails) -> bytes:

@@ -511,8 +511,8 @@ async def _encrypt_and_queue(
     nonce = await find_claim_nonce(session, files) or generate_file_nonce()
     staff = await decryptor.staff_recipient(row.course, session.person.number)
     last = await _last_version(session, assignment)
-    machine = (await session.link.hello()).machine
-    if machine is None:
+    node = await session.link.hello()
+    if node.machine is None:
         raise NodeRequestError("not_ready", _("This computer has not joined a school yet."))
 
     def report_progress(done: int, total: int) -> None:
@@ -532,7 +532,7 @@ async def _encrypt_and_queue(
     command = Submission(
         assignment,
         None if last is None else last.submission,
-        machine,
+        node.machine,
         upload.queued_ms,
         manifest,
         sum(file.size for file in files) + len(file_list),
@@ -545,6 +545,7 @@ async def _encrypt_and_queue(
             item_key=item_key,
         ),
         await get_own_permit(session, assignment) if may_be_closed else None,
+        remote=node.remote,
     )
     item = await session.enqueue(
         session.sign(keys, command_id, command), manifest, _outbox_label(row.content.title)

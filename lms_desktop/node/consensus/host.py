@@ -219,6 +219,10 @@ class RaftHost:
         is_stored = self.storage.snapshot_index < index <= self.raft.log.last.index
         return self._read_entries(index, index + 1, 1)[0] if is_stored else None
 
+    def cluster_time_ms(self) -> int:
+        """Estimate cluster time: the local clock, corrected by the voters', but never before the ledger."""
+        return max(self.clock.utc_ms() + self.health.clock.cluster_offset_ms, self.ledger.timestamp)
+
     def voters_with_entry(self, index: int) -> tuple[int, ...]:
         """Return the voters known to have durably stored the committed entry at `index`."""
         return tuple(machine for machine, match_index in self.voter_match_indexes() if match_index >= index)

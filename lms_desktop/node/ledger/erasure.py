@@ -20,7 +20,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Final, Protocol
 
 from lms_desktop.node.ledger.client_sessions import ClientSessions, CommandKey, recorded_position
-from lms_desktop.node.ledger.signatures import attested_times
+from lms_desktop.node.ledger.signatures import attested_arrival, attested_times
 from lms_desktop.protocol.consensus import Entry, EntryType
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.records import RecordSave
@@ -173,7 +173,8 @@ class LogHistory:
         ):
             times = attested_times(self._db, self._cluster_id, recorded.envelope_hash, attestations)
             body = without_content(decode(COMMAND_SPECS[envelope.kind].command, envelope.body)).body()
-            tombstone = Tombstone(body, times)
+            arrival = attested_arrival(self._db, self._cluster_id, recorded.envelope_hash, attestations)
+            tombstone = Tombstone(body, times, arrival)
         return erase_payload(entry.payload, recorded.code, recorded.effects, tombstone)
 
 

@@ -27,7 +27,7 @@ from lms_desktop.node.ledger.erasure import (
     OldEntries,
     PurgeLookahead,
 )
-from lms_desktop.node.ledger.signatures import NO_COMMAND_ID, ParsedCommand, attested_times
+from lms_desktop.node.ledger.signatures import NO_COMMAND_ID, ParsedCommand, attested_arrival, attested_times
 from lms_desktop.node.ledger.view import FIRST_EPOCH, LedgerView
 from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, Server, decode_configuration
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID
@@ -377,6 +377,7 @@ class Ledger(LedgerView):
             len(self.voters),
             author,
             self._history,
+            arrival=attested_arrival(self._db, cluster_id, parsed.envelope_hash, parsed.attestations),
         )
         if not guarded:
             return self._apply_rules(entry, parsed, envelope, context)
@@ -494,6 +495,7 @@ class Ledger(LedgerView):
             len(self.voters),
             log=self._history,
             erased=True,
+            arrival=erased.tombstone.arrival if erased.tombstone else None,
         )
         if erased.code == Outcome.SEQ_GAP:
             return ApplyResult(erased.code)

@@ -31,7 +31,7 @@ from lms_desktop.trust.envelope import (
     next_head,
     payload_hash,
 )
-from lms_desktop.trust.receipts import StorageAttestation
+from lms_desktop.trust.receipts import ArrivalProof, StorageAttestation
 from lms_desktop.wire import WireError
 
 MAX_CACHED_PAYLOADS: Final = 4096
@@ -264,6 +264,19 @@ def attested_times(
                 attestation.time, times.get(attestation.storage_node, attestation.time)
             )
     return tuple(sorted(times.items()))
+
+
+def attested_arrival(
+    db: sqlite3.Connection, cluster_id: bytes, hash_of_envelope: bytes, attestations: Sequence[bytes]
+) -> tuple[int, int] | None:
+    """Return (machine, time in UTC milliseconds) of the first validly signed arrival proof, if any."""
+    for raw in attestations:
+        with contextlib.suppress(WireError):
+            proof = ArrivalProof.parse(raw)
+            machine = members.get_machine(db, proof.gateway)
+            if machine is not None and proof.verify(cluster_id + hash_of_envelope, machine.signing_public):
+                return proof.gateway, proof.time
+    return None
 
 
 def _verify_attestation(

@@ -9,11 +9,12 @@ from lms_desktop.errors import Text, translatable
 from lms_desktop.node.ledger import members
 from lms_desktop.node.ledger.client_sessions import ClientSessions, FinalOutcome, recorded_position
 from lms_desktop.node.ledger.members import MachineRecord
-from lms_desktop.node.ledger.signatures import AuthorCache, SignatureVerifier
+from lms_desktop.node.ledger.signatures import AuthorCache, SignatureVerifier, attested_arrival
 from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.school import rules
 from lms_desktop.school.machines import lifecycle
 from lms_desktop.school.machines.machines import storage_node_ids
-from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.envelope import Envelope, envelope_hash
 from lms_desktop.trust.signed import CommitAnnouncement
 from lms_desktop.wire import InvalidDataError, decode, encode
 
@@ -155,6 +156,20 @@ class LedgerView:
     def token_curve_keys(self) -> tuple[tuple[int, bytes], ...]:
         """Return (principal, raw 32-byte CURVE key) of each join token that is still valid."""
         return members.token_curve_keys(self._db, self.timestamp)
+
+    def dry_run(self, envelope: Envelope, arrival: bytes | None = None) -> int:
+        """Return the outcome code that a verified command would get now, ignoring storage attestations."""
+        cluster_id, proofs = self._require_cluster_id(), [arrival] if arrival else []
+        context = rules.CommandContext(
+            1 << 62,
+            self.timestamp,
+            envelope.author,
+            envelope.client_session,
+            envelope.seq,
+            cluster_id,
+            arrival=attested_arrival(self._db, cluster_id, envelope_hash(envelope.raw), proofs),
+        )
+        return int(rules.dry_run(self._db, envelope.kind, envelope.body, context))
 
     def is_signed(self, envelope: Envelope) -> bool:
         """Return whether the author's current key signed the envelope for this cluster."""

@@ -91,15 +91,15 @@ class BlobReplicator:
         self._backfill: defaultdict[int, asyncio.Semaphore] = defaultdict(
             partial(asyncio.Semaphore, MAX_CONCURRENT_BACKFILLS)
         )
-        self._is_blocked: Callable[[Envelope], bool] = lambda envelope: False
+        self._is_blocked: Callable[[Item], bool] = lambda item: False
         self._watcher: asyncio.Task[None] | None = None
         host.transport.on_request(StoreBlob, self._handle_store_blob)
         host.transport.on_request(GetFreeSpace, lambda *_: asyncio.to_thread(store.free_bytes))
 
-    def start(self, is_blocked: Callable[[Envelope], bool]) -> None:
+    def start(self, is_blocked: Callable[[Item], bool]) -> None:
         """Start watching the cluster for changes that let accepted items progress.
 
-        An item is not proposed while `is_blocked` holds for its command.
+        An item is not proposed while `is_blocked` holds for it.
         """
         self._is_blocked = is_blocked
         self._watcher = asyncio.create_task(self._watch())
@@ -134,7 +134,8 @@ class BlobReplicator:
             return None
         if not has_trait(item.envelope.kind, Trait.RECEIPT):
             return ()
-        return [attestation for _, attestation in sorted(item.attestations.items())][:MAX_ATTESTATIONS]
+        stored = [attestation for _, attestation in sorted(item.attestations.items())]
+        return ([item.arrival, *stored] if item.arrival else stored)[:MAX_ATTESTATIONS]
 
     def on_too_few_attestations(self, item: Item) -> None:
         """Go back to collecting attestations after the ledger found too few."""
@@ -258,7 +259,7 @@ class BlobReplicator:
     async def _handle_store_blob(self, sender: Sender, request: StoreBlob) -> bytes | FetchProgress:
         digest = manifest_hash(request.manifest)
         envelope = Envelope.parse(request.envelope)
-        self._validate(envelope, Manifest.decode(request.manifest), digest)
+        self._validate(envelope, Manifest.decode(request.manifest), digest, request.arrival)
         if digest not in self._receiving and len(self._receiving) >= MAX_CONCURRENT_UPLOADS:
             raise PeerError("busy", "Too many uploads are in progress")
         self._receiving.add(digest)
@@ -290,7 +291,7 @@ class BlobReplicator:
             *(set(self.other_storage_nodes()) & set(self._transport.online_peers()) - {requester}),
         ]
 
-    def _validate(self, envelope: Envelope, manifest: Manifest, digest: bytes) -> None:
+    def _validate(self, envelope: Envelope, manifest: Manifest, digest: bytes, arrival: bytes | None) -> None:
         """Raise `PeerError` unless the command is authentic, acceptable and owns this blob."""
         if not self._ledger.is_storage_node(self._machine):
             raise PeerError("not_a_storage_node", "This machine is not a storage node")
@@ -310,25 +311,13 @@ class BlobReplicator:
         if outcome is None:
             if envelope.seq > self._ledger.next_seq(envelope.author, envelope.client_session):
                 raise PeerError("too_early", "An earlier command of the session is not committed yet")
-            code = self._dry_run(envelope)
+            code = self._ledger.dry_run(envelope, arrival)
         elif outcome.envelope_hash == envelope_hash(envelope.raw):
             code = outcome.code
         else:
             code = Outcome.SEQ_USED
         if code:
             raise PeerError(REJECTED, outcome_text(code))
-
-    def _dry_run(self, envelope: Envelope) -> int:
-        """Return the outcome code that the command would get now, ignoring attestations."""
-        context = rules.CommandContext(
-            1 << 62,
-            self._ledger.timestamp,
-            envelope.author,
-            envelope.client_session,
-            envelope.seq,
-            self._require_cluster_id(),
-        )
-        return rules.dry_run(self._ledger.db, envelope.kind, envelope.body, context)
 
     def _require_cluster_id(self) -> bytes:
         cluster_id = self._ledger.cluster_id
@@ -370,7 +359,7 @@ class _ReplicationJob:
                         if await self._finish():
                             return
                         rounds += 1
-                    elif not self.ready and self._replicator._is_blocked(self._item.envelope):
+                    elif not self.ready and self._replicator._is_blocked(self._item):
                         pause = WATCH_INTERVAL_S
                     elif not self.ready:
                         await self._check_ready()
@@ -471,7 +460,7 @@ class _ReplicationJob:
         """Poll one storage node until it returns a valid attestation."""
         replicator, item = self._replicator, self._item
         total, failures = Manifest.decode(raw_manifest).total_size, 0
-        request = StoreBlob(item.envelope.raw, raw_manifest)
+        request = StoreBlob(item.envelope.raw, raw_manifest, item.arrival)
         while True:
             # The slot is held during the back-off: that bounds the retries to a node that is switched off.
             async with contextlib.nullcontext() if item.is_pending else replicator._backfill[storage_node]:
@@ -487,8 +476,8 @@ class _ReplicationJob:
                         )
                     elif (
                         error.code == REJECTED
-                        and replicator._dry_run(item.envelope)
-                        and not replicator._is_blocked(item.envelope)
+                        and replicator._ledger.dry_run(item.envelope, item.arrival)
+                        and not replicator._is_blocked(item)
                     ):
                         self._rejected = True
                         self.wakeup.set()

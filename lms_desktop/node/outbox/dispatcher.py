@@ -118,13 +118,20 @@ class OutboxDispatcher:
 
     # --- Requests from apps ---
 
-    def submit(self, raw: bytes, manifest: bytes | None, label: str) -> asyncio.Future[Item]:
+    def submit(
+        self,
+        raw: bytes,
+        manifest: bytes | None,
+        label: str,
+        attest: Callable[[Envelope], bytes | None] = lambda envelope: None,
+    ) -> asyncio.Future[Item]:
         """Add a signed command to the outbox. Idempotent.
 
         Args:
             raw: The serialised envelope.
             manifest: The hash of the command's blob, which the caller has already stored completely.
             label: Describes the item to users.
+            attest: Returns the arrival proof, if any. A repeated command keeps its first one.
 
         Returns:
             A future that resolves once the item is on disk, or fails with `OutboxError` or `DiskFullError`.
@@ -150,6 +157,7 @@ class OutboxDispatcher:
             raise OutboxError(
                 "seq_gap", translatable("An earlier change is missing"), hint=translatable("Try again.")
             )
+        item.arrival = attest(envelope)
         saved = self._outbox.save(item, self._signature_check(envelope))
         saved.add_done_callback(partial(self._on_saved, item))
         return saved

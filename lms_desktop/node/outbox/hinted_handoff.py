@@ -131,7 +131,7 @@ class HintedHandoff:
 
     async def _send_to(self, machine: int, item: Item) -> bool:
         attestations = tuple(sorted(item.attestations.items())[:MAX_ATTESTATIONS])
-        request = StoreHandoff(item.envelope.raw, item.manifest, item.label, attestations)
+        request = StoreHandoff(item.envelope.raw, item.manifest, item.label, attestations, item.arrival)
         try:
             return await self._transport.request(machine, request, REQUEST_TIMEOUT_S)
         except PeerError as error:
@@ -150,7 +150,9 @@ class HintedHandoff:
             for storage_node, attestation in request.attestations
             if self._replicator.verify_attestation(envelope, storage_node, attestation)
         }
-        item = Item(envelope, manifest, request.label, self._host.clock.utc_ms(), verified)
+        item = Item(
+            envelope, manifest, request.label, self._host.clock.utc_ms(), verified, arrival=request.arrival
+        )
         held = self._held.items.get(item.key)
         if held is not None and held.envelope.raw != envelope.raw:
             if envelope.kind != Void.KIND or not held.is_pending:

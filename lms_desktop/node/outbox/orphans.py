@@ -23,6 +23,7 @@ from lms_desktop.node.ledger.erasure import referenced_blobs
 from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
 from lms_desktop.node.outbox.orphan_reader import MAX_ORPHANS, read_orphans
 from lms_desktop.node.outbox.outbox import Outbox
+from lms_desktop.node.outbox.outbox_db import Item
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.protocol import local
@@ -95,8 +96,9 @@ class OrphanTracker:
         """Return the manifest hashes of pending orphans, which garbage collection must keep."""
         return {blob for orphan in self._pending.values() for blob in referenced_blobs(orphan.envelope)}
 
-    def blocks(self, envelope: Envelope) -> bool:
+    def blocks(self, item: Item) -> bool:
         """Return whether a submission must wait because it would be rejected until an orphan is restored."""
+        envelope = item.envelope
         if self._me.cluster.epoch <= 1 or envelope.kind != Submission.KIND:
             return False
         if not self.loaded:
@@ -112,7 +114,10 @@ class OrphanTracker:
         ]
         if submission.permit is not None:
             needs.append(submission.permit.override)
-        return not self._pending.keys().isdisjoint(needs) and self._validate(envelope) != Outcome.ACCEPTED
+        return (
+            not self._pending.keys().isdisjoint(needs)
+            and self._validate(envelope, item.arrival) != Outcome.ACCEPTED
+        )
 
     # --- Collecting ---
 
@@ -281,18 +286,10 @@ class OrphanTracker:
                     self._outbox.remove(item)
         return self._ledger.next_seq(request.author, request.client_session)
 
-    def _validate(self, envelope: Envelope) -> int:
+    def _validate(self, envelope: Envelope, arrival: bytes | None = None) -> int:
         if not self._ledger.is_signed(envelope):
             return int(Outcome.BAD_SIGNATURE)
-        context = rules.CommandContext(
-            1 << 62,
-            self._ledger.timestamp,
-            envelope.author,
-            envelope.client_session,
-            envelope.seq,
-            self._me.cluster.cluster_id,
-        )
-        return int(rules.dry_run(self._ledger.db, envelope.kind, envelope.body, context))
+        return self._ledger.dry_run(envelope, arrival)
 
 
 def _without_label(orphan: Orphan) -> Orphan:

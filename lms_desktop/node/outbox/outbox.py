@@ -400,7 +400,9 @@ class Outbox:
         try:
             db.execute("BEGIN IMMEDIATE")
             if rows:
-                db.executemany("INSERT OR REPLACE INTO outbox_items VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?)", rows)
+                db.executemany(
+                    "INSERT OR REPLACE INTO outbox_items VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?,?)", rows
+                )
             if deleted:
                 db.executemany(
                     "DELETE FROM outbox_items WHERE author = ? AND client_session = ? AND seq = ?", deleted

@@ -18,13 +18,13 @@ COLUMNS = """
     author INTEGER NOT NULL, client_session BLOB NOT NULL, seq INTEGER NOT NULL,
     envelope BLOB NOT NULL, manifest BLOB, label TEXT NOT NULL, queued_ms INTEGER NOT NULL,
     attestations BLOB NOT NULL, state TEXT NOT NULL,
-    code INTEGER, position INTEGER, timestamp INTEGER, finished_ms INTEGER
+    code INTEGER, position INTEGER, timestamp INTEGER, finished_ms INTEGER, arrival BLOB
 """
 """The columns that `Item.to_row` produces."""
 
 SELECT_ITEMS = (
     "SELECT envelope, manifest, label, queued_ms, attestations, state,"
-    " code, position, timestamp, finished_ms "
+    " code, position, timestamp, finished_ms, arrival "
     "FROM outbox_items ORDER BY queued_ms, author, client_session, seq"
 )
 """Selects the rows that `Item.from_row` expects."""
@@ -56,6 +56,7 @@ class Item:
     Attributes:
         attestations: Signed attestations, keyed by storage node like `progress`.
         finished_ms: When the outbox had nothing left to do for the item.
+        arrival: The signed `ArrivalProof` of a remote submission.
         copies: The machines that hold a hinted-handoff copy.
         recalled: For a void, the machines that hold the command that it cancels.
     """
@@ -70,6 +71,7 @@ class Item:
     index: int | None = None
     timestamp: int | None = None
     finished_ms: int | None = None
+    arrival: bytes | None = None
     progress: dict[int, UploadProgress] = field(default_factory=dict)
     copies: set[int] = field(default_factory=set)
     recalled: frozenset[int] = frozenset()
@@ -100,6 +102,7 @@ class Item:
             manifest=self.manifest,
             copies=tuple(sorted(self.copies)),
             finished=self.finished_ms is not None,
+            arrival=self.arrival,
         )
 
     def to_row(self) -> Row:
@@ -116,12 +119,13 @@ class Item:
             self.index,
             self.timestamp,
             self.finished_ms,
+            self.arrival,
         )
 
     @classmethod
     def from_row(cls, row: tuple[Any, ...]) -> "Item":
         """Build an item from a row of `SELECT_ITEMS`."""
-        envelope, manifest, label, queued_ms, attestations, state, code, index, timestamp, finished_ms = row
+        envelope, manifest, label, queued_ms, attestations, state, *rest = row
         return cls(
             Envelope.parse(envelope),
             manifest,
@@ -129,10 +133,7 @@ class Item:
             queued_ms,
             dict(decode(tuple[tuple[int, bytes], ...], attestations)),
             ItemState(state),
-            code,
-            index,
-            timestamp,
-            finished_ms,
+            *rest,
         )
 
 

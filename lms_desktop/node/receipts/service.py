@@ -11,7 +11,7 @@ from collections.abc import Collection, Sequence
 
 from lms_desktop.errors import translatable
 from lms_desktop.node.consensus.host import RaftHost
-from lms_desktop.node.errors import PeerError
+from lms_desktop.node.errors import PeerError, RequestRejectedError
 from lms_desktop.node.ledger.client_sessions import CommandKey
 from lms_desktop.node.receipts.store import ReceiptStore
 from lms_desktop.node.transport.cluster_file import LocalMachine
@@ -21,6 +21,7 @@ from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.people.people import list_signing_keys
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait, derive_record_id
+from lms_desktop.school.submissions.arrivals import is_gateway
 from lms_desktop.school.submissions.receipts import (
     ReceiptState,
     RecordedEntry,
@@ -28,7 +29,7 @@ from lms_desktop.school.submissions.receipts import (
     parse_submission,
     verify_receipt,
 )
-from lms_desktop.school.submissions.submissions import submission_storage_nodes
+from lms_desktop.school.submissions.submissions import submission_arrival, submission_storage_nodes
 from lms_desktop.trust.envelope import (
     MAX_ATTESTATIONS,
     Envelope,
@@ -36,7 +37,7 @@ from lms_desktop.trust.envelope import (
     decode_payload,
     envelope_hash,
 )
-from lms_desktop.trust.receipts import Receipt, StorageAttestation
+from lms_desktop.trust.receipts import ArrivalProof, Receipt, StorageAttestation
 from lms_desktop.wire import InvalidDataError, WireError
 
 REQUEST_TIMEOUT_S = 2.0
@@ -73,6 +74,24 @@ class ReceiptService:
             if stored is None:
                 raise
         return await self._store.receipt(key)
+
+    def attest_arrival(self, envelope: Envelope) -> bytes | None:
+        """Sign an `ArrivalProof` if this is a remote submission. Its whole blob must be on disk.
+
+        Raises:
+            RequestRejectedError: This machine is not the designated gateway.
+        """
+        submission, cluster_id = parse_submission(envelope.raw), self._ledger.cluster_id
+        if submission is None or not submission.remote:
+            return None
+        if cluster_id is None or not is_gateway(self._db, self._machine):
+            raise RequestRejectedError(
+                "not_gateway",
+                translatable("The school is not accepting work from home"),
+                hint=translatable("Try again later, or submit at school."),
+            )
+        proof = ArrivalProof(self._machine, self._host.cluster_time_ms())
+        return proof.sign(cluster_id + envelope_hash(envelope.raw), self._key).raw
 
     async def refresh(self, key: CommandKey, attestations: Collection[bytes]) -> bool:
         """Fetch a receipt that includes these attestations, and store it unless a durable one is stored.
@@ -164,6 +183,7 @@ class ReceiptService:
                 tuple(self._valid_attestations(cluster_id, raw, (*proposed, *attestations))),
                 tuple(sorted(self._host.voters_with_entry(entry.index))),
                 self._machine,
+                submission_arrival(self._db, derive_record_id(*key)),
             )
             .sign(b"", self._key)
             .raw

@@ -197,6 +197,7 @@ CREATE TABLE IF NOT EXISTS school_assignments (
     revision INTEGER NOT NULL,
     archived INTEGER NOT NULL,
     closed INTEGER NOT NULL,
+    closed_at INTEGER,
     timestamp INTEGER NOT NULL,
     position INTEGER NOT NULL,
     quiz BLOB,
@@ -224,6 +225,7 @@ class AssignmentInfo(NamedTuple):
     archived: bool
     closed: bool
     max_bytes: int
+    closed_at: int | None
 
     def rule_result(
         self,
@@ -254,7 +256,8 @@ class AssignmentInfo(NamedTuple):
 def require_assignment(db: Database, number: int) -> AssignmentInfo:
     """Return an assignment, even if its course is archived. Reject the command if it does not exist."""
     sql = """
-        SELECT a.assignment, a.course, r.title, r.position, r.due, a.archived, a.closed, r.max_bytes
+        SELECT a.assignment, a.course, r.title, r.position, r.due, a.archived, a.closed, r.max_bytes,
+            a.closed_at
         FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision WHERE a.assignment = ?
         """
     return AssignmentInfo(*require_row(db, Outcome.UNKNOWN_ASSIGNMENT, sql, (number,)))
@@ -387,7 +390,12 @@ def _apply_assignment_archive(db: Database, command: AssignmentArchive, ctx: Com
 def _apply_assignment_close(db: Database, command: AssignmentClose, ctx: CommandContext) -> RuleResult:
     assignment = require_assignment_staff(db, command.assignment, ctx)
     db.execute(
-        "UPDATE school_assignments SET closed = ? WHERE assignment = ?", (command.closed, assignment.number)
+        "UPDATE school_assignments SET closed = ?, closed_at = ? WHERE assignment = ?",
+        (
+            command.closed,
+            (assignment.closed_at or ctx.timestamp) if command.closed else None,
+            assignment.number,
+        ),
     )
     return assignment.rule_result(
         (assignment.number, command.closed), Changes.ASSIGNMENTS, count=int(command.closed)

@@ -402,6 +402,7 @@ _CLOCK_COLUMNS = frozenset(
         "waiting",
         "queued_at",
         "earliest_attestation",
+        "arrived",
         "asked_at",
         "edited_at",
         "left_at",

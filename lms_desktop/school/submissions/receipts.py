@@ -79,6 +79,7 @@ class ReceiptClaim(Command):
     queued_at: Timestamp
     file_commitment: ContentHash
     envelope: Hash
+    arrived: Timestamp | None = None
 
 
 def claim_from_receipt(raw: bytes) -> ReceiptClaim:
@@ -101,6 +102,7 @@ def claim_from_receipt(raw: bytes) -> ReceiptClaim:
         submission.queued_at,
         submission.file_commitment,
         envelope_hash(receipt.envelope),
+        receipt.arrived,
     )
 
 
@@ -328,6 +330,7 @@ CREATE TABLE IF NOT EXISTS school_claims (
     epoch INTEGER NOT NULL,
     lost_index INTEGER NOT NULL,
     accepted INTEGER NOT NULL,
+    committed INTEGER NOT NULL,
     student INTEGER NOT NULL,
     assignment INTEGER NOT NULL,
     queued_at INTEGER NOT NULL,
@@ -371,7 +374,8 @@ def _apply_receipt_claim(db: Database, command: ReceiptClaim, ctx: CommandContex
         claim=claim,
         epoch=command.epoch,
         lost_index=command.index,
-        accepted=command.timestamp,
+        accepted=command.arrived or command.timestamp,
+        committed=command.timestamp,
         student=command.student,
         assignment=command.assignment,
         queued_at=command.queued_at,
@@ -427,7 +431,7 @@ class ClaimRow(Row):
 
     Attributes:
         lost_index: The submission's log index in the abandoned part of `epoch`.
-        accepted: When it was originally accepted.
+        accepted: When it was originally accepted, or reached the gateway.
         resubmission: The ID of a later submission of the same files, if any.
     """
 

@@ -213,9 +213,9 @@ def initial_status(row: AssignmentRow, course: CourseRow) -> SubmissionStatusRow
 
 FIRST_ACCEPTED_SQL = (
     "coalesce((SELECT min(q.accepted) FROM school_claims q WHERE q.assignment = s.assignment "
-    "AND q.student = s.student AND q.file_commitment = s.file_commitment), s.timestamp)"
+    "AND q.student = s.student AND q.file_commitment = s.file_commitment), s.arrived, s.timestamp)"
 )
-"""When submission ``s`` was accepted. For lost and resubmitted work, this is the original time."""
+"""When submission ``s`` was accepted, or reached the gateway. Lost and resubmitted work keeps its time."""
 SUBMITTED_SQL = (
     "CASE WHEN s.attempt IS NOT NULL AND s.author <> s.student THEN min(s.queued_at, s.timestamp) "
     f"ELSE {FIRST_ACCEPTED_SQL} END"

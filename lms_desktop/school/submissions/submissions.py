@@ -56,6 +56,7 @@ from lms_desktop.school.schema import (
     Timestamp,
     Trait,
 )
+from lms_desktop.school.submissions.arrivals import is_gateway, list_gateway_periods
 from lms_desktop.school.submissions.submission_status import (
     FIRST_ACCEPTED_SQL,
     SUBMITTED_SQL,
@@ -63,6 +64,9 @@ from lms_desktop.school.submissions.submission_status import (
     set_current_record,
 )
 from lms_desktop.trust.receipts import required_attestations
+
+CONFIRMATION_WINDOW_MS = 2 * deadlines.MINUTE
+"""A storage node that has a remote submission this soon confirms its arrival time."""
 
 
 class Submission(Command):
@@ -77,6 +81,7 @@ class Submission(Command):
         permit: Required if the assignment is closed.
         collected_from: The student whose saved work this is, if one of their staff submits it.
         attempt: Required for a quiz. An attempt's first submission counts, unless staff replace it.
+        remote: Sent through the gateway, whose `ArrivalProof` then decides the submission's time.
     """
 
     TRAITS = Trait.RESENT | Trait.RECEIPT
@@ -92,6 +97,7 @@ class Submission(Command):
     permit: ExtensionPermit | None = None
     collected_from: Number | None = None
     attempt: Number | None = None
+    remote: bool = False
 
     def attached_blob(self) -> AttachedBlob | None:
         return AttachedBlob(self.manifest, self.size)
@@ -123,6 +129,7 @@ CREATE TABLE IF NOT EXISTS school_submissions (
     file_commitment BLOB NOT NULL,
     {ORIGIN_COLUMNS},
     earliest_attestation INTEGER,
+    arrived INTEGER,
     conflicting INTEGER NOT NULL,
     withdrawn INTEGER
 );
@@ -139,16 +146,20 @@ CREATE TABLE IF NOT EXISTS school_submission_storage_nodes (
 
 
 def _require_open_assignment(
-    db: Database, number: int, permit: ExtensionPermit | None, ctx: CommandContext
+    db: Database, number: int, permit: ExtensionPermit | None, ctx: CommandContext, arrived: int | None = None
 ) -> tuple[AssignmentInfo, deadlines.Deadline]:
-    """Return the assignment and the author's deadline. Reject the command if they cannot submit now."""
+    """Return the assignment and the author's deadline. Reject the command if they cannot submit now.
+
+    Work that `arrived` at the gateway is judged at that time instead.
+    """
     assignment = require_active_assignment(db, number)
     require(is_enrolled(db, assignment.course, ctx.author), Outcome.NOT_ENROLLED)
     require(not assignment.archived, Outcome.ASSIGNMENT_ARCHIVED)
     deadline = deadlines.effective_deadline(
         assignment.due, verify_extension_permit(db, number, ctx.author, permit)
     )
-    if not deadlines.accepts_submissions(deadline, closed=assignment.closed, now=ctx.timestamp):
+    closed = assignment.closed_at is not None and (arrived is None or arrived >= assignment.closed_at)
+    if not deadlines.accepts_submissions(deadline, closed=closed, now=arrived or ctx.timestamp):
         _require_claim(db, number, ctx.author)
     return assignment, deadline
 
@@ -163,7 +174,23 @@ def _require_claim(db: Database, assignment: int, student: int) -> None:
     )
 
 
-def _check_submission(db: Database, command: Submission, ctx: CommandContext) -> AssignmentInfo:
+def _arrival_time(db: Database, command: Submission, ctx: CommandContext) -> int | None:
+    """Return when a remote submission reached the gateway, or None if no proof of that counts."""
+    if not command.remote:
+        return None
+    require(command.attempt is None and command.collected_from is None, Outcome.INVALID)
+    if ctx.arrival is None or not (periods := list_gateway_periods(db, ctx.arrival[0])):
+        # A peer with a copy must not make it late by omitting the proof. The gateway can still propose it.
+        require(not is_gateway(db, command.machine), Outcome.TOO_FEW_ATTESTATIONS)
+        return None
+    arrived = min(ctx.arrival[1], ctx.timestamp)
+    counts = any(period.covers(arrived) and period.is_trusted(ctx.timestamp) for period in periods)
+    return arrived if counts else None
+
+
+def _check_submission(
+    db: Database, command: Submission, ctx: CommandContext, arrived: int | None
+) -> AssignmentInfo:
     student = command.collected_from or ctx.author
     if command.collected_from is not None:
         assignment = require_assignment_staff(db, command.assignment, ctx, student)
@@ -171,7 +198,7 @@ def _check_submission(db: Database, command: Submission, ctx: CommandContext) ->
         assignment = require_active_assignment(db, command.assignment)
         require(is_enrolled(db, assignment.course, student), Outcome.NOT_ENROLLED)
     else:
-        assignment, _deadline = _require_open_assignment(db, command.assignment, command.permit, ctx)
+        assignment, _deadline = _require_open_assignment(db, command.assignment, command.permit, ctx, arrived)
     require(command.attempt or not is_quiz(db, assignment.number), Outcome.NOT_FOR_QUIZZES)
     max_bytes = limits.MAX_SUBMISSION_BYTES if command.attempt else assignment.max_bytes
     require(command.size <= max_bytes, Outcome.SUBMISSION_TOO_LARGE)
@@ -188,18 +215,27 @@ def _check_submission(db: Database, command: Submission, ctx: CommandContext) ->
 
 
 def _is_conflicting(
-    db: Database, command: Submission, student: int, current: int | None, ctx: CommandContext
+    db: Database,
+    command: Submission,
+    student: int,
+    current: int | None,
+    ctx: CommandContext,
+    arrived: int | None,
 ) -> bool:
     """Return whether the submission is based on a version that another has since superseded.
 
     An unknown `replaces` may be a slower upload by the same student. This submission then wins, and that one
-    conflicts when it arrives.
+    conflicts when it arrives. Of versions that waited at the gateway together, the last to arrive wins.
     """
     if command.attempt is not None:
         counted = require_attempt(db, command.attempt, command.assignment, student, ctx)
         return counted is not None and (command.collected_from is None or command.replaces != counted)
     if command.replaces == current:
         return False
+    if arrived is not None:
+        sql = "SELECT arrived FROM school_submissions WHERE submission = ? AND arrived AND timestamp >= ?"
+        if waiting := db.execute(sql, (current, arrived)).fetchone():
+            return bool(arrived < waiting[0])
     if command.replaces is None:
         return True
     row = db.execute(
@@ -237,9 +273,10 @@ def _require_attestations(db: Database, command: Submission, ctx: CommandContext
 )
 def _apply_submission(db: Database, command: Submission, ctx: CommandContext) -> RuleResult:
     student = command.collected_from or ctx.author
-    assignment = _check_submission(db, command, ctx)
+    arrived = _arrival_time(db, command, ctx)
+    assignment = _check_submission(db, command, ctx, arrived)
     current = get_current_records(db, assignment.number, student).submission
-    conflicting = _is_conflicting(db, command, student, current, ctx)
+    conflicting = _is_conflicting(db, command, student, current, ctx, arrived)
     submission = require_new_item(db, ctx)
     holders = _require_attestations(db, command, ctx)
     (versions,) = db.execute(
@@ -271,6 +308,7 @@ def _apply_submission(db: Database, command: Submission, ctx: CommandContext) ->
         file_commitment=command.file_commitment,
         **ctx.origin,
         earliest_attestation=min(holders.values(), default=None),
+        arrived=arrived,
         conflicting=conflicting,
     )
     db.executemany(
@@ -282,7 +320,7 @@ def _apply_submission(db: Database, command: Submission, ctx: CommandContext) ->
         if command.attempt is not None:
             close_attempt(db, command.attempt, assignment.number, student, ctx)
     return assignment.rule_result(
-        (submission, versions + 1, conflicting),
+        (submission, versions + 1, conflicting, arrived),
         Changes.SUBMISSIONS | Changes.PROGRESS,
         count=versions + 1,
         person=command.collected_from,
@@ -331,7 +369,8 @@ class SubmissionRow(EncryptedRow):
 
     Attributes:
         number: The version number, starting at 1.
-        timestamp: When the cluster first accepted it.
+        timestamp: When the cluster first accepted it, or when it reached the gateway.
+        committed: When the cluster first accepted it, if that was after it reached the gateway.
         queued_at: When the student submitted it, by their computer's clock.
         earliest_attestation: When the first storage node had the whole blob.
         conflicting: It was based on a superseded version, so it never became current.
@@ -359,6 +398,16 @@ class SubmissionRow(EncryptedRow):
     timing: deadlines.Timing
     released_at: int | None
     attempt: int | None = None
+    committed: int | None = None
+
+    @property
+    def rests_on_gateway(self) -> bool:
+        """Whether only the gateway vouches for `timestamp`: no other machine had the work soon enough."""
+        if self.committed is None:
+            return False
+        confirmed = min(self.committed, self.earliest_attestation or self.committed)
+        decides = deadlines.days_late(self.due, confirmed) > deadlines.days_late(self.due, self.timestamp)
+        return decides or confirmed - self.timestamp > CONFIRMATION_WINDOW_MS
 
     @property
     def penalty_time(self) -> int | None:
@@ -389,6 +438,8 @@ class SubmissionRow(EncryptedRow):
 _SUBMISSIONS = f"""{ACCOMMODATIONS_CTE}
 SELECT s.*, {ITEM_COLUMNS}, ei.manifest,
     {FIRST_ACCEPTED_SQL} AS timestamp, {SUBMITTED_SQL} AS submitted,
+    coalesce((SELECT min(q.committed) FROM school_claims q WHERE q.assignment = s.assignment
+        AND q.student = s.student AND q.file_commitment = s.file_commitment), s.timestamp) AS committed,
     a.course, c.title AS course_title, r.title, r.due,
     u.until AS extended, t.submission IS s.submission AS is_current,
     (SELECT max(g.released) FROM school_grades g WHERE g.assignment = s.assignment
@@ -417,6 +468,7 @@ def _timing_fields(row: dict[str, Any]) -> dict[str, Any]:
     deadline = deadlines.effective_deadline(row["due"], row["extended"])
     return {
         "due": deadline.due,
+        "committed": row["committed"] if row["committed"] > row["timestamp"] else None,
         "timing": deadlines.classify_timing(deadline, row["submitted"], row["queued_at"]),
     }
 
@@ -484,3 +536,9 @@ def submission_storage_nodes(db: Database, submission: int) -> set[int]:
         "SELECT storage_node FROM school_submission_storage_nodes WHERE submission = ?", (submission,)
     )
     return {storage_node for (storage_node,) in cursor}
+
+
+def submission_arrival(db: Database, submission: int) -> int | None:
+    """Return when an accepted submission reached the gateway (Unix ms), if a proof of that counted."""
+    row = db.execute("SELECT arrived FROM school_submissions WHERE submission = ?", (submission,)).fetchone()
+    return None if row is None else row[0]

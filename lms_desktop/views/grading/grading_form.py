@@ -339,6 +339,9 @@ class GradingForm(QWidget):
             text = _("Version {number}, {late_text}: {times}.").format(
                 number=version.number, late_text=version.late_text, times=times
             )
+        if version.committed and version.rests_on_gateway:
+            note = _("Sent from home. Only the gateway confirms this time; it synced {when}.")
+            text = f"{text} {note.format(when=format_datetime(version.committed, self._zone, now_ms()))}"
         if version.is_collected and not version.attempt:
             text = f"{text} {format_collected(version.queued_at, self._zone, now_ms())}"
         if student.missing_files:

@@ -81,7 +81,7 @@ def format_submission_timeline(
 ) -> str:
     """Format the times at which a submission was queued, first stored on a storage node, and accepted."""
     parts = [_("submitted {when}").format(when=format_datetime(queued_ms, zone, now_ms))]
-    if stored_ms is not None:
+    if stored_ms is not None and stored_ms <= accepted_ms:  # work from home is copied after it is received
         parts.append(_("uploaded {when}").format(when=format_datetime(stored_ms, zone, now_ms)))
     return ", ".join([*parts, _("received {when}").format(when=format_datetime(accepted_ms, zone, now_ms))])
 

@@ -96,7 +96,7 @@ def test_replacement_committed_before_its_predecessor_wins(classroom: Classroom)
     quick = world.accept(classroom.ann, world.make_submission(classroom.assignment, slow_reference))
     context = rules.CommandContext(99, world.now, classroom.ann, b"slow" * 4, 0, world.genesis.cluster_id)
     result = rules.apply_command(world.db, Submission.KIND, slow.body(), context)
-    assert result.effects == (slow_reference, 2, True)
+    assert result.effects == (slow_reference, 2, True, None)
     assert (
         submission_status.get_student_status(world.db, classroom.assignment, classroom.ann)[0].submission
         == quick

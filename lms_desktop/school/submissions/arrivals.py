@@ -1,0 +1,61 @@
+"""Which machines may attest the arrival time of remote submissions, and for which periods (ADR 0043).
+
+All times are Unix time in milliseconds.
+"""
+
+from typing import Final
+
+from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.rules import register_tables
+from lms_desktop.school.schema import Database
+
+HANDOVER_MS: Final = 7 * DAY
+"""How long a former gateway may still deliver the work that it received, and so could backdate work."""
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_gateway_periods (
+    period INTEGER PRIMARY KEY,
+    machine INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    closed_at INTEGER
+);
+""")
+
+
+class GatewayPeriodRow(Row):
+    """A machine's time as the gateway. `until` is None while it lasts; `active` is False after removal."""
+
+    since: int
+    until: int | None
+    active: bool
+
+    def covers(self, arrived: int) -> bool:
+        """Return whether the machine was the gateway at that time."""
+        return self.since <= arrived and (self.until is None or arrived <= self.until)
+
+    def is_trusted(self, now: int) -> bool:
+        """Return whether proofs from this period still count for work that commits at `now`."""
+        return self.active and (self.until is None or now <= self.until + HANDOVER_MS)
+
+
+@query
+def list_gateway_periods(db: Database, machine: int) -> list[GatewayPeriodRow]:
+    """Return the periods in which a machine was the designated gateway, oldest first."""
+    sql = """
+        SELECT g.timestamp AS since, g.closed_at AS until, q.active FROM school_gateway_periods g
+        JOIN school_principals q ON q.number = g.machine WHERE g.machine = ? ORDER BY g.period"""
+    return fetch_rows(GatewayPeriodRow, db.execute(sql, (machine,)))
+
+
+def is_gateway(db: Database, machine: int) -> bool:
+    """Return whether a machine is the designated gateway now."""
+    return any(period.active and period.until is None for period in list_gateway_periods(db, machine))
+
+
+def designate_gateway(db: Database, machine: int | None, now: int) -> None:
+    """Make a machine, or none, the gateway from `now`. Idempotent."""
+    sql = "UPDATE school_gateway_periods SET closed_at = ? WHERE closed_at IS NULL AND machine IS NOT ?"
+    db.execute(sql, (now, machine))
+    if machine is not None and not is_gateway(db, machine):
+        db.execute("INSERT INTO school_gateway_periods (machine, timestamp) VALUES (?, ?)", (machine, now))
