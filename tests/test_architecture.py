@@ -26,6 +26,7 @@ def path_in_package(module: Path) -> str:
 
 QT = {"views/", "documents/", "app.py", "demo/launcher.py"}
 PYWIN32 = {"system/windows/", "cli/windows_service.py"}
+BROWSER = {"trust/sodium_js.py", "web/browser.py"}
 MODELS = {"tutor/"}
 ONLY_IMPORTED_BY = {
     "PySide6": QT,
@@ -39,6 +40,8 @@ ONLY_IMPORTED_BY = {
     "onnxruntime": {"tutor/retrieval/bert.py"},  # turns its telemetry off first
     "babel": {"i18n.py"},
     "nacl": {"trust/primitives.py"},
+    "js": BROWSER,
+    "pyodide": BROWSER,
     "tzdata": {"school/deadlines.py"},
     "zoneinfo": {"school/deadlines.py"},
     "pywintypes": PYWIN32,
@@ -69,7 +72,8 @@ def guarded(name, globals=None, locals=None, fromlist=(), level=0):
 builtins.__import__ = guarded
 for module in pkgutil.walk_packages(lms_desktop.__path__, "lms_desktop."):
     windows_only = module.name.startswith(("lms_desktop.system.windows.", "lms_desktop.cli.windows_"))
-    if not module.name.endswith(".__main__") and not windows_only:
+    browser_only = module.name in ("lms_desktop.trust.sodium_js", "lms_desktop.web.browser")
+    if not module.name.endswith(".__main__") and not windows_only and not browser_only:
         importlib.import_module(module.name)
 """
 

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.node_client import Event
+from lms_desktop.client.link import Event
 from lms_desktop.client.session import CommandRef, Session, WriteResult, rejection_error
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemChanged, ItemState, OutboxItem

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.link import Link
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEntry, GetStatus, NodeStatus, OutboxItem
 from lms_desktop.school.audit.audit import get_latest_checkpoint
@@ -54,7 +54,7 @@ class CheckpointTracker:
 
     def __init__(
         self,
-        link: NodeClient,
+        link: Link,
         cluster_id: bytes,
         user_data: Path,
         clock: Callable[[], float] = time.monotonic,

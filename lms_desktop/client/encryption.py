@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.rubrics import RubricAssessment, Scores
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
 from lms_desktop.client.errors import CannotDecryptError, ContentErasedError, OutdatedKeyError
-from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.link import Link
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import (
@@ -307,7 +307,7 @@ class Decryptor:
     """
 
     def __init__(
-        self, link: NodeClient, cluster_id: bytes, person: int, keys: PersonKeys, key_version: int
+        self, link: Link, cluster_id: bytes, person: int, keys: PersonKeys, key_version: int
     ) -> None:
         self._link = link
         self._cluster_id = cluster_id

@@ -18,11 +18,19 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-import msgspec
 import zmq
 
 from lms_desktop import __version__
 from lms_desktop.client.errors import IncompatibleNodeError, NodeRequestError, NodeUnreachableError
+from lms_desktop.client.link import (
+    HELLO,
+    MAX_CALLS_IN_FLIGHT,
+    ConnectionChanged,
+    Link,
+    busy_error,
+    decode_reply,
+    versions_overlap,
+)
 from lms_desktop.client.timeouts import INTERACTIVE, ClientTimeouts
 from lms_desktop.i18n import _
 from lms_desktop.protocol import local
@@ -31,30 +39,21 @@ from lms_desktop.protocol.local import (
     PROTOCOLS,
     VERSION,
     Changed,
-    Hello,
-    ItemChanged,
     NodeInfo,
-    Resync,
-    RunQuery,
-    StatusChanged,
     Subscribe,
 )
 from lms_desktop.protocol.rpc import (
     MAX_ENCRYPTED_BYTES,
-    MAX_MESSAGE_BYTES,
     Reply,
     Request,
     ResponseT,
     decode_response,
     encode_call,
 )
-from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
 from lms_desktop.system import filesystem
 from lms_desktop.system.zmq_loop import SocketReader, new_selector_loop
-from lms_desktop.wire import WireError, decode
+from lms_desktop.wire import WireError
 
-MAX_CALLS_IN_FLIGHT = 256
-MAX_QUERY_ATTEMPTS = 5
 RECONNECT_DELAY_S = 0.1
 PROBE_TIMEOUT_S = 0.3
 SOCKET_OPTIONS = (
@@ -68,20 +67,8 @@ SOCKET_OPTIONS = (
 Heartbeats and a RECONNECT_IVL of -1 are avoided because either can crash libzmq 4.3.5.
 """
 _HELLO_ID, _SUBSCRIBE_ID, _FIRST_CALL_ID = 1, 2, 3
-_HELLO = Hello(__version__, *PROTOCOLS)
 
 log = logging.getLogger(__name__)
-
-
-@dataclass(frozen=True, slots=True)
-class ConnectionChanged:
-    """The connection to the node was lost or established. A reconnect invalidates all query results."""
-
-    connected: bool
-
-
-Event = Changed | ItemChanged | StatusChanged | ConnectionChanged
-Subscriber = Callable[[Event], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -195,14 +182,12 @@ def is_listening(data_dir: Path) -> bool:
     return False
 
 
-class NodeClient:
+class NodeClient(Link):
     """A connection to the node that owns `data_dir`. Reconnects automatically until closed."""
 
     def __init__(self, data_dir: Path, timeouts: ClientTimeouts = INTERACTIVE) -> None:
+        super().__init__(timeouts)
         self.data_dir = data_dir
-        self.timeouts = timeouts
-        self.node: NodeInfo | None = None
-        self._subscribers: list[Subscriber] = []
         self._calls: dict[int, _PendingCall] = {}  # mutated by callers; the I/O thread iterates a copy
         self._call_ids = count(_FIRST_CALL_ID)
         self._connection: _Connection | None = None  # set after the handshake
@@ -213,7 +198,6 @@ class NodeClient:
 
     @property
     def connected(self) -> bool:
-        """Whether the handshake has completed and the connection is still open."""
         return self._connection is not None
 
     def start(self) -> None:
@@ -226,28 +210,11 @@ class NodeClient:
             self._loop.call_soon_threadsafe(self._stop.set)
             self._thread.join(5.0)
 
-    def subscribe(self, subscriber: Subscriber) -> Callable[[], None]:
-        """Call `subscriber` on the I/O thread for each event, and return a function that unsubscribes."""
-        self._subscribers.append(subscriber)
-
-        def unsubscribe() -> None:
-            with contextlib.suppress(ValueError):
-                self._subscribers.remove(subscriber)
-
-        return unsubscribe
-
     async def call(self, request: Request[ResponseT], *, timeout_s: float | None = None) -> ResponseT:
-        """Send a request and return the response. `timeout_s` defaults to `timeouts.call_s`.
-
-        Raises:
-            NodeRequestError: The node returned an error, or too many requests are in flight.
-            NodeUnreachableError: The request timed out, or the client is closed.
-            IncompatibleNodeError: The node's protocol version is not supported.
-        """
         if not self._thread.is_alive():
             raise _unreachable_error()
         if len(self._calls) >= MAX_CALLS_IN_FLIGHT:
-            raise _busy_error()
+            raise busy_error()
         if timeout_s is None:
             timeout_s = self.timeouts.call_s
         call_id = next(self._call_ids)
@@ -270,32 +237,6 @@ class NodeClient:
         if isinstance(outcome, Exception):
             raise outcome
         return outcome
-
-    async def query(self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
-        """Run a query registered in `school.queries` and return all pages from one consistent ledger state.
-
-        Raises the same errors as `call`.
-        """
-        name = query.__name__
-        arguments = msgspec.Raw(QUERIES[name].encode_arguments(*args, **kwargs))
-        for _attempt in range(MAX_QUERY_ATTEMPTS):  # a restart or an erasure invalidates the cursor
-            rows: list[R] = []
-            page: local.RowsPage | None
-            page = await self.call(RunQuery(name, arguments))
-            while page is not None:
-                try:
-                    rows += page.decode_rows(QUERIES[name].row)
-                except WireError as error:
-                    raise _bad_reply_error(name) from error
-                if page.cursor is None:
-                    return rows
-                page = await self.call(local.FetchRows(page.cursor))
-        raise _busy_error()
-
-    async def hello(self, *, timeout_s: float | None = None) -> NodeInfo:
-        """Refresh and return `node`, which changes when the machine creates or joins a school."""
-        self.node = await self.call(_HELLO, timeout_s=timeout_s)
-        return self.node
 
     # The remaining methods run on the I/O thread.
 
@@ -348,7 +289,7 @@ class NodeClient:
         connection = _Connection(context, self._receive)
         try:
             connection.open(address)
-            connection.send(VERSION + encode_call(_HELLO_ID, _HELLO))
+            connection.send(VERSION + encode_call(_HELLO_ID, HELLO))
             await asyncio.wait({connection.closed}, timeout=self.timeouts.handshake_s)
             if not self.connected and not connection.closed.done():
                 raise TimeoutError
@@ -365,7 +306,7 @@ class NodeClient:
         elif reply.number == 0:
             self._dispatch_event(reply.response)
         elif (pending := self._calls.get(reply.number)) is not None:
-            pending.resolve(_decode_reply(pending.request, reply))
+            pending.resolve(decode_reply(pending.request, reply))
 
     def _complete_handshake(self, connection: _Connection, reply: Reply) -> None:
         """Check the handshake reply, subscribe to events and resend pending requests."""
@@ -375,7 +316,7 @@ class NodeClient:
                 _("The background service rejected the connection."),
                 hint=_("Update LMS Desktop."),
             )
-        self.node = decode_response(_HELLO, reply.response)
+        self.node = decode_response(HELLO, reply.response)
         connection.send(VERSION + encode_call(_SUBSCRIBE_ID, Subscribe()))
         for pending in self._calls.copy().values():
             if pending.deadline is not None:
@@ -384,62 +325,9 @@ class NodeClient:
         self._emit(ConnectionChanged(connected=True))
         self._emit(Changed(ALL_CHANGE_FLAGS, 0))
 
-    def _dispatch_event(self, payload: msgspec.Raw) -> None:
-        try:
-            event = decode(local.Event, bytes(payload), limit=MAX_MESSAGE_BYTES)
-        except WireError as error:
-            log.info("ignoring an event from another protocol version: %s", error)
-            return
-        match event:
-            case Changed() | ItemChanged() | StatusChanged():
-                self._emit(event)
-            case Resync():
-                self._emit(Changed(ALL_CHANGE_FLAGS, 0))
-            case _:
-                log.warning("node could not parse a request: %s", event)
-
     def _fail_all(self, error: IncompatibleNodeError | NodeUnreachableError) -> None:
         for pending in self._calls.copy().values():
             pending.resolve(error)
-
-    def _emit(self, event: Event) -> None:
-        for subscriber in list(self._subscribers):
-            try:
-                subscriber(event)
-            except Exception:
-                log.exception("event subscriber failed")
-
-
-def _decode_reply(request: Request[Any], reply: Reply) -> object:
-    """Return the decoded response, or the exception that the caller should raise."""
-    if reply.error is not None:
-        return NodeRequestError(reply.error.code, str(reply.error.message))
-    try:
-        return decode_response(request, reply.response)
-    except WireError as error:
-        log.warning("invalid reply from the node: %s", error)
-        return _bad_reply_error(type(request).__name__)
-    except Exception as bug:  # a bug; raise it in the caller
-        return bug
-
-
-def _busy_error() -> NodeRequestError:
-    return NodeRequestError(
-        "busy", _("The background service is busy."), hint=_("Wait a moment and try again.")
-    )
-
-
-def _bad_reply_error(request_name: str) -> NodeRequestError:
-    return NodeRequestError(
-        "bad_reply",
-        _("Unexpected response from the background service ({request}).").format(request=request_name),
-        hint=_("Update LMS Desktop on this computer."),
-    )
-
-
-def versions_overlap(first: tuple[int, int], second: tuple[int, int]) -> bool:
-    """Return whether two inclusive (lowest, highest) protocol version ranges intersect."""
-    return max(first[0], second[0]) <= min(first[1], second[1])
 
 
 def version_mismatch_notice(node: NodeInfo | None) -> str:

@@ -23,7 +23,7 @@ from lms_desktop.client.errors import (
     SignInError,
 )
 from lms_desktop.client.key_unlock import unwrap_keys
-from lms_desktop.client.node_client import ConnectionChanged, Event, NodeClient
+from lms_desktop.client.link import ConnectionChanged, Event, Link
 from lms_desktop.client.pin import PinLock
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import (
@@ -132,7 +132,7 @@ class Session:
     """
 
     def __init__(
-        self, link: NodeClient, school: School, person: Person, keys: PersonKeys | None, user_data: Path
+        self, link: Link, school: School, person: Person, keys: PersonKeys | None, user_data: Path
     ) -> None:
         self.link = link
         self.cluster_id = school.cluster_id

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from lms_desktop.client.errors import NodeRequestError, SignInError
 from lms_desktop.client.key_unlock import select_account
-from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.link import Link
 from lms_desktop.client.session import Person, School, Session, rejection_error
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, Submit
@@ -40,7 +40,7 @@ _OPEN, _USED = 0, 1  # invitation states
 
 
 async def sign_in(
-    link: NodeClient,
+    link: Link,
     *,
     username: str,
     passphrase: str,
@@ -88,7 +88,7 @@ class InvitationRequiredError(SignInError):
 
 
 async def _reject_invitation_code(
-    link: NodeClient, school: School, people: Sequence[PersonKeysRow], typed: str
+    link: Link, school: School, people: Sequence[PersonKeysRow], typed: str
 ) -> None:
     """Raise if `typed` is an invitation code, or if the account has no passphrase yet."""
     try:
@@ -113,7 +113,7 @@ async def _reject_invitation_code(
         )
 
 
-async def _find_invitation(link: NodeClient, school: School, code: str) -> InvitationRow | None:
+async def _find_invitation(link: Link, school: School, code: str) -> InvitationRow | None:
     """Look up an invitation by its code. Raises `InvalidDataError` if the code is malformed."""
     rows = await link.query(get_invitation, derive_invitation_key(school.cluster_id, code).public)
     return rows[0] if rows else None
@@ -151,7 +151,7 @@ class FirstSignIn:
         return session
 
 
-async def open_invitation(link: NodeClient, *, code: str, user_data: Path) -> FirstSignIn:
+async def open_invitation(link: Link, *, code: str, user_data: Path) -> FirstSignIn:
     """Validate a seven-word invitation code and generate the user's keys and passphrase locally.
 
     Raises:
@@ -200,7 +200,7 @@ async def open_invitation(link: NodeClient, *, code: str, user_data: Path) -> Fi
     return FirstSignIn(person.name, person.username, passphrase, session, envelope.raw)
 
 
-async def load_school(link: NodeClient) -> School:
+async def load_school(link: Link) -> School:
     """Return the settings of the school that this machine belongs to.
 
     Raises:

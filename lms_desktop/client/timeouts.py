@@ -43,3 +43,6 @@ UNATTENDED = ClientTimeouts(
     tutor_commit_s=90.0,
 )
 """For scripts and tests, which need the final result even on a busy computer or during an election."""
+
+REMOTE = ClientTimeouts(handshake_s=20.0, call_s=30.0, outbox_s=60.0)
+"""For a device that reaches the gateway over a slow internet connection."""

@@ -7,20 +7,23 @@ also keeps its line breaks, and borrows Pandoc's lettered lists and attribute sy
     b) $x^2${spoken="x squared"}, as in [Lesson 2](item:123)
 """
 
+from __future__ import annotations
+
 import re
 from base64 import b32decode, b32encode
 from collections.abc import Sequence
 from functools import cache, partial
 from html import escape, unescape
 from string import ascii_lowercase
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote
 
-from markdown_it import MarkdownIt
-from markdown_it.rules_block import StateBlock
-from markdown_it.rules_core import StateCore
-from markdown_it.rules_inline import StateInline
-from markdown_it.token import Token
+if TYPE_CHECKING:
+    from markdown_it import MarkdownIt
+    from markdown_it.rules_block import StateBlock
+    from markdown_it.rules_core import StateCore
+    from markdown_it.rules_inline import StateInline
+    from markdown_it.token import Token
 
 TEX: Final = re.compile(
     r"\$\$(?P<display>[^`]{1,4000}?)\$\$"
@@ -162,6 +165,8 @@ def _as_entities(pattern: str, text: str) -> str:
 
 @cache
 def _parser(is_message: bool, is_content: bool) -> MarkdownIt:
+    from markdown_it import MarkdownIt  # slow to import, and the ledger needs only this module's patterns
+
     parser = MarkdownIt("commonmark", {"html": not is_message, "breaks": is_message or is_content})
     parser.enable(["table", "strikethrough"])
     parser.block.ruler.before(

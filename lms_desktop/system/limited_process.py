@@ -1,5 +1,7 @@
 """Run subprocesses that parse untrusted files under CPU time and memory limits."""
 
+from __future__ import annotations
+
 import subprocess
 import sys
 import threading
@@ -10,10 +12,13 @@ from dataclasses import dataclass
 from queue import Empty, SimpleQueue
 from typing import IO, Literal
 
-import psutil
-
 from lms_desktop.system.pipe_server import LENGTH_PREFIX_BYTES
 from lms_desktop.system.subprocesses import start_limited_subprocess
+
+HAS_SUBPROCESSES = sys.platform != "emscripten"
+"""False in a web browser, where this module can be imported but not used."""
+if HAS_SUBPROCESSES:
+    import psutil
 
 WALL_CLOCK_FACTOR = 10
 """The wall-clock limit as a multiple of the CPU limit. Allows for a busy computer or a slow disk."""

@@ -7,15 +7,20 @@ disagree about whether a signature is valid.
 
 import hashlib
 import secrets
+import sys
 from dataclasses import dataclass
 from functools import cache
 from typing import Final, Self
 
-import nacl.bindings as sodium
-from nacl.exceptions import CryptoError
-
 from lms_desktop.errors import translatable
 from lms_desktop.trust.errors import DecryptionError, InvalidKeyError, KdfParamsError
+
+if sys.platform == "emscripten":
+    from lms_desktop.trust import sodium_js as sodium
+    from lms_desktop.trust.sodium_js import CryptoError
+else:
+    import nacl.bindings as sodium
+    from nacl.exceptions import CryptoError
 
 HASH_BYTES: Final = 32
 KEY_BYTES: Final = 32

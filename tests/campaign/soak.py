@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 from random import Random
 
-from lms_desktop.client.node_client import Event
+from lms_desktop.client.link import Event
 from lms_desktop.demo.nodes import reserve_ports
 from lms_desktop.demo.school import SCHOOL
 from lms_desktop.protocol.local import ListMachines, StatusChanged

@@ -15,7 +15,8 @@ import zmq
 
 from lms_desktop.client import node_client as link_module
 from lms_desktop.client.errors import IncompatibleNodeError, NodeRequestError, NodeUnreachableError
-from lms_desktop.client.node_client import ConnectionChanged, Event, NodeClient
+from lms_desktop.client.link import ConnectionChanged, Event
+from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.protocol.local import MAX_REPLY_BYTES, VERSION, Changed, GetStatus
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, encode_call, encode_reply
@@ -168,7 +169,7 @@ def test_decoding_error_propagates_to_the_caller(tmp_path: Path, monkeypatch: py
     async def run() -> None:
         async with connect(tmp_path) as (link, _):
             await link.hello(timeout_s=TIMEOUT_S)
-            monkeypatch.setattr(link_module, "decode_response", lambda request, answer: 1 // 0)
+            monkeypatch.setattr("lms_desktop.client.link.decode_response", lambda request, answer: 1 // 0)
             with pytest.raises(ZeroDivisionError):
                 await link.call(Echo())
 

@@ -12,7 +12,7 @@ from typing import Protocol
 
 from lms_desktop.client.errors import CannotDecryptError, InvalidFileError, NodeRequestError, file_read_error
 from lms_desktop.client.files.preflight import CheckedFile
-from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.link import Link
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import FetchChunk, FetchManifest, PutChunk, PutManifest
 from lms_desktop.school.schema import ERASED_HASH
@@ -88,7 +88,7 @@ def read_checked(checked: CheckedFile) -> Iterator[bytes]:
 
 
 async def upload_files(
-    link: NodeClient,
+    link: Link,
     files: Sequence[CheckedFile],
     *,
     key: FileKey | None = None,
@@ -136,9 +136,7 @@ async def _transform_chunk(transform: ChunkTransform, index: int, chunk: bytes, 
         ) from error
 
 
-async def copy_blob(
-    link: NodeClient, source_hash: bytes, transform: ChunkTransform, chunk_size: int
-) -> bytes:
+async def copy_blob(link: Link, source_hash: bytes, transform: ChunkTransform, chunk_size: int) -> bytes:
     """Store an encrypted or decrypted copy of a blob and return the copy's manifest hash.
 
     Args:
@@ -163,7 +161,7 @@ async def copy_blob(
     return manifest_hash(manifest)
 
 
-async def fetch_blob(link: NodeClient, digest: bytes) -> None:
+async def fetch_blob(link: Link, digest: bytes) -> None:
     """Make sure that the local node has a whole blob, as it must before a command can carry it.
 
     Raises:
@@ -177,7 +175,7 @@ async def fetch_blob(link: NodeClient, digest: bytes) -> None:
 
 
 async def _put_chunks(
-    link: NodeClient, source: UploadSource, on_progress: Progress | None, wanted: set[bytes] | None
+    link: Link, source: UploadSource, on_progress: Progress | None, wanted: set[bytes] | None
 ) -> tuple[list[bytes], int]:
     """Upload all chunks, or only those in `wanted`. Returns all chunk hashes and the total size."""
     hashes: list[bytes] = []
@@ -209,7 +207,7 @@ async def _put_chunks(
     return hashes, total
 
 
-async def get_manifest(link: NodeClient, digest: bytes) -> Manifest:
+async def get_manifest(link: Link, digest: bytes) -> Manifest:
     """Fetch a manifest by hash, from a peer if necessary, and verify it.
 
     Raises:
@@ -226,7 +224,7 @@ async def get_manifest(link: NodeClient, digest: bytes) -> Manifest:
         raise _corrupt_blob_error() from error
 
 
-async def _get_chunk(link: NodeClient, digest: bytes) -> bytes:
+async def _get_chunk(link: Link, digest: bytes) -> bytes:
     data = await link.call(FetchChunk(digest), timeout_s=_GET_TIMEOUT_S)
     if chunk_hash(data) != digest:
         raise _corrupt_blob_error()
@@ -242,7 +240,7 @@ class StoredFiles:
 
     def __init__(
         self,
-        link: NodeClient,
+        link: Link,
         manifest: bytes,
         key: FileKey | None,
         files: Sequence[FileEntry],

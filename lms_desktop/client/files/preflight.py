@@ -22,10 +22,16 @@ from lms_desktop.client.files.folder_scan import ExclusionPolicy, scan
 from lms_desktop.client.files.generated_files import GeneratedKind
 from lms_desktop.client.files.integrity import content_problem, name_problem
 from lms_desktop.documents.office.conversion import inspect_document
+from lms_desktop.documents.pdf_check import check_header_and_trailer
 from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.i18n import N_, _, format_decimal, format_integer
 from lms_desktop.school import limits
-from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
+from lms_desktop.system.limited_process import (
+    HAS_SUBPROCESSES,
+    LimitedProcess,
+    ResourceLimitError,
+    ResourceLimits,
+)
 from lms_desktop.trust.receipts import MAX_FILES, FileEntry
 from lms_desktop.wire import Count, Record
 
@@ -381,6 +387,9 @@ def _check_pdfs(
     pdfs: Sequence[CheckedFile], resource_limits: ResourceLimits
 ) -> list[CheckedFile | InvalidFileError]:
     """Open PDFs in a subprocess. If one kills it, reject that file and start a new subprocess."""
+    if not HAS_SUBPROCESSES:  # a parser could not be stopped, so only look at both ends
+        problems = [(entry, check_header_and_trailer(entry.path)) for entry in pdfs]
+        return [file_problem_error(code, entry.file.name) if code else entry for entry, code in problems]
     results: list[CheckedFile | InvalidFileError] = []
     process = None
     for entry in pdfs:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.files import printouts
-from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.link import Link
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.config import MAX_SEEDS, Provisioning, Seed
 from lms_desktop.i18n import N_, _, format_short_date, ngettext
@@ -468,7 +468,7 @@ class ClockNotice:
     is_ahead: bool = False
 
 
-async def get_clock_notice(link: NodeClient, status: NodeStatus) -> ClockNotice:
+async def get_clock_notice(link: Link, status: NodeStatus) -> ClockNotice:
     """Return a notice if cluster time is ahead of the real time or was recently corrected.
 
     Raises:

@@ -5,8 +5,6 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-import lxml.html
-
 from lms_desktop.documents.text.layout import (
     CELL_MARK,
     CODE_MARK,
@@ -128,6 +126,8 @@ def _read_notebook(notebook: dict[str, Any]) -> Iterator[str]:
 
 def parse_html(html: str) -> Any:
     """Return the root `lxml.html` element of a document or fragment, without comments."""
+    import lxml.html  # not available in a web browser, which imports this module
+
     parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True)
     return lxml.html.document_fromstring(f"{html}<p>".encode(errors="replace"), parser)  # never empty
 

@@ -7,6 +7,7 @@ from pathlib import Path
 from PySide6.QtWidgets import QLineEdit, QWidget
 
 from lms_desktop.client.machines import diagnostics as api
+from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel
@@ -28,6 +29,7 @@ class DiagnosticsDialog(Dialog):
         super().__init__(
             parent, "doctor", _("Check this computer"), _("&Check again"), context.messages, width=820
         )
+        assert isinstance(context.session.link, NodeClient)
         self._data_dir = context.session.link.data_dir
         relabel(self.cancel_button, _("&Done"))
         self.machine = named(QLineEdit(), "doctor.machine", _("Troubleshoot an offline computer"))

@@ -13,6 +13,7 @@ from PySide6.QtGui import QFontDatabase, QPixmap
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import Exchange
@@ -80,6 +81,7 @@ class OffscreenWindow:
         self._window = AppWindow(user_data, preferences, has_school=True)
         self._window.resize(*SIZE)
         self._window.show()
+        assert isinstance(session.link, NodeClient)
         self._window.start(session.link)
         self._window.open_session(session)
 

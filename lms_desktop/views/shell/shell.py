@@ -15,7 +15,7 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home import inbox as inbox_api
 from lms_desktop.client.home.change_filter import ChangeFilter
-from lms_desktop.client.node_client import ConnectionChanged, Event
+from lms_desktop.client.link import ConnectionChanged, Event
 from lms_desktop.client.people.appearance import load_appearance
 from lms_desktop.client.recovery import changes as lost_changes
 from lms_desktop.client.session import Role, Session

@@ -19,7 +19,7 @@ from lms_desktop import views
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.errors import InvalidInputError, NodeUnreachableError
-from lms_desktop.client.node_client import ConnectionChanged
+from lms_desktop.client.link import ConnectionChanged
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.demo.school import due_in_days
 from lms_desktop.school.courses.assignments import Assignment
