@@ -34,6 +34,7 @@ from lms_desktop.client.people.roster import importer
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import history as history_api
 from lms_desktop.client.submissions import submit as submit_api
+from lms_desktop.client.tutor.chat import state_from_exchange
 from lms_desktop.client.tutor.insights import group_questions
 from lms_desktop.client.tutor.tutor import TutorState
 from lms_desktop.demo.launcher import DemoLauncherWindow
@@ -50,7 +51,6 @@ from lms_desktop.views.people.invitations import InvitationsDialog
 from lms_desktop.views.people.people import AddPersonDialog
 from lms_desktop.views.people.roster_import import ImportRosterDialog
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.screen.tutor_chat import state_from_exchange
 from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.settings import PinDialog
 from lms_desktop.views.shell.window import AppWindow

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.encryption import FeedbackFiles, GradeContent
 from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading import bulk_download, comment_bank, grade_csv, grades
 from lms_desktop.client.grading.duplicates import DuplicateFile
 from lms_desktop.client.grading.grade_history import GradeConflict
@@ -23,7 +24,6 @@ from lms_desktop.views.grading.grade_import import GradeImportDialog
 from lms_desktop.views.grading.resubmission import ResubmissionDialog
 from lms_desktop.views.grading.return_dialog import ReturnFilesDialog
 from lms_desktop.views.shell.window import AppWindow
-from lms_desktop.views.widgets.formatting import now_ms
 from tests.client import pdfs
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera

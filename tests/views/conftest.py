@@ -16,11 +16,11 @@ from PySide6.QtWidgets import QApplication, QWidget
 from pytestqt.qtbot import QtBot
 
 from lms_desktop import i18n
+from lms_desktop.client.formatting import set_cluster_clock_offset
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.shell.window import AppWindow
-from lms_desktop.views.widgets.formatting import set_cluster_clock_offset
 from lms_desktop.views.widgets.theme import make_application, theme
 from tests.support.templates import Templates
 from tests.views.actor import Actor

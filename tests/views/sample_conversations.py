@@ -5,6 +5,7 @@ from __future__ import annotations
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.discussions.discussions import DiscussionThread, Post, PublishedAnswer, ThreadSummary
 from lms_desktop.client.tutor import tutor as api
+from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.client.tutor.record_answers import LinkTarget, RecordAnswer
@@ -13,7 +14,6 @@ from lms_desktop.school.discussions.discussions import ThreadState
 from lms_desktop.school.machines import lifecycle
 from lms_desktop.school.tutor.tutor import DocumentKind
 from lms_desktop.trust.tutor_messages import AnswerStatus
-from lms_desktop.views.screen.tutor_chat import ExchangeState
 
 NOW = 1_795_000_000_000
 QUOTE = (

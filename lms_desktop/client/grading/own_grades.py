@@ -4,8 +4,16 @@ from msgspec.structs import asdict
 
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.scores import load_late_penalty, load_own_grade
+from lms_desktop.client.submissions.student_assignment import (
+    ReleasedGrade,
+)
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import GradingType
+from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.grading.grades import list_student_grades
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
@@ -43,3 +51,49 @@ async def load_own_grades(session: Session) -> tuple[StudentGradeEntry, ...]:
         if status.is_listed:
             entries.append(StudentGradeEntry(**asdict(status), content=content, late_penalty=penalty))
     return tuple(entries)
+
+
+def status_badge(entry: StudentGradeEntry) -> tuple[str, str]:
+    """Return the label and colour tone for an assignment's status."""
+    if entry.has_unread_grade:
+        return _("New"), "accent"
+    if entry.needs_resubmission:
+        return _("Returned"), "warning"
+    if entry.released is not None:
+        return _("Feedback") if entry.content.points is None else _("Graded"), "success"
+    if entry.exempt:
+        return _("Selected students") if entry.selected_only else _("Exempt"), ""
+    if entry.submission is not None:
+        return (_("Late"), "warning") if entry.is_late else (_("Submitted"), "")
+    if entry.is_waived:
+        return _("Not required"), ""
+    return (_("Missing"), "danger") if has_passed(entry.due, now_ms()) else (_("Not submitted"), "")
+
+
+def format_score(entry: StudentGradeEntry) -> str:
+    """Format the points that count for a list, as in "7 / 10 (late)"."""
+    if entry.grading is GradingType.UNGRADED:
+        return _("Ungraded")
+    if entry.grading is GradingType.COMPLETION and entry.earned is not None and not entry.late_penalty:
+        return format_grade(entry.content.points, entry.grading)
+    score = f"{format_points(entry.earned)} / {format_points(entry.points)}"
+    return _("{grade} (late)").format(grade=score) if entry.late_penalty else score
+
+
+def format_released_grade(grade: ReleasedGrade) -> str:
+    """Format a grade before any late deduction, as in "7 of 10" or "Complete"."""
+    if grade.content.points is None or grade.grading is not GradingType.POINTS:
+        return format_grade(grade.content.points, grade.grading)
+    return _("{points} of {maximum}").format(
+        points=format_points(grade.content.points), maximum=format_points(grade.max_points)
+    )
+
+
+def describe_late_deduction(grade: ReleasedGrade) -> str:
+    """Say what a grade counts as after its late deduction, or return "" if it has none."""
+    if not (grade.content.points and grade.late_penalty):
+        return ""
+    return _("{points} of {maximum} after the late deduction").format(
+        points=format_points(grade.content.points - grade.late_penalty),
+        maximum=format_points(grade.max_points),
+    )

@@ -6,10 +6,20 @@ from pathlib import Path
 
 from msgspec import Struct, field
 
-from lms_desktop.assessment.rubrics import MAX_ID, Criterion, CriterionKind, Rubric, RubricItem
+from lms_desktop.assessment.rubrics import (
+    MAX_ID,
+    Criterion,
+    CriterionKind,
+    Rubric,
+    RubricItem,
+)
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_read_error
 from lms_desktop.client.files.csv_export import save_csv, unescape_formula
-from lms_desktop.client.grading.points import format_points, parse_points, parse_points_adjustment
+from lms_desktop.client.grading.points import (
+    format_points,
+    parse_points,
+    parse_points_adjustment,
+)
 from lms_desktop.client.grading.rubrics import check_rubric
 from lms_desktop.formats import csv_table
 from lms_desktop.i18n import _
@@ -184,3 +194,8 @@ def _read_rows(path: Path) -> list[dict[str, str]]:
     return [
         blank | dict(zip(headings, map(unescape_formula, cells), strict=False)) for _line, cells in rows[1:]
     ]
+
+
+def describe_adjustment(points: int) -> str:
+    """Describe the points, in hundredths, that a grader added to a rubric's total."""
+    return _("Adjustment: {points}").format(points=("+" if points > 0 else "") + format_points(points))

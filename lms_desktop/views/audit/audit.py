@@ -7,6 +7,7 @@ from pathlib import Path
 from PySide6.QtWidgets import QLineEdit
 
 from lms_desktop.client.audit import audit as api
+from lms_desktop.client.formatting import format_datetime, format_exact_time, now_ms
 from lms_desktop.client.people import people as people_api
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.audit.audit import AuditFilter, AuditRow
@@ -18,7 +19,6 @@ from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, shortcut, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import choose_save_path
 from lms_desktop.views.widgets.fields import DropDown, make_completer
-from lms_desktop.views.widgets.formatting import format_datetime, format_exact_time, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
 
 PERIODS = (

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QWidget
 
 from lms_desktop.client.audit import erasure as api
+from lms_desktop.client.formatting import format_size
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.people.people import AccountRow
@@ -14,7 +15,6 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import escape_mnemonics, label, named
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
-from lms_desktop.views.widgets.formatting import format_size
 
 RETAINED_NOTICE = N_(
     "Not erased: the owner, date and size of each submission, question and grade, and any receipts or "

@@ -15,12 +15,13 @@ from lms_desktop.client.courses import announcements as api
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts as drafts_api
 from lms_desktop.client.courses.drafts import Draft, delete_draft, publish, save_draft
+from lms_desktop.client.formatting import format_datetime, format_schedule, now_ms
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.courses.base import notify_published
-from lms_desktop.views.courses.publishing import PublishDialog, cancel_schedule, format_schedule
+from lms_desktop.views.courses.publishing import PublishDialog, cancel_schedule
 from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -41,7 +42,6 @@ from lms_desktop.views.widgets.common import (
     vbox,
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm, form_field, line_edit
-from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import ProseLayout
 from lms_desktop.views.widgets.lists import DividedRows, LazyList, MenuActions, more_menu, with_menu

@@ -17,6 +17,7 @@ from lms_desktop.client.courses.drafts import validate_files
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.preflight import SKIPPED_FOLDERS_NOTICE, describe_warnings
+from lms_desktop.client.formatting import format_size
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.materials import FileSet
 from lms_desktop.views.screen.page import PageContext
@@ -32,7 +33,6 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import ActionRisk, Dialog, FormHost, choose_files
 from lms_desktop.views.widgets.fields import dropped_paths
-from lms_desktop.views.widgets.formatting import format_size
 from lms_desktop.views.widgets.notifications import ToastAction
 
 

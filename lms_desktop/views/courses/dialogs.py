@@ -17,6 +17,7 @@ from lms_desktop.client.courses import copy as copy_api
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import staff as staff_api
 from lms_desktop.client.courses.course import CourseDetails, get_course
+from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.people.roster.importer import preview_students
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
@@ -29,7 +30,6 @@ from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox
 from lms_desktop.views.widgets.dialogs import form_field, line_edit, text_edit
 from lms_desktop.views.widgets.fields import DropDown, RecoveryKeyEdit
-from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 from lms_desktop.views.widgets.tables import Column, Table

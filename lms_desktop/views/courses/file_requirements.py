@@ -8,6 +8,7 @@ from PySide6.QtWidgets import QCheckBox, QLabel, QWidget
 
 from lms_desktop.client.courses import file_requirements as api
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.formatting import format_size
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, RequiredFile
@@ -15,7 +16,6 @@ from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import hbox, label, menu_button, named, restyle, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import format_size
 from lms_desktop.views.widgets.tasks import TaskScope
 
 SIZE_CHOICES_BYTES = (limits.DEFAULT_SUBMISSION_BYTES, 50_000_000, 100_000_000, limits.MAX_SUBMISSION_BYTES)

@@ -25,6 +25,7 @@ from lms_desktop.client.files.preflight import (
     describe_warnings,
     recheck,
 )
+from lms_desktop.client.formatting import format_size
 from lms_desktop.formats.subtitles import is_subtitle
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
@@ -47,7 +48,6 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import choose_folder, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown, DropZone
-from lms_desktop.views.widgets.formatting import format_size
 from lms_desktop.views.widgets.notifications import describe_error
 
 MAX_ERRORS_SHOWN = 3

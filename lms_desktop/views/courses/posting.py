@@ -14,6 +14,7 @@ from lms_desktop.client.courses.course import (
 )
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
@@ -32,7 +33,6 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import Dialog, check_box
 from lms_desktop.views.widgets.due_date_edit import OptionalDueDateEdit, PublishTimeField
-from lms_desktop.views.widgets.formatting import now_ms
 
 
 class PostedItem(NamedTuple):

@@ -14,9 +14,9 @@ from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.preflight import CheckedFile
+from lms_desktop.client.formatting import format_datetime, format_last_deadline, format_schedule, now_ms
 from lms_desktop.client.session import WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school import deadlines
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.materials import MaterialRow
@@ -34,7 +34,6 @@ from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import Banner, button, label
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, default_publish_time, zone_hint
-from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 
 PublishedItem = AssignmentRow | MaterialRow | AnnouncementRow | SectionRow
 
@@ -235,24 +234,6 @@ def format_release_warning(deadline: int | None, zone: str) -> str:
         "extension afterwards."
     )
     return f"{format_last_deadline(deadline, zone)} {consequence}"
-
-
-def format_last_deadline(deadline: int | None, zone: str) -> str:
-    """Say until when students can submit. See `format_release_warning`."""
-    if deadline is None:
-        return _("The assignment is not published.")
-    if deadline == deadlines.NO_DUE_DATE:
-        return _("The assignment has no due date.")
-    if deadlines.has_passed(deadline, now_ms()):
-        return _("The due date and all extensions have passed.")
-    return _("Students have until {time}, including extensions.").format(
-        time=format_datetime(deadline, zone, now_ms())
-    )
-
-
-def format_schedule(publish_at: int, zone: str) -> str:
-    """Say when a draft will be published (Unix ms)."""
-    return _("Scheduled for {time}").format(time=format_datetime(publish_at, zone, now_ms()))
 
 
 async def notify_drafted(

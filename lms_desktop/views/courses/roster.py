@@ -16,6 +16,7 @@ from lms_desktop.client.courses.copy import shift_by_days
 from lms_desktop.client.courses.roster import AssignmentRoster, load_roster
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import safe_file_name
+from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook import changes
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
@@ -33,7 +34,6 @@ from lms_desktop.views.widgets.common import button, hbox, label, relabel, vbox,
 from lms_desktop.views.widgets.dialogs import choose_save_path, form_field, line_edit
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, DueDateNotice, zone_hint
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 from lms_desktop.views.widgets.tables import Column, Table

@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.client.courses import versions as api
 from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.grading.points import format_grading
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment
@@ -22,7 +23,6 @@ from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_pages import FilesPage
 from lms_desktop.views.widgets.common import button, find_ancestor, hbox, label, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
-from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.tasks import TaskScope
 

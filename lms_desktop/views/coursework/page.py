@@ -16,6 +16,7 @@ from lms_desktop.client.courses.drafts import copy_as_draft
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.formatting import format_datetime, format_due, now_ms
 from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
@@ -43,7 +44,6 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.formatting import format_datetime, format_due, now_ms
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notifications import ToastAction
 

@@ -6,6 +6,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.discussions import discussions as api
 from lms_desktop.client.discussions.discussions import DiscussionThread, ThreadSummary
+from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.discussions.discussions import ThreadState
@@ -13,7 +14,6 @@ from lms_desktop.views.discussions.thread_view import ThreadPage, format_topic, 
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.widgets.common import EmptyState, hbox, label, shortcut, vbox, wrap_layout
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
 
 INITIAL_WIDTHS = (420, 590)  # list, thread

@@ -11,12 +11,13 @@ from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.discussions import discussions as api
 from lms_desktop.client.discussions.discussions import DiscussionThread, Post, PublishedAnswer, ThreadSummary
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.tutor.chat import state_from_exchange
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.discussions.discussions import ThreadState
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.discussions.reply_form import ReplyForm
 from lms_desktop.views.screen.page import Page, PageContext
-from lms_desktop.views.screen.tutor_chat import state_from_exchange
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard, create_source_card
 from lms_desktop.views.viewer.citation_panel import CitationPanel, CitationSplitter
 from lms_desktop.views.viewer.file_actions import FileActions
@@ -36,7 +37,6 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 
 STATE_LABELS = {
     ThreadState.UNANSWERED: (N_("Unanswered"), "warning"),

@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.formatting import format_exact_time
 from lms_desktop.client.grading.duplicates import DuplicateFile, DuplicateIndex, load_distributed_files
 from lms_desktop.client.grading.grades import (
     GradingRoster,
@@ -23,7 +24,6 @@ from lms_desktop.views.viewer.file_view import FileView
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import format_exact_time
 
 WINDOW_MARGIN_X, WINDOW_MARGIN_Y = 120, 300
 """Pixels of the window's width left beside the dialog, and of its height around the file views."""

@@ -15,16 +15,22 @@ from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.encryption import FeedbackFiles, GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.formatting import (
+    format_collected,
+    format_datetime,
+    format_submission_timeline,
+    now_ms,
+)
 from lms_desktop.client.grading.grade_history import GradeConflict
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.regrade_requests import Regrades, RegradeThread
 from lms_desktop.client.grading.rubric_scores import rescore_grade
+from lms_desktop.client.grading.rubric_text import describe_adjustment
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.deadlines import DeadlineSource
 from lms_desktop.views.grading.rubric_panel import RubricPanel
-from lms_desktop.views.submissions.rubric_card import describe_adjustment
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -44,12 +50,6 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import form_field
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import (
-    format_collected,
-    format_datetime,
-    format_submission_timeline,
-    now_ms,
-)
 
 REQUEST_PREVIEW_LENGTH = 140
 RECENT_EDIT_MS = 10 * 60 * 1000

@@ -1,6 +1,7 @@
 """Returning a submission for the student to revise."""
 
 from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.points import format_grade
@@ -16,7 +17,6 @@ from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import Banner, Card, label
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
-from lms_desktop.views.widgets.formatting import now_ms
 
 
 def toggle_resubmission(page: Page, form: GradingForm) -> None:

@@ -13,6 +13,7 @@ from PySide6.QtGui import QColor, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QGridLayout, QSizePolicy, QWidget
 
 from lms_desktop.client.files.printouts import write_file
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.home.calendar import CalendarEntry, load_calendar, to_icalendar
 from lms_desktop.i18n import N_, _, format_long_date
 from lms_desktop.school.deadlines import has_passed, to_local
@@ -37,7 +38,6 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import choose_save_path
 from lms_desktop.views.widgets.due_date_edit import first_day_of_week
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.theme import course_colour
 

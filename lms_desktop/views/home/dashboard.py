@@ -10,6 +10,14 @@ from PySide6.QtWidgets import QBoxLayout, QWidget
 
 from lms_desktop.client.courses.announcements import mark_seen
 from lms_desktop.client.discussions.discussions import ThreadSummary
+from lms_desktop.client.formatting import (
+    MINUTE_MS,
+    format_datetime,
+    format_due,
+    format_full_date,
+    format_time_ago,
+    now_ms,
+)
 from lms_desktop.client.grading.rewrap import RewrapApproval
 from lms_desktop.client.home import dashboard as api
 from lms_desktop.client.machines.machines import load_space_warning
@@ -41,14 +49,6 @@ from lms_desktop.views.widgets.common import (
     pill,
     vbox,
     wrap_layout,
-)
-from lms_desktop.views.widgets.formatting import (
-    MINUTE_MS,
-    format_datetime,
-    format_due,
-    format_full_date,
-    format_time_ago,
-    now_ms,
 )
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import MasonryLayout

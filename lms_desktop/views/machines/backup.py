@@ -8,6 +8,7 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QProgressBar, QSpinBox
 
 from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.formatting import format_datetime, format_size, now_ms
 from lms_desktop.client.machines import backup as api
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.protocol.local import BackupContents, BackupInfo, BackupProgress, BackupState
@@ -26,7 +27,6 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import choose_folder, form_field
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import format_datetime, format_size, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
 
 REFRESH_INTERVAL_MS = 1000

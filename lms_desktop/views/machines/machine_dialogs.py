@@ -7,6 +7,7 @@ from pathlib import Path
 
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QSpinBox, QWidget
 
+from lms_desktop.client.formatting import format_full_date
 from lms_desktop.client.machines import machines as api
 from lms_desktop.client.machines.disaster_recovery import RecoveryPlan, recover_school
 from lms_desktop.i18n import _, ngettext
@@ -18,7 +19,6 @@ from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, escape_mnemonics, hbox, label, named, vbox
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path, form_field
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import format_full_date
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tables import Column, Table
 

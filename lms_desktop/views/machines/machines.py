@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.client.formatting import format_size, format_time_ago, now_ms
 from lms_desktop.client.machines import machines as api
 from lms_desktop.client.machines.disaster_recovery import plan_recovery
 from lms_desktop.client.session import Role
@@ -35,7 +36,6 @@ from lms_desktop.views.widgets.common import (
     vbox,
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
-from lms_desktop.views.widgets.formatting import format_size, format_time_ago, now_ms
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Column, Table
 

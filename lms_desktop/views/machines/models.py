@@ -8,6 +8,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QLineEdit, QProgressBar, QWidget
 
+from lms_desktop.client.formatting import format_size
 from lms_desktop.client.machines import models as api
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ModelState
@@ -15,7 +16,6 @@ from lms_desktop.protocol.models import MAX_SOURCE_LENGTH, ModelAction, ModelInv
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import button, hbox, label, named, relabel, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
-from lms_desktop.views.widgets.formatting import format_size
 from lms_desktop.views.widgets.tables import Column, Table
 
 PROGRESS_STEPS = 1000

@@ -19,6 +19,7 @@ from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import Plan, PlanItem, load_plan, load_solved_assignments
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.changes import set_archived
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.materials import Material
@@ -41,7 +42,6 @@ from lms_desktop.views.plan.section_dialog import SectionDialog
 from lms_desktop.views.screen.item_routes import item_route
 from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
-from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.lists import MenuActions
 from lms_desktop.views.widgets.notifications import ToastAction
 

@@ -21,6 +21,8 @@ from lms_desktop.client.courses.plan import (
     load_solved_assignments,
 )
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.home.plan_labels import KINDS, PlanLabels
 from lms_desktop.client.tutor.tutor import get_index_status
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.tutor import IndexState
@@ -31,7 +33,6 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.courses.dialogs import EnrolDialog
 from lms_desktop.views.plan.actions import PlanActions
 from lms_desktop.views.plan.intro import PlanIntro
-from lms_desktop.views.plan.labels import KINDS, PlanLabels
 from lms_desktop.views.plan.plan_list import PlanList
 from lms_desktop.views.plan.rows import RowHandlers
 from lms_desktop.views.screen.item_routes import item_route
@@ -48,7 +49,6 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import line_edit
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.lists import add_menu_actions, attach_lazy_menu

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from PySide6.QtWidgets import QProgressBar, QWidget
 
+from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook.restoring import preview_restore
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.recovery import changes, restorer
@@ -15,7 +16,6 @@ from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.tutor.tutor_management import format_tutor_mode
 from lms_desktop.views.widgets.common import button, hbox, label, named, relabel
 from lms_desktop.views.widgets.dialogs import Dialog, text_edit
-from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
 
 _TEXT_FIELD_LABELS = {

@@ -11,6 +11,7 @@ from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtWidgets import QProgressBar, QStackedLayout, QWidget
 
 from lms_desktop.client.errors import ClientError, SignedOutError
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.practice import PracticeRound
@@ -24,7 +25,6 @@ from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.tutor_chat import TutorChat
 from lms_desktop.views.widgets.common import EmptyState, button, clear_layout, hbox, label, vbox, wrap_layout
 from lms_desktop.views.widgets.focus import FOCUS_SCOPE_PROPERTY, restore_focus
-from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.notifications import Notifier, describe_error
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.tasks import DeadlineTimer, ReloadTimer, TaskScope

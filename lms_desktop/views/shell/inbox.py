@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable, Hashable
 from PySide6.QtCore import QObject, Signal
 from PySide6.QtWidgets import QApplication, QSystemTrayIcon, QTabWidget, QWidget
 
+from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.home.inbox import InboxItem, InboxKind
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
@@ -18,7 +19,6 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
 from lms_desktop.views.widgets.common import EmptyState, named, set_visible, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
-from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
 from lms_desktop.views.widgets.notifications import Notification, Notifier
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.tables import Column, Table

@@ -13,6 +13,7 @@ from PySide6.QtWidgets import QListWidget, QWidget
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.open_files import probably_open
+from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import unsubmitted, working_copies
 from lms_desktop.client.submissions.working_copies import EditedFile
@@ -22,7 +23,6 @@ from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, choose_folder, confirm
-from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 
 NODE_TIMEOUT_S = 5.0
 

@@ -12,6 +12,7 @@ from lms_desktop.client.checkpoint import LedgerState
 from lms_desktop.client.courses.course import activate_courses
 from lms_desktop.client.discussions import discussions as discussions_api
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.formatting import set_cluster_clock_offset
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home import inbox as inbox_api
 from lms_desktop.client.home.change_filter import ChangeFilter
@@ -63,7 +64,6 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, SESSION_SHORTCUTS
 from lms_desktop.views.widgets.focus import recover_lost_focus, tab_order
-from lms_desktop.views.widgets.formatting import set_cluster_clock_offset
 from lms_desktop.views.widgets.icons import IconLabel, icon
 from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier
 from lms_desktop.views.widgets.preferences import Preferences

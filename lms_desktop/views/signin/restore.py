@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QLineEdit, QProgressBar, QWidget
 
+from lms_desktop.client.formatting import format_datetime, format_size, now_ms
 from lms_desktop.i18n import _
 from lms_desktop.views.machines.backup import format_backup_contents
 from lms_desktop.views.widgets import dialogs
@@ -16,7 +17,6 @@ from lms_desktop.views.widgets.common import Card, button, hbox, label, named, v
 from lms_desktop.views.widgets.dialogs import FormErrorBanner
 from lms_desktop.views.widgets.fields import DropDown, RecoveryKeyEdit, passphrase_typo_label
 from lms_desktop.views.widgets.focus import chain_enter_key
-from lms_desktop.views.widgets.formatting import format_datetime, format_size, now_ms
 
 if TYPE_CHECKING:
     from lms_desktop.client.machines.restore import AvailableBackup

@@ -10,10 +10,24 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.grading.points import format_grade, format_grading, format_points
+from lms_desktop.client.formatting import (
+    format_collected,
+    format_datetime,
+    now_ms,
+)
+from lms_desktop.client.grading.own_grades import describe_late_deduction, format_released_grade
+from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.grading.returned_files import open_returned_files
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import claims as claims_api
+from lms_desktop.client.submissions.labels import (
+    assignment_badge,
+    describe_submission,
+    exemption_notice,
+    extension_notice,
+    late_policy_notice,
+    resubmission_notice,
+)
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
     ReleasedGrade,
@@ -24,7 +38,6 @@ from lms_desktop.client.submissions.student_assignment import (
 )
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -52,14 +65,6 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import choose_file
-from lms_desktop.views.widgets.formatting import (
-    format_collected,
-    format_datetime,
-    format_period,
-    format_size,
-    format_submission_timeline,
-    now_ms,
-)
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import FlowLayout, MasonryLayout, ProseLayout
 from lms_desktop.views.widgets.lists import ListCard
@@ -200,29 +205,13 @@ class AssignmentPage(Page):
             else _("no due date")
         )
         self._subtitle.setText("  ·  ".join((deadline.status.course_title, due, format_grading(content))))
-        is_returned = deadline.status.needs_resubmission
-        request = _("Your instructor has asked you to revise your work. Read the feedback, then resubmit.")
-        self._notice.set_message(request if is_returned and deadline.accepts_submissions else "", "warning")
-        self._status_pill.setText(deadline.summary.capitalize())
-        is_exempt = deadline.status.exempt
-        done = details.current_version is not None or details.grade is not None or is_exempt
-        overdue = deadline.accepts_submissions and deadline.is_overdue
-        tone = "success" if done else "danger" if overdue else "accent"
-        restyle(self._status_pill, tone="warning" if is_returned else tone)
-        self._exemption_banner.set_message(
-            with_reason(deadline.late_policy_text(), details.exemption_reason) if is_exempt else "", "success"
-        )
-        self._extension_banner.set_message(
-            with_reason(deadline.extension_text(), details.extension_reason), "accent"
-        )
-        late_policy = (
-            ""
-            if is_exempt or (details.current_version and not deadline.accepts_submissions)
-            else deadline.late_policy_text()
-        )
-        self._late_policy_banner.set_message(
-            late_policy, "warning" if overdue and details.current_version is None else "accent"
-        )
+        self._notice.set_message(*resubmission_notice(details))
+        text, tone = assignment_badge(details)
+        self._status_pill.setText(text)
+        restyle(self._status_pill, tone=tone)
+        self._exemption_banner.set_message(*exemption_notice(details))
+        self._extension_banner.set_message(*extension_notice(details))
+        self._late_policy_banner.set_message(*late_policy_notice(details))
         conflicting, current = details.conflicting_version, details.current_version
         self._conflict_banner.set_message(
             deadline.conflict_text(conflicting, current.number) if conflicting and current else "", "warning"
@@ -347,57 +336,21 @@ class AssignmentPreviewPage(AssignmentPage):
             widget.setEnabled(False)
 
 
-def with_reason(sentence: str, reason: str) -> str:
-    """Append the reason for an extension or exemption to its message, unless either is empty."""
-    if not sentence or not reason:
-        return sentence
-    return _("{sentence} Reason: {reason}").format(sentence=sentence, reason=reason)
-
-
-def describe_submission(version: SubmissionRow, zone: str) -> tuple[str, str, str]:
-    """Return a submission's (timing description, status label, colour tone) for display in `zone`."""
-    now = now_ms()
-    description = format_datetime(version.timestamp, zone, now)
-    if version.withdrawn is not None:
-        return format_period(version.timestamp, version.withdrawn, zone, now), _("Unsubmitted"), ""
-    description = f"{description}  ·  {format_size(version.size)}"
-    if version.is_late:
-        timeline = format_submission_timeline(
-            version.queued_at, version.earliest_attestation, version.timestamp, zone, now
-        )
-        description = f"{version.late_text}: {timeline}"
-    if version.is_collected and not version.attempt:
-        description = format_collected(version.queued_at, zone, now)
-        if version.is_current:
-            return description, _("Collected"), "warning" if version.is_late else "success"
-    if not version.is_current:
-        return description, _("Conflict") if version.conflicting else _("Replaced"), ""
-    return (description, _("Late"), "warning") if version.is_late else (description, _("On time"), "success")
-
-
 def grade_card(grade: ReleasedGrade, context: PageContext, files: FileActions) -> Card:
     """Build a card with a released grade's score, feedback, grader and returned files."""
     content = grade.content
-    score = _("{points} of {maximum}").format(
-        points=format_points(content.points), maximum=format_points(grade.max_points)
-    )
-    if content.points is None or grade.grading is not GradingType.POINTS:
-        score = format_grade(content.points, grade.grading)
     byline = f"{grade.row.author_name}, {format_datetime(grade.row.released or 0, context.zone, now_ms())}"
     header = hbox(
         vbox(
             label(_("NOT SCORED") if content.points is None else _("GRADE"), "eyebrow"),
-            label(score, "display"),
+            label(format_released_grade(grade), "display"),
             gap=0,
         ),
         None,
         *([pill(_("Regraded"), "accent")] if grade.is_regraded else []),
     )
     card = Card(header, gap=8)
-    if content.points and grade.late_penalty:
-        counted = _("{points} of {maximum} after the late deduction").format(
-            points=format_points(content.points - grade.late_penalty), maximum=format_points(grade.max_points)
-        )
+    if counted := describe_late_deduction(grade):
         card.body.addWidget(Banner(counted, "warning"))
     if content.feedback:
         card.body.addLayout(ProseLayout(RichTextLabel("grade.feedback", _("Feedback"), content.feedback)))

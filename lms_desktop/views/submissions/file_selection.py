@@ -17,6 +17,7 @@ from lms_desktop.client.files import pdf_conversion
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.folder_scan import Excluded
 from lms_desktop.client.files.placement import FilePlacement
+from lms_desktop.client.formatting import format_size
 from lms_desktop.client.submissions import submit as api
 from lms_desktop.client.submissions import temp_files, unsubmitted, working_copies
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
@@ -31,7 +32,6 @@ from lms_desktop.views.submissions.selection_dialogs import ExcludedDialog, Plac
 from lms_desktop.views.submissions.selection_review import SelectionReview
 from lms_desktop.views.widgets.common import button, escape_mnemonics, hbox, named, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import FormErrorBanner, choose_files
-from lms_desktop.views.widgets.formatting import format_size
 from lms_desktop.views.widgets.notifications import describe_error
 from lms_desktop.views.widgets.tasks import TaskScope
 

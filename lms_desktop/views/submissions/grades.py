@@ -11,7 +11,7 @@ from lms_desktop.client.gradebook.explanation import format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grade_history import HistoryEntry, load_grade_history
-from lms_desktop.client.grading.points import format_grade, format_points
+from lms_desktop.client.grading.own_grades import format_score, status_badge
 from lms_desktop.client.home import dashboard as dashboard_api
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
@@ -19,9 +19,7 @@ from lms_desktop.client.submissions.student_assignment import (
     mark_grade_seen,
 )
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.courses.courses import list_courses
-from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submission_status import ProgressRow
 from lms_desktop.views.grade_changes.history import history_card
@@ -43,37 +41,10 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.tables import Column, Table
 
 MAX_TOTALS_HEIGHT = 220
 MAX_SIDE_PANEL_WIDTH = 480
-
-
-def status_badge(entry: api.StudentGradeEntry) -> tuple[str, str]:
-    """Return the label and colour tone for an assignment's status."""
-    if entry.has_unread_grade:
-        return _("New"), "accent"
-    if entry.needs_resubmission:
-        return _("Returned"), "warning"
-    if entry.released is not None:
-        return _("Feedback") if entry.content.points is None else _("Graded"), "success"
-    if entry.exempt:
-        return _("Selected students") if entry.selected_only else _("Exempt"), ""
-    if entry.submission is not None:
-        return (_("Late"), "warning") if entry.is_late else (_("Submitted"), "")
-    if entry.is_waived:
-        return _("Not required"), ""
-    return (_("Missing"), "danger") if has_passed(entry.due, now_ms()) else (_("Not submitted"), "")
-
-
-def _format_score(entry: api.StudentGradeEntry) -> str:
-    if entry.grading is GradingType.UNGRADED:
-        return _("Ungraded")
-    if entry.grading is GradingType.COMPLETION and entry.earned is not None and not entry.late_penalty:
-        return format_grade(entry.content.points, entry.grading)
-    score = f"{format_points(entry.earned)} / {format_points(entry.points)}"
-    return _("{grade} (late)").format(grade=score) if entry.late_penalty else score
 
 
 class GradesPage(Page):
@@ -93,7 +64,7 @@ class GradesPage(Page):
                 Column(_("Course"), lambda item: item.course_title, 170, muted=True),
                 Column(
                     _("Points"),
-                    _format_score,
+                    format_score,
                     130,
                     right=True,
                     key=lambda item: -1 if item.earned is None else item.earned,

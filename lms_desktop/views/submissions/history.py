@@ -8,12 +8,13 @@ from PySide6.QtCore import Qt
 
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.formatting import format_datetime, format_size, now_ms
 from lms_desktop.client.submissions import history as api
+from lms_desktop.client.submissions.labels import describe_submission
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.i18n import N_, _, format_integer, ngettext
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.submissions.assignment_page import describe_submission
 from lms_desktop.views.submissions.receipt import ReceiptBox
 from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
 from lms_desktop.views.viewer.file_actions import FileActions
@@ -34,7 +35,6 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import choose_save_path
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import format_datetime, format_size, now_ms
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import ROW_HEIGHT, Column, Table
 

@@ -14,6 +14,7 @@ from shiboken6 import isValid
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.files import pdf_conversion as api
 from lms_desktop.client.files.preflight import check_count
+from lms_desktop.client.formatting import format_size
 from lms_desktop.i18n import N_, _, format_integer, ngettext
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
@@ -30,7 +31,6 @@ from lms_desktop.views.widgets.common import (
     vbox,
 )
 from lms_desktop.views.widgets.dialogs import Dialog, choose_files, form_field
-from lms_desktop.views.widgets.formatting import format_size
 
 FILE_FILTER = N_(
     "Documents, images, text (*.pdf *.png *.jpg *.jpeg *.tif *.tiff *.gif *.bmp *.webp *.txt *.md *.py "

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.submitting import list_queued_attempts
 from lms_desktop.client.quizzes.timing import load_extra_time
@@ -29,7 +30,6 @@ from lms_desktop.views.widgets.common import (
     relabel,
     vbox,
 )
-from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.icons import IconLabel
 
 

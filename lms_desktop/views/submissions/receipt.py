@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QGridLayout, QWidget
 from lms_desktop.client.errors import SignedOutError
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.formatting import format_datetime, format_exact_time, format_size, now_ms
 from lms_desktop.client.submissions import receipts as api
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
@@ -30,7 +31,6 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.formatting import format_datetime, format_exact_time, format_size, now_ms
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.notifications import describe_error
 from lms_desktop.views.widgets.tasks import TaskScope

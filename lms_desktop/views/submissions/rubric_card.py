@@ -6,6 +6,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.rubrics import RubricAssessment
 from lms_desktop.assessment.scaling import UNSCALED
+from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
 from lms_desktop.client.grading.regrade_requests import (
     Regrades,
@@ -14,7 +15,11 @@ from lms_desktop.client.grading.regrade_requests import (
     request_regrade,
 )
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.grading.rubric_text import format_criterion_score, format_item_points
+from lms_desktop.client.grading.rubric_text import (
+    describe_adjustment,
+    format_criterion_score,
+    format_item_points,
+)
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, ReleasedGrade
 from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
@@ -24,7 +29,6 @@ from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import Card, button, divider, hbox, label, pill, vbox
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, text_edit
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 
 
 async def load_rubric_cards(page: Page, details: AssignmentDetails) -> list[Card]:
@@ -76,11 +80,6 @@ def rubric_card(assessment: RubricAssessment) -> Card:
         card.body.addWidget(divider())
         card.body.addWidget(label(describe_adjustment(assessment.adjustment), "strong", wrap=True))
     return card
-
-
-def describe_adjustment(points: int) -> str:
-    """Describe the points, in hundredths, that a grader added to a rubric's total."""
-    return _("Adjustment: {points}").format(points=("+" if points > 0 else "") + format_points(points))
 
 
 def thread_card(thread: RegradeThread) -> Card:

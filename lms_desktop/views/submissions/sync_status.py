@@ -10,6 +10,7 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.grading.rewrap import list_pending_rewraps
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import unsubmitted, working_copies
@@ -22,7 +23,6 @@ from lms_desktop.school.outcomes import outcome_message
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, EmptyState, clear_layout, hbox, label, restyle, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
-from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tables import Column, Table

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.formatting import format_datetime, format_size, now_ms
 from lms_desktop.client.workspaces.storage import list_changes
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _
@@ -10,7 +11,6 @@ from lms_desktop.school.workspaces.workspaces import Dot, WorkspaceCheckpoint
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import label
 from lms_desktop.views.widgets.dialogs import Dialog
-from lms_desktop.views.widgets.formatting import format_datetime, format_size, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
 
 

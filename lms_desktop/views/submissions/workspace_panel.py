@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QProgressBar, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.client.submissions.submit import PreparedSubmission, new_selection
 from lms_desktop.client.workspaces import transfer
@@ -37,7 +38,6 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import choose_folder, set_default_folder
-from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.layouts import FlowLayout
 
 

@@ -11,12 +11,20 @@ from PySide6.QtCore import Qt, QTimer
 from PySide6.QtWidgets import QBoxLayout, QFrame, QPushButton
 
 from lms_desktop.client.courses.sources import Source
+from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.tutor.chat import (
+    BUSY,
+    OFFER_REASONS,
+    SEQUENCE_REASONS,
+    ExchangeState,
+    progress_text,
+    relevance_label,
+)
 from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange, has_supported_text
 from lms_desktop.client.tutor.record_answers import LinkTarget
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.screen.tutor_chat import BUSY, ExchangeState, progress_text, relevance_label
 from lms_desktop.views.tutor.safety import SafetyCard
 from lms_desktop.views.viewer.generated_text import GeneratedText
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
@@ -36,7 +44,6 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import text_edit
-from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.icons import IconLabel, icon
 
 _LINKS = {
@@ -48,14 +55,6 @@ _LINKS = {
     LinkTarget.SUBMISSIONS: ("my_submissions", N_("View my submissions")),
     LinkTarget.GRADES: ("grades", N_("View my grades")),
 }
-_OFFERS = (RelevanceReason.PRACTICE, RelevanceReason.WHICH_DOCUMENT)  # shown as buttons, not as quotes
-_SEQUENCES = (  # all their quotes belong to the answer
-    RelevanceReason.SUMMARY,
-    RelevanceReason.TASK,
-    RelevanceReason.HINT,
-    RelevanceReason.DRAFT,
-    RelevanceReason.REPHRASE,
-)
 ATTACHMENT_HEIGHT = 110  # pixels; longer attachments scroll
 REDRAW_INTERVAL_MS = 60  # throttles layout while an answer streams
 RELEVANCE_ICONS = {
@@ -262,7 +261,8 @@ class ExchangeCard(QFrame):
         if self._has_changed("sources", state.sources):
             clear_layout(self._sources)
             self._show_sources(
-                () if state.reason_code in _OFFERS else state.sources, state.reason_code in _SEQUENCES
+                () if state.reason_code in OFFER_REASONS else state.sources,
+                state.reason_code in SEQUENCE_REASONS,
             )
         self._generated.setVisible(bool(state.generated_text))
         if state.generated_text:

@@ -13,11 +13,13 @@ from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.discussions import discussions as discussions_api
 from lms_desktop.client.discussions.discussions import PublishedAnswer, find_similar_answers
 from lms_desktop.client.files.printouts import safe_file_name
+from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.session import Role
 from lms_desktop.client.tutor import conversations as conversations_api
 from lms_desktop.client.tutor import safety
 from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor import tutor_settings as settings_api
+from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import AnswerStatus
 from lms_desktop.formats.tex_text import replace_tex
@@ -30,7 +32,6 @@ from lms_desktop.views.screen.page import RELOAD_DELAY_MS, Page, PageContext, Ro
 from lms_desktop.views.screen.tutor_chat import (
     READY_STATUS_POLL_MS,
     STATUS_POLL_MS,
-    ExchangeState,
     TutorChat,
     tutor_status_label,
 )
@@ -60,7 +61,6 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path
 from lms_desktop.views.widgets.fields import Composer
-from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tables import Column, Table

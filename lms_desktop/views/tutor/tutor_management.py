@@ -20,9 +20,11 @@ from PySide6.QtWidgets import (
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.formatting import format_datetime, format_time_ago, now_ms
 from lms_desktop.client.tutor import conversations as conversations_api
 from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor import tutor_settings as settings_api
+from lms_desktop.client.tutor.chat import state_from_exchange
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.insights import load_insights
 from lms_desktop.i18n import N_, _, ngettext
@@ -31,12 +33,7 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.tutor.tutor import TutorHelpLevel, TutorMode, TutorSettingRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.screen.tutor_chat import (
-    READY_STATUS_POLL_MS,
-    STATUS_POLL_MS,
-    state_from_exchange,
-    tutor_status_label,
-)
+from lms_desktop.views.screen.tutor_chat import READY_STATUS_POLL_MS, STATUS_POLL_MS, tutor_status_label
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard
 from lms_desktop.views.tutor.insights import InsightsTab
 from lms_desktop.views.tutor.tutor_trial import TutorTrialDialog
@@ -57,7 +54,6 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import format_datetime, format_time_ago, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
 
 LIST_WIDTH, CONVERSATION_WIDTH, MAX_CONVERSATION_WIDTH = 470, 540, 760

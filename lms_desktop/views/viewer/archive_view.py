@@ -7,10 +7,10 @@ from collections.abc import Callable
 from PySide6.QtCore import Qt, Signal
 from PySide6.QtWidgets import QHeaderView, QTreeWidget, QTreeWidgetItem
 
+from lms_desktop.client.formatting import format_size
 from lms_desktop.documents.preview.content import ArchiveListing, ArchiveMember
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import named
-from lms_desktop.views.widgets.formatting import format_size
 from lms_desktop.views.widgets.icons import icon
 
 MAX_EXPANDED_FILES = 200  # larger archives start collapsed

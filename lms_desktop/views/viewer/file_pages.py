@@ -15,6 +15,7 @@ from lms_desktop.client.errors import NodeRequestError, NodeUnreachableError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.generated_files import classify_paths, display_order_key
 from lms_desktop.client.files.integrity import name_problem
+from lms_desktop.client.formatting import format_size
 from lms_desktop.client.session import Role
 from lms_desktop.formats.subtitles import is_subtitle
 from lms_desktop.i18n import N_, _
@@ -33,7 +34,6 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import format_size
 
 
 class FilesPage(Page):

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import re
-from difflib import SequenceMatcher
-
 from PySide6.QtCore import QEvent, Qt
 from PySide6.QtGui import QHelpEvent
 from PySide6.QtWidgets import QToolTip
 
+from lms_desktop.client.tutor.chat import map_spans
 from lms_desktop.i18n import N_, _
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 
 UNSUPPORTED_HINT = N_("Not found in the course materials. Double-check it or ask your instructor.")
-_TOKEN = re.compile(r"[^\W_]+|\S")
 
 
 class GeneratedText(RichTextLabel):
@@ -34,7 +31,7 @@ class GeneratedText(RichTextLabel):
             self._highlight()
 
     def _highlight(self) -> None:
-        self.highlight(_map_spans(self.text(), self.plain_text(), self._spans) if self._spans else [])
+        self.highlight(map_spans(self.text(), self.plain_text(), self._spans) if self._spans else [])
 
     def is_unsupported_at(self, position: int) -> bool:
         """Return whether a cursor position, in UTF-16 code units, is in a highlighted sentence."""
@@ -51,12 +48,3 @@ class GeneratedText(RichTextLabel):
             )
             return True
         return super().viewportEvent(event)
-
-
-def _map_spans(source: str, displayed: str, spans: tuple[tuple[int, int], ...]) -> list[tuple[int, int]]:
-    """Map ranges of Markdown to ranges of its displayed text, by aligning their words and punctuation."""
-    old, new = (list(_TOKEN.finditer(text)) for text in (source, displayed))
-    matcher = SequenceMatcher(None, [token[0] for token in old], [token[0] for token in new], len(old) > 800)
-    pairs = [(old[a + n], new[b + n]) for a, b, size in matcher.get_matching_blocks() for n in range(size)]
-    groups = ([shown for typed, shown in pairs if start <= typed.start() < end] for start, end in spans)
-    return [(tokens[0].start(), tokens[-1].end()) for tokens in groups if tokens]

@@ -11,11 +11,11 @@ from PySide6.QtWidgets import QCalendarWidget, QCheckBox, QDateTimeEdit, QToolBu
 
 from lms_desktop.client.courses.roster import AssignmentRoster, describe_due_date_change
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
 from lms_desktop.views.widgets.common import Banner, hbox, named
 from lms_desktop.views.widgets.dialogs import check_box
-from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.icons import icon
 
 

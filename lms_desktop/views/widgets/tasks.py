@@ -11,8 +11,8 @@ from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.errors import SignedOutError
+from lms_desktop.client.formatting import MINUTE_MS, now_ms
 from lms_desktop.views.widgets.focus import release_focus, restore_focus
-from lms_desktop.views.widgets.formatting import MINUTE_MS, now_ms
 from lms_desktop.views.widgets.notifications import Notifier
 
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 from PySide6.QtWidgets import QProgressBar
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow
 from lms_desktop.client.workspaces.collecting import CollectableWork, collect_work, preview_collection
@@ -15,7 +16,6 @@ from lms_desktop.views.quizzes.monitor.dialogs import report_waiting
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import label, named
 from lms_desktop.views.widgets.dialogs import Dialog
-from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
 
 

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from PySide6.QtCore import QTimer
 
+from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow, load_grading_roster
 from lms_desktop.client.workspaces.presence import StudentActivity, load_activity, lower_hand
 from lms_desktop.i18n import _, ngettext
@@ -13,7 +14,6 @@ from lms_desktop.views.quizzes.monitor.students import format_duration
 from lms_desktop.views.quizzes.monitor.tabs import POLL_MS
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import button, hbox, label, vbox, wrap_layout
-from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.workspaces.collect_dialog import CollectDialog
 

@@ -15,6 +15,7 @@ from lms_desktop.client.courses import announcements as announcements_api
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import extensions, staff
 from lms_desktop.client.discussions.discussions import ask_instructor
+from lms_desktop.client.formatting import format_due, now_ms
 from lms_desktop.client.home.inbox import InboxKind
 from lms_desktop.client.people import people
 from lms_desktop.resources import resource
@@ -23,7 +24,6 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.courses.announcements import AnnouncementCard
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.widgets.formatting import format_due, now_ms
 from tests.views.accessibility import find_accessibility_problems, find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import course_details, open_tab, trigger_menu_item

@@ -4,12 +4,12 @@ import pytest
 from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.courses import course, drafts
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.courses.material_dialogs import PageDialog
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.widgets.formatting import now_ms
 from tests.e2e.lab import DAY_MS
 from tests.views.course_page import course_details, trigger_menu_item
 

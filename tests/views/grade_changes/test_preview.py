@@ -10,6 +10,7 @@ from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.client.courses import copy, course, drafts
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.coursework.posting import duplicate
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.book import GradeItem
 from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.quizzes.bank.bank import ItemBank
@@ -21,7 +22,6 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.courses.roster import ExemptionDialog
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.widgets.formatting import now_ms
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.coursework.pages import open_coursework, save_and_return, switch_to

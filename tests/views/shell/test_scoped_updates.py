@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.formatting import HOUR_MS, now_ms
 from lms_desktop.client.home.inbox import InboxKind, load_inbox
 from lms_desktop.protocol.local import Changed
 from lms_desktop.school.courses.assignments import AssignmentPublish
@@ -14,7 +15,6 @@ from lms_desktop.school.courses.materials import MaterialRead, list_unread_mater
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submission_status import list_outstanding_assignments
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.widgets.formatting import HOUR_MS, now_ms
 from tests.e2e.lab import submit_file
 from tests.views.actor import Actor
 from tests.views.course_page import course_details, open_tab

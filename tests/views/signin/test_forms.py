@@ -11,6 +11,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QLabel, QLineEdit, QProgressBar, QWidget
 
 from lms_desktop.client.errors import InvalidInputError, SignInError
+from lms_desktop.client.formatting import format_size
 from lms_desktop.client.session import Person, Role
 from lms_desktop.client.submissions.submit import ReplicaProgress, SubmissionProgress
 from lms_desktop.views.signin.signin import LockView, PassphraseView, SignInView
@@ -20,7 +21,6 @@ from lms_desktop.views.widgets.common import Banner, ScrollPage, button, label, 
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import DropZone
-from lms_desktop.views.widgets.formatting import format_size
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.preferences import Preferences
 from tests.views.accessibility import find_label_problems

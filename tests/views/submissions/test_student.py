@@ -15,6 +15,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QLabel, QPushButton
 
 from lms_desktop.client.files.preflight import inspect_file
+from lms_desktop.client.formatting import HOUR_MS, now_ms
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.submit import PendingUpload, PreparedSubmission
 from lms_desktop.protocol.local import ItemState
@@ -23,7 +24,6 @@ from lms_desktop.school.courses.materials import MaterialRow, list_unread_materi
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.signin.signin import LockView
-from lms_desktop.views.widgets.formatting import HOUR_MS, now_ms
 from tests.support.polling import eventually
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor

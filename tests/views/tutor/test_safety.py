@@ -7,11 +7,11 @@ from PySide6.QtTest import QTest
 from lms_desktop.client.discussions import discussions
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.tutor import conversations, tutor_settings
+from lms_desktop.client.tutor.chat import state_from_exchange
 from lms_desktop.protocol.local import AskTutor, CheckSafety
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.school.tutor.tutor import ExchangeRow, TutorMode, list_conversation_exchanges
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.screen.tutor_chat import state_from_exchange
 from tests.support.polling import eventually
 from tests.tutor.relevance.test_safety import INDIRECT
 from tests.views.accessibility import find_label_problems

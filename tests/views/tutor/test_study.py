@@ -24,6 +24,7 @@ from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz,
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.client.tutor import tutor
+from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.practice import SelfMarkedQuestion
 from lms_desktop.demo.language_model import share_model
 from lms_desktop.demo.school import DemoSchool, due_in_days
@@ -33,7 +34,6 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material, MaterialPublish
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.screen.tutor_chat import ExchangeState
 from tests.tutor.scripted_gguf import write_scripted_gguf
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor

@@ -15,10 +15,10 @@ from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.sources import build_source, list_documents
 from lms_desktop.client.discussions import discussions as questions_api
 from lms_desktop.client.tutor import tutor as api
+from lms_desktop.client.tutor.chat import ExchangeState, state_from_exchange
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.tutor.tutor import DocumentKind, TutorMode, TutorPolicyRow
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.screen.tutor_chat import ExchangeState, state_from_exchange
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard
 from lms_desktop.views.viewer.generated_text import UNSUPPORTED_HINT, GeneratedText
 from tests.tutor import scans

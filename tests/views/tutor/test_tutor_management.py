@@ -8,6 +8,7 @@ import pytest
 from PySide6.QtCore import QDateTime, QTimeZone
 
 from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.formatting import to_local
 from lms_desktop.client.machines import machines as machines_api
 from lms_desktop.client.tutor import conversations as conversations_api
 from lms_desktop.client.tutor.exchanges import AnswerStatus
@@ -16,7 +17,6 @@ from lms_desktop.protocol.question_lists import read_questions
 from lms_desktop.school.tutor.tutor import TutorMode
 from lms_desktop.views.machines.machines import tutor_badge
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.widgets.formatting import to_local
 from tests.views import sample_conversations
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor

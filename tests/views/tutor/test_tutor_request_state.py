@@ -9,17 +9,17 @@ from PySide6.QtWidgets import QLabel, QPushButton, QWidget
 
 from lms_desktop.client.discussions.discussions import find_similar_answers
 from lms_desktop.client.tutor import tutor as api
-from lms_desktop.protocol.local import TutorState
-from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
-from lms_desktop.trust.tutor_messages import AnswerStatus
-from lms_desktop.views.screen.tutor_chat import (
+from lms_desktop.client.tutor.chat import (
     ExchangePhase,
     ExchangeState,
     progress_text,
     relevance_label,
     state_from_exchange,
-    tutor_status_label,
 )
+from lms_desktop.protocol.local import TutorState
+from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
+from lms_desktop.trust.tutor_messages import AnswerStatus
+from lms_desktop.views.screen.tutor_chat import tutor_status_label
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard
 from tests.views import sample_conversations
 

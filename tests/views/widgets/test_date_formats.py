@@ -2,7 +2,7 @@
 
 from datetime import UTC, datetime
 
-from lms_desktop.views.widgets.formatting import (
+from lms_desktop.client.formatting import (
     format_datetime,
     format_day,
     format_exact_time,

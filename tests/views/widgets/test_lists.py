@@ -9,6 +9,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QPushButton, QWidget
 
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.home.dashboard import InstructorOverview, StudentOverview
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementRow
 from lms_desktop.school.courses.courses import Course, CourseRow
@@ -21,7 +22,6 @@ from lms_desktop.views.home.dashboard import TWO_COLUMN_MIN_WIDTH
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import RowButton, named
 from lms_desktop.views.widgets.focus import tab_order
-from lms_desktop.views.widgets.formatting import now_ms
 from lms_desktop.views.widgets.layouts import MasonryLayout
 from lms_desktop.views.widgets.notifications import Notifier
 from tests.views.accessibility import find_accessibility_problems, find_elided_titles, find_tab_order_problems

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.client.formatting import now_ms, set_cluster_clock_offset
 from lms_desktop.school.deadlines import DAY, MINUTE, end_of_minute
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.shell import event_loop as app_loop
-from lms_desktop.views.widgets.formatting import now_ms, set_cluster_clock_offset
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tasks import DeadlineTimer
 from tests.views.runner import Runner, running_loop

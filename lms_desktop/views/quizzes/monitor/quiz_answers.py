@@ -11,6 +11,7 @@ from shiboken6 import isValid
 from lms_desktop.assessment.attempt_scores import MAX_COMMENT_LENGTH, ResponseMark, ScoredResponse
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
+from lms_desktop.client.formatting import format_exact_time
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer, ScoredAttempt
 from lms_desktop.client.quizzes.collecting import AttemptHistory, AttemptVersion, choose_version
@@ -32,7 +33,6 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import Dialog, line_edit
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formatting import format_exact_time
 
 MARK_AUTOSAVE_MS = 1_500
 RETRY_MS = 5_000

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from lms_desktop.assessment.prompts import MAX_RESPONSE_FILES, Response, ResponseFile
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.formatting import format_size
 from lms_desktop.i18n import _
 from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget
 from lms_desktop.views.widgets.common import (
@@ -21,7 +22,6 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import choose_files
-from lms_desktop.views.widgets.formatting import format_size
 from lms_desktop.views.widgets.tasks import LatestTask
 
 

@@ -1,10 +1,11 @@
-"""Localised formatting of times and file sizes, without Qt. Times are Unix time in milliseconds."""
+"""Localised formatting of times and file sizes. Times are Unix time in milliseconds."""
 
 from __future__ import annotations
 
 import time
 
 from lms_desktop.i18n import _, format_decimal, format_long_date, format_short_date, ngettext
+from lms_desktop.school import deadlines
 from lms_desktop.school.deadlines import NO_DUE_DATE, to_local
 
 MINUTE_MS = 60_000
@@ -105,3 +106,21 @@ def format_size(size: int) -> str:
     if size < 999.95 * MEGABYTE:
         return _("{size} MB").format(size=format_decimal(size / MEGABYTE))
     return _("{size} GB").format(size=format_decimal(size / GIGABYTE))
+
+
+def format_last_deadline(deadline: int | None, zone: str) -> str:
+    """Say until when students can submit. See `format_release_warning`."""
+    if deadline is None:
+        return _("The assignment is not published.")
+    if deadline == deadlines.NO_DUE_DATE:
+        return _("The assignment has no due date.")
+    if deadlines.has_passed(deadline, now_ms()):
+        return _("The due date and all extensions have passed.")
+    return _("Students have until {time}, including extensions.").format(
+        time=format_datetime(deadline, zone, now_ms())
+    )
+
+
+def format_schedule(publish_at: int, zone: str) -> str:
+    """Say when a draft will be published (Unix ms)."""
+    return _("Scheduled for {time}").format(time=format_datetime(publish_at, zone, now_ms()))

@@ -3,20 +3,24 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-
-from PySide6.QtCore import QUrl
+from urllib.parse import urlsplit
 
 from lms_desktop.client.courses.course import format_assignment_status
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.plan import Plan, PlanItem, count_progress
+from lms_desktop.client.formatting import (
+    format_due,
+    format_last_deadline,
+    format_schedule,
+    format_size,
+    now_ms,
+)
 from lms_desktop.client.grading.points import format_grading
 from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.tutor import DocumentStatus, IndexState
 from lms_desktop.school.courses.plan_items import ItemKind, ItemSummary
 from lms_desktop.school.deadlines import DeadlineSource, has_passed
-from lms_desktop.views.courses.publishing import format_last_deadline, format_schedule
-from lms_desktop.views.widgets.formatting import format_due, format_size, now_ms
 
 KINDS = {
     ItemKind.PAGE: (N_("Page"), "page"),
@@ -147,10 +151,18 @@ def format_progress(done: int, total: int) -> str:
 
 def _describe_material(summary: ItemSummary) -> str:
     if summary.kind is ItemKind.LINK:
-        return _("Link to {host}").format(host=QUrl(summary.text).host())
+        return _("Link to {host}").format(host=link_host(summary.text))
     if summary.kind is ItemKind.PAGE:
         return _("Page")
     count, size = summary.files, format_size(summary.size)
     if count == 1 or file_type(summary.text) is FileType.MEDIA:
         return f"{summary.text}, {size}"
     return ngettext("{n} file, {size}", "{n} files, {size}", count).format(n=count, size=size)
+
+
+def link_host(url: str) -> str:
+    """Return the host that a link leads to, or "" if the link is malformed."""
+    try:
+        return urlsplit(url.replace("\\", "/")).hostname or ""  # browsers read a backslash as a slash
+    except ValueError:
+        return ""

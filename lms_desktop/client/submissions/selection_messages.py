@@ -10,9 +10,9 @@ from lms_desktop.client.courses.file_requirements import (
 )
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.preflight import describe_renames
+from lms_desktop.client.formatting import format_size
 from lms_desktop.client.submissions import submit as api
 from lms_desktop.i18n import _, format_integer, ngettext
-from lms_desktop.views.widgets.formatting import format_size
 
 MAX_REJECTED_SHOWN = 3
 

@@ -1,0 +1,82 @@
+"""What the app and the web page tell a student about an assignment and their submissions."""
+
+from lms_desktop.client.formatting import (
+    format_collected,
+    format_datetime,
+    format_period,
+    format_size,
+    format_submission_timeline,
+    now_ms,
+)
+from lms_desktop.client.submissions.student_assignment import (
+    AssignmentDetails,
+)
+from lms_desktop.i18n import _
+from lms_desktop.school.submissions.submissions import SubmissionRow
+
+
+def _with_reason(sentence: str, reason: str) -> str:
+    """Append the reason for an extension or exemption to its message, unless either is empty."""
+    if not sentence or not reason:
+        return sentence
+    return _("{sentence} Reason: {reason}").format(sentence=sentence, reason=reason)
+
+
+def describe_submission(version: SubmissionRow, zone: str) -> tuple[str, str, str]:
+    """Return a submission's (timing description, status label, colour tone) for display in `zone`."""
+    now = now_ms()
+    description = format_datetime(version.timestamp, zone, now)
+    if version.withdrawn is not None:
+        return format_period(version.timestamp, version.withdrawn, zone, now), _("Unsubmitted"), ""
+    description = f"{description}  ·  {format_size(version.size)}"
+    if version.is_late:
+        timeline = format_submission_timeline(
+            version.queued_at, version.earliest_attestation, version.timestamp, zone, now
+        )
+        description = f"{version.late_text}: {timeline}"
+    if version.is_collected and not version.attempt:
+        description = format_collected(version.queued_at, zone, now)
+        if version.is_current:
+            return description, _("Collected"), "warning" if version.is_late else "success"
+    if not version.is_current:
+        return description, _("Conflict") if version.conflicting else _("Replaced"), ""
+    return (description, _("Late"), "warning") if version.is_late else (description, _("On time"), "success")
+
+
+def assignment_badge(details: AssignmentDetails) -> tuple[str, str]:
+    """Return the (text, colour tone) of an assignment's status."""
+    deadline = details.deadline
+    if deadline.status.needs_resubmission:
+        tone = "warning"
+    elif details.current_version or details.grade or deadline.status.exempt:
+        tone = "success"
+    else:
+        tone = "danger" if deadline.accepts_submissions and deadline.is_overdue else "accent"
+    return deadline.summary.capitalize(), tone
+
+
+def resubmission_notice(details: AssignmentDetails) -> tuple[str, str]:
+    """Return (text, colour tone). Here and below, the text is empty if the notice does not apply."""
+    text = _("Your instructor has asked you to revise your work. Read the feedback, then resubmit.")
+    applies = details.deadline.status.needs_resubmission and details.deadline.accepts_submissions
+    return text if applies else "", "warning"
+
+
+def exemption_notice(details: AssignmentDetails) -> tuple[str, str]:
+    """Say that the student is exempt, and why."""
+    text = details.deadline.late_policy_text() if details.deadline.status.exempt else ""
+    return _with_reason(text, details.exemption_reason), "success"
+
+
+def extension_notice(details: AssignmentDetails) -> tuple[str, str]:
+    """Say that the student has an extension, and why."""
+    return _with_reason(details.deadline.extension_text(), details.extension_reason), "accent"
+
+
+def late_policy_notice(details: AssignmentDetails) -> tuple[str, str]:
+    """Say whether work submitted now would be on time, late or refused."""
+    deadline, current = details.deadline, details.current_version
+    if deadline.status.exempt or (current and not deadline.accepts_submissions):
+        return "", "accent"
+    is_missing = deadline.accepts_submissions and deadline.is_overdue and current is None
+    return deadline.late_policy_text(), "warning" if is_missing else "accent"
