@@ -2,13 +2,24 @@
 
 A value is a signed 64-bit int, a UTF-8 str, bytes, a bool, None or an array of values. A record is the array
 of its fields. Only the shortest encoding of each value is accepted.
+
+Formats grow only by additions that name the rules version which introduced them: `Since` for a field,
+`values_since` for an enum value and `Record.SINCE` for a type. A value that uses no addition has the same
+encoding in every release.
 """
 
+import typing
 from collections.abc import Callable
-from typing import Annotated, Any, Final, TypeVar, dataclass_transform, overload
+from dataclasses import dataclass
+from enum import Enum
+from functools import cache
+from typing import Annotated, Any, ClassVar, Final, NamedTuple, TypeVar, dataclass_transform, overload
 
 import msgspec
 from msgspec import Meta
+
+RULES_VERSION = 1
+"""The newest version of the rules and formats that this build supports."""
 
 DEFAULT_MAX_BYTES: Final = 64 * 1024
 MAX_ARRAY_ITEMS: Final = 16 * 1024
@@ -40,20 +51,144 @@ class Record(msgspec.Struct, array_like=True, forbid_unknown_fields=True, frozen
     Fields declare constraints such as ``Annotated[int, Meta(ge=1)]``. Arrays declare a maximum length, which
     is checked before memory is allocated. Constraints are enforced by `decode`, not by the constructor.
 
-    Add new fields at the end with a default, so that older records stay valid. With ``tag=`` the array starts
-    with the tag, which allows a union of records to be decoded.
+    With ``tag=`` the array starts with the tag, which allows a union of records to be decoded.
     """
+
+    SINCE: ClassVar[int] = 1
+    """The rules version that introduced this type."""
 
 
 R = TypeVar("R")
+E = TypeVar("E", bound=type[Enum])
+
+
+@dataclass(frozen=True, slots=True)
+class Since:
+    """Marks a field that was added in this rules version.
+
+    It must come last, and its default must mean what its absence meant.
+    """
+
+    version: int
+
+
+_VALUE_VERSIONS: dict[type[Enum], dict[str, int]] = {}
+
+
+def values_since(**versions: int) -> Callable[[E], E]:
+    """Return a decorator that gives the rules version in which each named member of an enum was added."""
+
+    def register(enum: E) -> E:
+        _VALUE_VERSIONS[enum] = versions
+        return enum
+
+    return register
+
+
+class AddedField(NamedTuple):
+    """A field that is marked with `Since`."""
+
+    version: int
+    default: object
+
+
+@cache
+def _field_types(record: type[Record]) -> dict[str, Any]:
+    hints = typing.get_type_hints(record, include_extras=True)
+    return {name: hints[name] for name in record.__struct_fields__}
+
+
+@cache
+def added_fields(record: type[Record]) -> dict[str, AddedField]:
+    """Return the fields that were added to a record after its first release, by name."""
+    defaults = dict(zip(record.__struct_fields__[::-1], record.__struct_defaults__[::-1], strict=False))
+    return {
+        name: AddedField(mark.version, defaults[name])
+        for name, hint in _field_types(record).items()
+        for mark in getattr(hint, "__metadata__", ())
+        if isinstance(mark, Since)
+    }
+
+
+@cache
+def has_additions(record: type[Record]) -> bool:
+    """Return whether a record of this type could contain anything from after rules version 1."""
+    pending: list[Any] = [record]
+    seen = set()
+    while pending:
+        hint = pending.pop()
+        kind = typing.get_origin(hint) or hint
+        pending += typing.get_args(hint)
+        if isinstance(kind, Since | TypeVar):
+            return True
+        if isinstance(kind, type) and kind not in seen:
+            seen.add(kind)
+            if kind in _VALUE_VERSIONS or getattr(kind, "SINCE", 1) > 1:
+                return True
+            if issubclass(kind, Record):
+                pending += _field_types(kind).values()
+    return False
+
+
+def required_version(value: object) -> int:
+    """Return the oldest rules version whose builds can decode a value, or that have a type of record."""
+    if isinstance(value, Enum):
+        return _VALUE_VERSIONS.get(type(value), {}).get(value.name, 1)
+    if isinstance(value, tuple | list):
+        return max(map(required_version, value), default=1)
+    if isinstance(value, Record) and has_additions(type(value)):
+        fields, added = _encoded_fields(value), added_fields(type(value))
+        versions = (added[name].version for name in fields if name in added)
+        return max([value.SINCE, *versions, *map(required_version, fields.values())])
+    return value.SINCE if isinstance(value, type) and issubclass(value, Record) else 1
+
+
+def _encoded_fields(record: Record) -> dict[str, object]:
+    fields, added = msgspec.structs.asdict(record), added_fields(type(record))
+    for name in reversed(record.__struct_fields__):
+        if name not in added or fields[name] != added[name].default:
+            break
+        del fields[name]
+    return fields
+
+
+_CONTAINERS: Final = (tuple, list, Record)
+
+
+def _omit_unused_fields(value: object) -> object:
+    if isinstance(value, Record):
+        if not has_additions(type(value)):
+            return value
+        value = as_array(value, list(_encoded_fields(value).values()))
+    if isinstance(value, (tuple, list)):
+        return [_omit_unused_fields(part) if isinstance(part, _CONTAINERS) else part for part in value]
+    return value
+
+
+def as_array(record: Record, fields: list[object]) -> list[object]:
+    """Return the array that encodes the leading `fields` of a record, after its tag if it has one."""
+    tag = record.__struct_config__.tag
+    return fields if tag is None else [tag, *fields]
+
+
+def full_size(value: object) -> int:
+    """Return the encoded size in bytes with no field omitted. Pad to it to hide which fields are used.
+
+    Raises like `encode`.
+    """
+    return len(_pack(value))
 
 
 def encode(value: object) -> bytes:
-    """Return the canonical encoding of a record or plain value.
+    """Return the canonical encoding of a record or plain value, without trailing `Since` defaults.
 
     Raises:
         WireError: The value contains invalid Unicode, an integer over 64 bits or an unsupported type.
     """
+    return _pack(_omit_unused_fields(value))
+
+
+def _pack(value: object) -> bytes:
     try:
         return _to_msgpack(value)
     except (TypeError, ValueError, OverflowError) as error:
@@ -84,6 +219,21 @@ def decode(kind: Any, data: bytes, *, limit: int = DEFAULT_MAX_BYTES) -> Any:
     if not is_canonical:
         raise WireError("The message is not canonically encoded.")
     return value
+
+
+def is_writable_at(value: Record, data: bytes, version: int) -> bool:
+    """Return whether `data`, which decoded as `value`, is valid in a school with this rules version.
+
+    It must not spell out an added field that `encode` omits, because older builds would reject it.
+    """
+    untyped = msgspec.msgpack.decode
+    return required_version(value) <= version and not _has_longer_array(untyped(data), untyped(encode(value)))
+
+
+def _has_longer_array(first: object, second: object) -> bool:
+    if isinstance(first, list) and isinstance(second, list):
+        return len(first) > len(second) or any(map(_has_longer_array, first, second))
+    return False
 
 
 class _DecoderCache(dict[Any, Callable[[bytes], Any]]):

@@ -12,7 +12,13 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.rubrics import RubricAssessment, Scores
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
-from lms_desktop.client.errors import CannotDecryptError, ContentErasedError, OutdatedKeyError
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    ContentErasedError,
+    FeatureUnavailableError,
+    OutdatedKeyError,
+    UpdateRequiredError,
+)
 from lms_desktop.client.link import Link
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -53,6 +59,7 @@ from lms_desktop.wire import (
     WireError,
     decode,
     encode,
+    required_version,
 )
 
 SUBMISSION, GRADE, OVERRIDE = "submission", "grade", "override"
@@ -236,11 +243,13 @@ class Recipient:
     Attributes:
         key: The generation of a staff key, or the version of a person's key pair.
         group: Set if this is the staff key of a group within the course.
+        rules_version: The newest format that every app of the school can read.
     """
 
     key: int
     public: bytes
     group: int | None = None
+    rules_version: int = 1
 
 
 def encrypt_item(
@@ -256,7 +265,12 @@ def encrypt_item(
     Args:
         context: Binds the ciphertext to the command that will carry it.
         item_key: Symmetric key to use. Defaults to a new random key.
+
+    Raises:
+        FeatureUnavailableError: The content is newer than the school's rules version.
     """
+    if required_version(content) > staff.rules_version:
+        raise FeatureUnavailableError
     key = item_key if item_key is not None else generate_item_key()
     return EncryptedItem(
         ciphertext=item_encryption.encrypt_item(key, encode(content), context, content.padding_size),
@@ -334,7 +348,7 @@ class Decryptor:
                 hint=_("Try again when syncing has finished."),
             )
         return {
-            student: Recipient(row.generation, row.public, row.group)
+            student: Recipient(row.generation, row.public, row.group, row.rules_version)
             for student, row in zip(students, rows, strict=True)
         }
 
@@ -525,9 +539,7 @@ class Decryptor:
         try:
             return decode(kind, decrypt_item(item_key, row.ciphertext, encryption_context(row, kind.TYPE)))
         except WireError as error:
-            raise CannotDecryptError(
-                _("This item is damaged and cannot be opened."), hint=_("Contact an administrator.")
-            ) from error
+            raise UpdateRequiredError from error
         except InvalidDataError as error:
             raise CannotDecryptError(
                 str(error), hint=_("Contact your instructor or an administrator.")

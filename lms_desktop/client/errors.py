@@ -5,6 +5,7 @@ from contextlib import contextmanager
 
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
+from lms_desktop.wire import WireError
 
 
 class ClientError(UserFacingError):
@@ -71,6 +72,13 @@ def as_input_error() -> Iterator[None]:
         raise InvalidInputError(message, location=error.location, hint=error.hint) from error
 
 
+class FeatureUnavailableError(ClientError):
+    """A change uses an addition that the school's rules version does not have yet."""
+
+    def __init__(self) -> None:
+        super().__init__(_("This option is not available yet. Ask an administrator to update all computers."))
+
+
 class InvalidFileError(ClientError):
     """A file is unreadable or not allowed. `location` is the file's name."""
 
@@ -86,6 +94,25 @@ def file_read_error(name: str, error: OSError, hint: str = "") -> InvalidFileErr
 
 class CannotDecryptError(ClientError):
     """An item cannot be decrypted with the user's keys, or does not match its commitment."""
+
+
+class UpdateRequiredError(CannotDecryptError):
+    """Content is authentic, but this build does not know its format."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            _("Update LMS Desktop to open this."),
+            hint=_("If it is up to date and has been restarted, the item is damaged. Tell an administrator."),
+        )
+
+
+@contextmanager
+def as_update_required() -> Iterator[None]:
+    """Report a failure to decode authenticated content as an `UpdateRequiredError`."""
+    try:
+        yield
+    except WireError as error:
+        raise UpdateRequiredError from error
 
 
 class OutdatedKeyError(CannotDecryptError):

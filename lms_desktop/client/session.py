@@ -17,6 +17,7 @@ from lms_desktop.client.encryption import Decryptor
 from lms_desktop.client.errors import (
     ClientError,
     CommandRejectedError,
+    FeatureUnavailableError,
     InvalidInputError,
     NodeRequestError,
     SignedOutError,
@@ -55,7 +56,7 @@ from lms_desktop.trust.item_encryption import EncryptionContext
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.signed import SignedRequest
-from lms_desktop.wire import encode
+from lms_desktop.wire import encode, required_version
 
 _POLL_INTERVAL_S = 2.0
 
@@ -87,6 +88,7 @@ class School:
     student_pins: bool = False
     safety_message: str = ""
     sort_by_surname: bool = True
+    rules_version: int = 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,6 +143,7 @@ class Session:
         self.student_pins = school.student_pins
         self.safety_message = school.safety_message
         self.sort_by_surname = school.sort_by_surname
+        self.rules_version = school.rules_version
         self.person = person
         self._keys = keys
         self._derivation_done = asyncio.Event()
@@ -293,9 +296,9 @@ class Session:
         return await self.link.query(query, *args, **kwargs)
 
     async def refresh_settings(self) -> None:
-        """Reload the school's name, time zone, PIN policy and safety message from the ledger."""
+        """Reload the school's settings and rules version from the ledger."""
         (row,) = await self.query(get_school)
-        self.sort_by_surname = row.sort_by_surname
+        self.sort_by_surname, self.rules_version = row.sort_by_surname, row.rules_version
         self.school, self.zone, self.student_pins, self.safety_message = (
             row.name,
             row.zone,
@@ -334,6 +337,21 @@ class Session:
 
     # Writes
 
+    def supports(self, value: object) -> bool:
+        """Return whether the school's rules version has a type of record, or all that a value uses."""
+        return required_version(value) <= self.rules_version
+
+    async def require_supported(self, value: object) -> None:
+        """Raise `FeatureUnavailableError` unless the school `supports` a value.
+
+        Commands and encrypted items are checked when they are written. Call this for a record that is encoded
+        separately, into a blob or a ``bytes`` field.
+        """
+        if not self.supports(value):
+            await self.refresh_settings()
+            if not self.supports(value):
+                raise FeatureUnavailableError
+
     async def send(
         self, command: Command | Callable[[CommandRef], Command], *, label: str, wait_s: float | None = None
     ) -> WriteResult:
@@ -346,15 +364,16 @@ class Session:
 
         Raises:
             InvalidInputError: A field is invalid.
+            FeatureUnavailableError: See `require_supported`.
             NodeUnreachableError: The node did not respond.
             CommandRejectedError: The state machine rejected the command.
         """
         keys = self.keys
         async with self._write_lock:
             command_id = CommandRef(self.person.number, self._client_session, self._seq)
-            envelope = self.sign(
-                keys, command_id, command if isinstance(command, Command) else command(command_id)
-            )
+            built = command if isinstance(command, Command) else command(command_id)
+            await self.require_supported(built)
+            envelope = self.sign(keys, command_id, built)
             with self._use_sequence_numbers(1):
                 item = await self.enqueue(envelope, None, label)
         return WriteResult(await self.wait_for_outcome(item, label, wait_s=wait_s), command_id.reference)

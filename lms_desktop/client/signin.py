@@ -220,4 +220,5 @@ async def load_school(link: Link) -> School:
         rows[0].student_pins,
         rows[0].safety_message,
         rows[0].sort_by_surname,
+        rows[0].rules_version,
     )

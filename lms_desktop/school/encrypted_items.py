@@ -34,7 +34,7 @@ from lms_desktop.school.schema import (
     Number,
     length_range,
 )
-from lms_desktop.wire import Record, encode
+from lms_desktop.wire import Record, encode, full_size
 
 _MAX_INT_BYTES = 9  # bytes in MessagePack
 
@@ -52,7 +52,7 @@ class ItemPlaintext(Record):
         points, dates and student numbers never move a record into another bucket.
         """
         numbers = (value for value in astuple(self) if value is None or isinstance(value, int))
-        return len(encode(self)) + sum(_MAX_INT_BYTES - len(encode(value)) for value in numbers)
+        return full_size(self) + sum(_MAX_INT_BYTES - len(encode(value)) for value in numbers)
 
 
 WrappedKeyBytes = Annotated[bytes, length_range(1, limits.MAX_WRAPPED_KEY_BYTES)]

@@ -25,7 +25,6 @@ class Outcome(IntEnum):
     TOO_FEW_ATTESTATIONS = 7
     UNKNOWN_KIND = 8
     INVALID = 9
-    UNKNOWN_FIELD = 10
 
     # Authorisation.
     WRONG_AUTHOR = 20
@@ -204,9 +203,6 @@ _MESSAGES: dict[Outcome, str] = {
     ),
     Outcome.UNKNOWN_KIND: N_("This action is not available yet. Ask an administrator to update LMS Desktop."),
     Outcome.INVALID: N_("A value is missing or exceeds its limit. Check what you entered."),
-    Outcome.UNKNOWN_FIELD: N_(
-        "This option is not available yet. Ask an administrator to update all computers."
-    ),
     Outcome.WRONG_AUTHOR: N_("This type of account cannot perform this action."),
     Outcome.AUTHOR_INACTIVE: N_("This account or computer has been deactivated. Contact an administrator."),
     Outcome.NOT_ADMINISTRATOR: N_("Only an administrator can do this."),

@@ -45,6 +45,7 @@ from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
+    active_rules_version,
     execute_for_entries,
     insert,
     register_tables,
@@ -113,6 +114,7 @@ class RecordPolicy:
         copied: Course copies include it.
         audited: Saves appear in the audit log.
         allows_archived: It can be saved in an archived course.
+        since: The rules version that introduced the type.
     """
 
     label: str
@@ -125,6 +127,7 @@ class RecordPolicy:
     copied: bool = False
     audited: bool = True
     allows_archived: bool = False
+    since: int = 1
 
     @property
     def is_releasable(self) -> bool:
@@ -143,7 +146,7 @@ class RecordContent(ItemPlaintext):
     def __init_subclass__(cls) -> None:
         if "TYPE" in vars(cls):
             assert cls.TYPE not in RECORD_TYPES, f"duplicate record type {cls.TYPE}"
-            RECORD_TYPES[cls.TYPE] = cls
+            RECORD_TYPES[cls.TYPE], cls.SINCE = cls, cls.POLICY.since
 
     @classmethod
     def validate(cls, db: Database, command: "RecordSave", ctx: CommandContext) -> None:
@@ -433,6 +436,7 @@ def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, earli
 def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -> RuleResult:
     require(command.type in RECORD_TYPES, Outcome.UNKNOWN_KIND)
     policy, address = RECORD_TYPES[command.type].POLICY, command.address
+    require(policy.since <= active_rules_version(db), Outcome.UNKNOWN_KIND)
     if not policy.allows_archived:
         require_active_course(db, command.slot if policy.readers is Readers.OTHER_COURSE else command.course)
     _require_writer(db, policy, address, ctx)

@@ -23,6 +23,7 @@ from typing import Any, Protocol, TypeVar
 
 from msgspec import Struct
 
+from lms_desktop import wire
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.schema import (
     ERASED_TEXT,
@@ -31,10 +32,8 @@ from lms_desktop.school.schema import (
     Trait,
     Value,
     derive_record_id,
-    has_newer_fields,
-    newest_field_version,
 )
-from lms_desktop.wire import WireError, decode
+from lms_desktop.wire import WireError, decode, has_additions, is_writable_at
 
 Effects = tuple[Value, ...]
 ScopeIds = tuple[int | None, int | None, int | None]
@@ -219,7 +218,7 @@ def rule(
     def register(run: Callable[[Database, C, CommandContext], RuleResult]) -> RuleFunction:
         if number:
             assert number not in COMMAND_SPECS
-            command.KIND = number
+            command.KIND, command.SINCE = number, since
             COMMAND_SPECS[number] = CommandSpec(
                 command, frozenset(signers), rejected_template, accepted_templates, erase
             )
@@ -230,8 +229,8 @@ def rule(
 
 
 def supported_rules_version() -> int:
-    """Return the newest rules version that this build supports, across all commands and fields."""
-    return max(max(newest_field_version(kind.command), kind.rules[-1][0]) for kind in COMMAND_SPECS.values())
+    """Return the newest rules version that this build supports."""
+    return wire.RULES_VERSION
 
 
 def is_erasable(kind: int) -> bool:
@@ -424,15 +423,13 @@ def _dispatch(db: Database, kind: int, body: bytes, ctx: CommandContext) -> Rule
 
 
 def _decode_command(db: Database, kind: type[Command], body: bytes) -> Command:
-    """Decode a command. Old and new builds both reject a new field until the rules version allows it."""
+    """Decode a command. Until the rules version allows an addition, reject it as an older build does."""
     try:
         command = decode(kind, body)
-    except WireError:
-        command = None
-    if command is None or newest_field_version(kind) > 1:
-        require(not has_newer_fields(kind, body, active_rules_version(db)), Outcome.UNKNOWN_FIELD)
-    if command is None:
-        raise RuleViolationError(Outcome.INVALID)
+    except WireError as error:
+        raise RuleViolationError(Outcome.INVALID) from error
+    if has_additions(kind):
+        require(is_writable_at(command, body, active_rules_version(db)), Outcome.INVALID)
     return command
 
 

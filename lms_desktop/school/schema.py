@@ -1,7 +1,7 @@
 """The base class, field types and validation of commands.
 
-A command is a `Record` whose msgspec constraints are checked on decoding. Two further annotations apply:
-`Erasable` marks user content that a purge removes, and `Since` marks a field added in a later rules version.
+A command is a `Record` whose msgspec constraints are checked on decoding. The annotation `Erasable` marks
+user content that a purge removes.
 
 Patterns avoid Unicode tables and locales, which vary between Python versions, because every replica must
 validate identically.
@@ -20,7 +20,7 @@ from msgspec import Meta
 from lms_desktop.i18n import N_, _
 from lms_desktop.school import limits
 from lms_desktop.trust.primitives import tagged_hash
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Record, WireError, decode, encode
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Record, WireError, added_fields, as_array, decode, encode
 
 Value = int | str | bytes | bool | None | tuple["Value", ...]
 Database = sqlite3.Connection
@@ -40,12 +40,6 @@ class Erasable(NamedTuple):
     """
 
     placeholder: Any
-
-
-class Since(NamedTuple):
-    """Marks a field added in this rules version. It must come last and have a default."""
-
-    version: int
 
 
 # Control characters, line and paragraph separators, surrogates and bidirectional overrides. Joiners and
@@ -270,35 +264,27 @@ def _walk_fields(record: Record) -> Iterator[tuple[str, object, Any]]:
 
 
 class _TypeInfo(NamedTuple):
-    """A type's annotations, the record type nested in it, and whether it is a tuple."""
+    """A type's annotations, and the record type nested in it."""
 
     annotations: tuple[Any, ...]
     record: type[Record] | None
-    is_sequence: bool
 
 
 class _Field(NamedTuple):
     name: str
     kind: Any
     erasable: Erasable | None
-    since: int
     record: type[Record] | None
-    is_sequence: bool
 
 
 @cache
 def _inspect_type(kind: Any) -> _TypeInfo:
     annotations = getattr(kind, "__metadata__", ())
     record = kind if isinstance(kind, type) and issubclass(kind, Record) else None
-    is_sequence = typing.get_origin(kind) is tuple
     for part in typing.get_args(kind):
         inner = _inspect_type(part)
-        annotations, record, is_sequence = (
-            annotations + inner.annotations,
-            record or inner.record,
-            is_sequence or inner.is_sequence,
-        )
-    return _TypeInfo(annotations, record, is_sequence)
+        annotations, record = annotations + inner.annotations, record or inner.record
+    return _TypeInfo(annotations, record)
 
 
 @cache
@@ -306,10 +292,9 @@ def _fields(record: type[Record]) -> tuple[_Field, ...]:
     fields = []
     hints = typing.get_type_hints(record, include_extras=True)
     for name in record.__struct_fields__:
-        annotations, inner, is_sequence = _inspect_type(hints[name])
+        annotations, inner = _inspect_type(hints[name])
         erasable = next((annotation for annotation in annotations if isinstance(annotation, Erasable)), None)
-        since = next((annotation.version for annotation in annotations if isinstance(annotation, Since)), 1)
-        fields.append(_Field(name, hints[name], erasable, since, inner, is_sequence))
+        fields.append(_Field(name, hints[name], erasable, inner))
     return tuple(fields)
 
 
@@ -317,10 +302,16 @@ R = TypeVar("R", bound=Record)
 
 
 def without_content(record: R) -> R:
-    """Return a copy of a record with every `Erasable` field replaced by its placeholder."""
-    return type(record)(
-        *(_erase_value(getattr(record, field.name), field) for field in _fields(type(record)))
-    )
+    """Return a copy of a record with every `Erasable` field replaced by its placeholder.
+
+    An added field keeps its default, so that older entries have the same erased form in every release.
+    """
+    added, values = added_fields(type(record)), []
+    for field in _fields(type(record)):
+        value = getattr(record, field.name)
+        is_unused = field.name in added and value == added[field.name].default
+        values.append(value if is_unused else _erase_value(value, field))
+    return type(record)(*values)
 
 
 def _erase_value(value: Any, field: _Field) -> Any:
@@ -332,37 +323,8 @@ def _erase_value(value: Any, field: _Field) -> Any:
     return without_content(value) if isinstance(value, Record) else value
 
 
-@cache
-def newest_field_version(record: type[Record]) -> int:
-    """Return the newest rules version that added a field to this record type or a nested one."""
-    inner = (field.record for field in _fields(record) if field.record is not None)
-    return max([1, *(field.since for field in _fields(record)), *map(newest_field_version, inner)])
-
-
-def has_newer_fields(record: type[Record], body: bytes, version: int) -> bool:
-    """Return whether an encoded record has fields that did not exist in rules version `version`.
-
-    Builds from before and after a field was added give the same answer.
-    """
-    try:
-        return _is_newer(record, msgspec.msgpack.decode(body), version)
-    except (ValueError, RecursionError):
-        return False
-
-
-def _is_newer(record: type[Record], values: object, version: int) -> bool:
-    if not isinstance(values, list):
-        return False
-    known = [field for field in _fields(record) if field.since <= version]
-    return len(values) > len(known) or any(
-        field.record is not None and _is_newer(field.record, part, version)
-        for field, value in zip(known, values, strict=False)
-        for part in (value if field.is_sequence and isinstance(value, list) else (value,))
-    )
-
-
 def encode_compact(value: Record | tuple[Record, ...]) -> bytes:
-    """Encode records without trailing default-valued fields, so older builds produce the same bytes."""
+    """Encode records without trailing default-valued fields, to keep the log small."""
     return encode(_strip_defaults(value))
 
 
@@ -376,7 +338,7 @@ def _strip_defaults(value: object) -> object:
         if values[-1] != default:
             break
         values.pop()
-    return [_strip_defaults(part) for part in values]
+    return as_array(value, [_strip_defaults(part) for part in values])
 
 
 # --- Record IDs ---

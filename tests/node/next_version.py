@@ -7,6 +7,7 @@ import sys
 from typing import Annotated
 from unittest.mock import patch
 
+from lms_desktop import wire
 from lms_desktop.cli.node import parse_options
 from lms_desktop.node import cluster_member, node, service
 from lms_desktop.node.replication import gossip
@@ -21,7 +22,8 @@ from lms_desktop.school.rules import (
     rule,
     supported_rules_version,
 )
-from lms_desktop.school.schema import Command, Database, Since, Text, single_line
+from lms_desktop.school.schema import Command, Database, Text, single_line
+from lms_desktop.wire import Since
 
 VERSION = "99.0"
 NEXT = supported_rules_version() + 1
@@ -57,6 +59,7 @@ def _school_edit(db: Database, command: NewSchoolEdit, ctx: CommandContext) -> R
 
 def install() -> None:
     """Patch this process to behave as the next version."""
+    wire.RULES_VERSION = NEXT
     for module in (gossip, node, cluster_member):
         patch.object(module, "__version__", VERSION).start()
     register_tables(

@@ -77,7 +77,7 @@ def test_rules_upgrade_automatically_once_all_nodes_are_updated(three_nodes: Pro
     update(b)
     edit = NewSchoolEdit("Hill College", "Europe/Oslo", motto="by the lake")
     assert three_nodes.write(c, Note("Too early")) == Outcome.UNKNOWN_KIND
-    assert three_nodes.write(c, edit) == Outcome.UNKNOWN_FIELD
+    assert three_nodes.write(c, edit) == Outcome.INVALID
     three_nodes.wait_for_convergence()
     update(a)
     until(lambda: three_nodes.write(a, Note("Now it is known")) == 0)

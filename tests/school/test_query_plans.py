@@ -17,7 +17,12 @@ from lms_desktop.school.submissions import receipts, submission_status, submissi
 from lms_desktop.school.tutor import tutor
 
 Query = Callable[..., object]
-SMALL_TABLES = {"m", "school_machines", "everyone"}  # machines, and one count of all people
+SMALL_TABLES = {
+    "school_settings",
+    "m",
+    "school_machines",
+    "everyone",
+}  # machines, and one count of all people
 INTERMEDIATE_RESULTS = ("u", "f", "taught", "json_each", "(subquery", "CONSTANT")
 QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (discussions.list_threads, (1, 1)),

@@ -373,6 +373,7 @@ async def encrypt_draft(
     Returns:
         The encrypted draft, and its schedule if `publish_at` is given.
     """
+    await session.require_supported(content)
     draft = replace(draft, content=encode_compact(content))
     staff, key = await session.decryptor.staff_recipient(course), generate_item_key()
     context = command_id.context(DraftContent.TYPE, course, 0)

@@ -159,7 +159,9 @@ async def create_school(
     await link.call(CreateSchool(genesis.raw, envelopes), timeout_s=_CREATE_TIMEOUT_S)
     await link.hello()
     person = Person(FIRST_ADMINISTRATOR, username, name, Role.ADMINISTRATOR, 1)
-    session = Session(link, School(cluster_id, school, zone), person, keys, user_data)
+    session = Session(
+        link, School(cluster_id, school, zone, rules_version=node.rules_version), person, keys, user_data
+    )
     return CreatedSchool(session, passphrase, kit)
 
 

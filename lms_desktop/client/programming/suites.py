@@ -59,6 +59,7 @@ async def save_suite(
         CommandRejectedError: The user is not an instructor of the course.
     """
     check_suite(suite)
+    await session.require_supported(suite)
     current = await load_rubric(session, course=course, assignment=assignment) or Rubric()
     rubric = fit_rubric(current, suite, content)
     check_rubric(rubric)

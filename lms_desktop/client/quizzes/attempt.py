@@ -360,6 +360,7 @@ class QuizAttempt:
     async def _sign(self) -> SignedAnswers:
         answers = self._answers
         if self._saved is None or self._saved.answers is not answers:
+            await self._session.require_supported(answers)
             ciphertext = answers.encrypt(self._key, max(1024, PADDING_PER_QUESTION * len(self.prompts)))
             value = await self._writer.sign(ciphertext)
             self._saved = SignedAnswers(value, self._key, answers)
@@ -386,6 +387,7 @@ class QuizAttempt:
             total=len(self.questions),
             lost_ms=last.lost_ms + (max(0, now - last.time) if is_waiting_for_refund else 0),
         )
+        await self._session.require_supported(self._presence)
         await self._put(await self._heartbeats.sign(self._presence.encrypt(self._key)), ACK_WAIT_S / 4)
 
     async def _checkpoint_if_due(self) -> None:

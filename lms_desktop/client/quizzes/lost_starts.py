@@ -57,6 +57,7 @@ async def save_start_copy(session: Session, row: AttemptRow, key: bytes, takeove
         takeover=takeover,
         attempt=row.attempt,
     )
+    await session.require_supported(copy)
     await put_value(session, await writer.sign(encode(copy)), wait_s=0)
 
 

@@ -52,6 +52,7 @@ async def publish_quiz(
         InvalidInputError: A field of `content` is invalid.
         CommandRejectedError: The user may not publish in this course.
     """
+    await session.require_supported((content, key, key.content()))
     settings, content_key = key.settings, generate_item_key()
     ciphertext = await asyncio.to_thread(
         lambda: encrypt(content_key, pad(encode(key if settings.practice else key.content())), _CONTENT_TAG)
@@ -146,6 +147,7 @@ async def load_staff_paper(session: Session, quiz: QuizRow) -> QuizPaper:
 
 async def replace_answer_key(session: Session, quiz: QuizRow, paper: QuizPaper, key: QuizKey) -> WriteResult:
     """Store the result of `QuizKey.corrected`. The questions that students see do not change."""
+    await session.require_supported(key)
     blob = await upload_blob(session, data=await asyncio.to_thread(encode, key))
     record = QuizAnswerKey(blob, paper.content_key)
     return await save_record(session, record, course=quiz.course, assignment=quiz.assignment)

@@ -76,6 +76,7 @@ async def upload_response_file(
     check_count(len(files), MAX_UPLOADS)
     check_size(sum(file.size for file in files), min(quiz.max_bytes, MAX_UPLOADED_BYTES))
     upload = _ResponseUpload(await upload_blob(session, files=[checked]), checked.file)
+    await session.require_supported(upload)
     return ResponseFile(checked.file.name, checked.file.size, encode(upload))
 
 

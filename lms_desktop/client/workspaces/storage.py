@@ -60,6 +60,7 @@ async def save_checkpoint(session: Session, row: AssignmentRow, state: Workspace
         # Half, because others may still be on their way to the log.
         if len(keys) > keys.count(session.person.key) >= WorkspaceCheckpoint.POLICY.versions // 2:
             raise CannotDecryptError(unreadable_work_text(session))
+    await session.require_supported(state)
     size, file_list = sum(file.entry.size for file in state.files), await upload_blob(session, encode(state))
     await save_record(
         session,

@@ -655,11 +655,15 @@ class GroupRow(Row):
 
 
 class StaffKeyRow(Row):
-    """The current public key of a ``group``'s staff, or of the course staff if that is None."""
+    """The current public key of a ``group``'s staff, or of the course staff if that is None.
+
+    Content that is encrypted for it must be readable at the school's ``rules_version``.
+    """
 
     group: int | None
     generation: int
     public: bytes
+    rules_version: int
 
 
 class KeyGenerationRow(Row):
@@ -777,7 +781,8 @@ def get_staff_key(db: Database, course: int, student: int) -> list[StaffKeyRow]:
     """
     cursor = db.execute(
         """
-        SELECT p."group", g.generation, g.public FROM school_courses c
+        SELECT p."group", g.generation, g.public, (SELECT rules_version FROM school_settings) AS rules_version
+        FROM school_courses c
         LEFT JOIN school_enrolments e ON e.course = c.course AND e.student = :student
         LEFT JOIN school_groups p ON p."group" = e."group"
         JOIN school_key_generations g ON g.owner = coalesce(p."group", c.course)

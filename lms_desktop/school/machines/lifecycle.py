@@ -206,7 +206,7 @@ def _apply_rules_upgrade(db: Database, command: RulesUpgrade, ctx: CommandContex
         require_administrator(db, ctx)
     require(command.version == active_rules_version(db) + 1, Outcome.INVALID_RULES_VERSION)
     db.execute("UPDATE school_settings SET rules_version = ?", (command.version,))
-    return RuleResult((command.version,), Changes.NOTHING, count=command.version)
+    return RuleResult((command.version,), Changes.SCHOOL, count=command.version)
 
 
 def next_rules_version(db: Database, timestamp: int) -> int | None:

@@ -191,8 +191,7 @@ def test_signed_invalid_body_consumes_its_sequence_number(replica: LedgerReplica
         )
         student.seq += 1
     outcomes = replica.apply(school.entries)[-len(bodies) :]
-    codes = [Outcome.UNKNOWN_FIELD if body == (1, 2, 3) else Outcome.INVALID for body in bodies]
-    assert [(o.code, o.final) for o in outcomes] == [(code, True) for code in codes]
+    assert [(o.code, o.final) for o in outcomes] == [(Outcome.INVALID, True)] * len(bodies)
 
 
 def test_sessions_of_one_author_are_independent(replica: LedgerReplica) -> None:

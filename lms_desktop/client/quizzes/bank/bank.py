@@ -141,6 +141,7 @@ class ItemBank:
             BankRevision(key, max(now, self._latest[key].version + 1) if key in self._latest else now, item)
             for key, item in items.items()
         ]
+        await self.session.require_supported(revisions)
         data = await asyncio.to_thread(encode, revisions)
         kept = [question.size for key, question in self.questions.items() if key not in items]
         is_full = len(kept) + len(items) > MAX_BANK_ITEMS or sum(kept) + len(data) > MAX_BANK_BYTES

@@ -159,7 +159,11 @@ def new_question_button(
     menu = menu_button(
         object_name,
         _("New question"),
-        [(kind, "plus", _(body.LABEL), partial(create, body())) for kind, body in BODY_TYPES.items()],
+        [
+            (kind, "plus", _(body.LABEL), partial(create, body()))
+            for kind, body in BODY_TYPES.items()
+            if context.session.supports(body)
+        ],
     )
     return menu
 
