@@ -17,13 +17,16 @@ from lms_desktop.client.errors import (
     ContentErasedError,
     FeatureUnavailableError,
     OutdatedKeyError,
+    UntrustedKeyError,
     UpdateRequiredError,
 )
 from lms_desktop.client.link import Link
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
+from lms_desktop.school.access.devices import get_device_pins
 from lms_desktop.school.courses.courses import (
     KeyGeneration,
+    StaffKeyRow,
     StaffWrappedKey,
     list_groups,
     list_key_generations,
@@ -37,6 +40,7 @@ from lms_desktop.school.grading.rewrap import ItemWrappedKey, StaleItemRow
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.schema import ERASED_CIPHERTEXT, Timestamp
 from lms_desktop.trust import item_encryption
+from lms_desktop.trust.devices import StaffPins
 from lms_desktop.trust.item_encryption import (
     CourseKey,
     EncryptionContext,
@@ -47,7 +51,7 @@ from lms_desktop.trust.item_encryption import (
     wrap_item_key,
 )
 from lms_desktop.trust.keyring import PersonKeys
-from lms_desktop.trust.primitives import EncryptionKey
+from lms_desktop.trust.primitives import EncryptionKey, SigningKey
 from lms_desktop.trust.receipts import MAX_FILE_LIST_BYTES, FileEntries, SubmissionFiles
 from lms_desktop.wire import (
     MAX_ARRAY_ITEMS,
@@ -290,6 +294,8 @@ def create_key_generation(
     staff: Mapping[int, Recipient],
     parent: Recipient,
     previous: EncryptionKey | None = None,
+    *,
+    author: SigningKey,
 ) -> KeyGeneration:
     """Generate a staff key pair for a course or group and wrap it for each staff member.
 
@@ -299,6 +305,7 @@ def create_key_generation(
         staff: Recipients by person ID.
         parent: Also receives the key: the school's recovery key for a course, the course key for a group.
         previous: The previous generation's key, which is wrapped under the new one.
+        author: Signs the new public key for students' paired devices.
     """
     course_key, key = CourseKey.create(cluster_id, owner, number)
     return KeyGeneration(
@@ -310,6 +317,7 @@ def create_key_generation(
         ),
         wrapped_for_parent=WrappedKey(parent.key, course_key.wrap(key, parent.public)),
         predecessor=None if previous is None else course_key.wrap_predecessor(key, previous),
+        signature=course_key.sign(author),
     )
 
 
@@ -317,12 +325,20 @@ class Decryptor:
     """Decrypts items for one user and looks up recipients. Caches staff keys and overrides.
 
     Methods for a single item or key raise `CannotDecryptError` if the user has no access or the data is
-    corrupt.
+    corrupt. With a `pinned_device`, those that look up recipients raise `UntrustedKeyError` for a key that
+    the gateway could have substituted.
     """
 
     def __init__(
-        self, link: Link, cluster_id: bytes, person: int, keys: PersonKeys, key_version: int
+        self,
+        link: Link,
+        cluster_id: bytes,
+        person: int,
+        keys: PersonKeys,
+        key_version: int,
+        pinned_device: bytes | None = None,
     ) -> None:
+        self._pinned_device = pinned_device
         self._link = link
         self._cluster_id = cluster_id
         self._person = person
@@ -347,10 +363,25 @@ class Decryptor:
                 _("This course is not available on this computer yet."),
                 hint=_("Try again when syncing has finished."),
             )
+        if self._pinned_device is not None:
+            await self._check_pins(self._pinned_device, course, rows)
         return {
             student: Recipient(row.generation, row.public, row.group, row.rules_version)
             for student, row in zip(students, rows, strict=True)
         }
+
+    async def _check_pins(self, device: bytes, course: int, keys: Sequence[StaffKeyRow]) -> None:
+        rows = await self._link.query(get_device_pins, self._person, device)
+        try:
+            pins = StaffPins.parse(rows[0].pins if rows else b"")
+        except WireError as error:
+            raise UntrustedKeyError from error
+        if not pins.verify(self._cluster_id + device, self._keys.signing.public):
+            raise UntrustedKeyError
+        for row in keys:
+            key = CourseKey(self._cluster_id, row.group or course, row.generation, row.public)
+            if not pins.trusts(key, row.signature):
+                raise UntrustedKeyError
 
     async def student_recipient(self, student: int) -> Recipient:
         """Return a student's current public encryption key.
@@ -358,6 +389,10 @@ class Decryptor:
         Raises:
             CannotDecryptError: The student has never signed in, so has no keys.
         """
+        if self._pinned_device is not None:
+            if student != self._person:
+                raise UntrustedKeyError
+            return self.own_recipient()
         rows = await self._link.query(get_person_keys, student)
         if not rows or rows[0].encryption is None:
             name = rows[0].name if rows else _("This student")

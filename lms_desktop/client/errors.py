@@ -132,6 +132,18 @@ class ContentErasedError(OutdatedKeyError):
         CannotDecryptError.__init__(self, _("This was erased by an administrator."))
 
 
+class UntrustedKeyError(ClientError):
+    """A gateway supplied an encryption key that the device's pins do not vouch for."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            _("This device cannot confirm who teaches this course, so nothing was sent."),
+            hint=_(
+                "Sign in once on a school computer, then try again. If it persists, tell your instructor."
+            ),
+        )
+
+
 class FileWriteError(ClientError):
     """A local file, such as an export, receipt or draft, could not be written, opened or printed."""
 

@@ -145,6 +145,8 @@ class Session:
         self.sort_by_surname = school.sort_by_surname
         self.rules_version = school.rules_version
         self.person = person
+        self.pinned_device: bytes | None = None
+        """The paired device's public key if `link` leads to a gateway, which is not trusted with keys."""
         self._keys = keys
         self._derivation_done = asyncio.Event()
         if keys is not None:
@@ -195,7 +197,9 @@ class Session:
         """Decrypts items with the user's keys. Raises `SignedOutError` while locked."""
         keys = self.keys
         if self._decryptor is None:
-            self._decryptor = Decryptor(self.link, self.cluster_id, self.person.number, keys, self.person.key)
+            self._decryptor = Decryptor(
+                self.link, self.cluster_id, self.person.number, keys, self.person.key, self.pinned_device
+            )
         return self._decryptor
 
     @property

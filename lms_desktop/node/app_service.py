@@ -5,6 +5,8 @@ from collections.abc import Coroutine, Sequence
 from functools import partial
 
 from lms_desktop.errors import translatable
+from lms_desktop.node.access.grant_eraser import GrantEraser
+from lms_desktop.node.access.pairing import PairingService
 from lms_desktop.node.blob_policy import BlobPolicy
 from lms_desktop.node.blobs.cache import BlobCache
 from lms_desktop.node.blobs.reconciler import BlobReconciler
@@ -92,6 +94,8 @@ class AppService:
         )
         self._handoff = HintedHandoff(host, swarm, outbox, self.proposals, replicator, self._publish_item)
         self.scheduled_publisher = ScheduledPublisher(me, host, store, swarm, self.proposals)
+        self.pairing = PairingService(me.cluster.cluster_id, host, server, self.proposals)
+        self.grant_eraser = GrantEraser(me, host, self.proposals)
         self._receipt_claimer = ReceiptClaimer(me, host, outbox, self.proposals)
         self._queries = QueryService(host)
         self.latest_values = LatestValueService(me, host, server, store, swarm, policy.referenced)

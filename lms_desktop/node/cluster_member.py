@@ -182,6 +182,8 @@ class ClusterMember:
             *(component.tick for component in to_tick),
             app_service.scheduled_publisher.tick,
             app_service.latest_values.tick,
+            app_service.pairing.tick,
+            app_service.grant_eraser.tick,
             drop_monitor.tick,
         )
         to_close = (

@@ -133,6 +133,12 @@ class Outcome(IntEnum):
     TOO_MANY_POSTS = 144
     UNKNOWN_REPLY = 145
 
+    # Devices.
+    DEVICE_NOT_ALLOWED = 480
+    TOO_MANY_DEVICES = 481
+    UNKNOWN_DEVICE = 482
+    INVALID_GATEWAY = 483
+
     # Announcements.
     UNKNOWN_ANNOUNCEMENT = 160
 
@@ -312,6 +318,12 @@ _MESSAGES: dict[Outcome, str] = {
     ),
     Outcome.REGRADES_CLOSED: N_("Regrade requests are closed for this assignment. Contact your instructor."),
     Outcome.TOO_MANY_RECORDS: N_("The limit for items of this kind has been reached. Delete some first."),
+    Outcome.DEVICE_NOT_ALLOWED: N_(
+        "This way of signing in is turned off for you. Use your passphrase at school."
+    ),
+    Outcome.TOO_MANY_DEVICES: N_("You have too many devices. Remove one in Settings first."),
+    Outcome.UNKNOWN_DEVICE: N_("This device has already been removed."),
+    Outcome.INVALID_GATEWAY: N_("Home access needs a public address and a storage node as its gateway."),
     Outcome.UNKNOWN_ANNOUNCEMENT: N_("Announcement not found."),
     Outcome.UNKNOWN_ENTRY: N_("This entry has not synced yet. Try again in a moment."),
     Outcome.NOT_ERASABLE: N_(

@@ -48,6 +48,7 @@ from lms_desktop.trust.primitives import (
     NONCE_BYTES,
     SEED_BYTES,
     EncryptionKey,
+    SigningKey,
     decrypt,
     domain_tag,
     encrypt,
@@ -55,6 +56,7 @@ from lms_desktop.trust.primitives import (
     keyed_hash,
     random_bytes,
     tagged_hash,
+    verify_signature,
 )
 from lms_desktop.wire import Record, encode
 
@@ -70,6 +72,7 @@ _WRAPPED_KEY_TAG = domain_tag("slot")
 _FILE_TAG = domain_tag("file-key")
 _CHUNK_TAG = domain_tag("sealed-chunk")
 _NONCE_TAG = domain_tag("chunk-nonce")
+_STAFF_KEY_TAG = domain_tag("staff-key")
 _WRAPPED_COURSE_KEY_TAG = domain_tag("course-slot")
 _PREDECESSOR_TAG = domain_tag("predecessor")
 _PREDECESSOR_KEY_TAG = domain_tag("predecessor-key")
@@ -236,6 +239,14 @@ class CourseKey(Record):
         """Create generation `number` of a course key and return (public record, key pair)."""
         key = EncryptionKey.generate()
         return cls(cluster_id, course, number, key.public), key
+
+    def sign(self, author: SigningKey) -> bytes:
+        """Return the signature with which its creator vouches for this key to devices that have no log."""
+        return author.sign(_STAFF_KEY_TAG + encode(self))
+
+    def is_signed_by(self, author: bytes, signature: bytes) -> bool:
+        """Return whether `signature` is the result of `sign` for the public key `author`."""
+        return verify_signature(author, _STAFF_KEY_TAG + encode(self), signature)
 
     def wrap(self, key: EncryptionKey, recipient_public: bytes) -> bytes:
         """Encrypt this generation's private `key` to a staff member or to the parent key.

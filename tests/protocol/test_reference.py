@@ -80,7 +80,7 @@ def format_tables(module: ModuleType) -> str:
     )
     return (
         (request_table if requests else "")
-        + "| Record | Fields | Description |\n|---|---|---|\n"
+        + ("| Record | Fields | Description |\n|---|---|---|\n" if others else "")
         + "".join(others)
     )
 

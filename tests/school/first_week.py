@@ -1,5 +1,6 @@
 """A fixture that extends `PopulatedSchool` with the less common commands of a school's first week."""
 
+from lms_desktop.school.access.settings import AccessSet
 from lms_desktop.school.courses.announcements import (
     Announcement,
     AnnouncementEdit,
@@ -19,12 +20,14 @@ from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.school.submissions.submissions import SubmissionWithdraw
 from tests.school.test_queries import PopulatedSchool
 from tests.school.world import (
+    ACCESS,
     ADMIN,
     DAY,
     START,
     World,
     bank_comment,
     fake_encrypted_item,
+    make_grant,
     make_override,
     seed,
     signing_key_for,
@@ -80,6 +83,8 @@ class FirstWeek(PopulatedSchool):
             instructor,
             AnnouncementEdit(self.announcement, self.announcement, Announcement("No class", "On Thursday.")),
         )
+        world.accept(ADMIN, AccessSet(ACCESS))
+        world.accept(self.ann, make_grant("Phone"))
         world.accept(self.ann, AppearanceSet("dark", 150))
         world.accept(self.ann, AnnouncementSeen(self.announcement))
         self.group = world.add_group(instructor, self.course, [self.other_instructor], self.ann)

@@ -7,6 +7,8 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.school.access.devices import DeviceGrant, DeviceRenew, DeviceRevoke
+from lms_desktop.school.access.settings import AccessSet
 from lms_desktop.school.audit.audit import Checkpoint, Purge
 from lms_desktop.school.cohorts.cohorts import CohortDelete, CohortLink, CohortSave
 from lms_desktop.school.courses.announcements import (
@@ -110,6 +112,7 @@ from lms_desktop.school.submissions.submissions import Submission, SubmissionWit
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorExchange, TutorMode
 from tests.school.sample_records import Diary, Mark
 from tests.school.world import (
+    ACCESS,
     ADMIN,
     COMMANDS,
     DAY,
@@ -121,6 +124,7 @@ from tests.school.world import (
     fake_encrypted_item,
     make_file_set,
     make_generation,
+    make_grant,
     make_override,
     seed,
     signing_key_for,
@@ -167,6 +171,10 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     MaterialArchive: STAFF,
     MaterialRead: STUDENT,
     AppearanceSet: PEOPLE,
+    AccessSet: ("administrator",),
+    DeviceGrant: ("student", "outsider"),
+    DeviceRenew: STUDENT,
+    DeviceRevoke: ("student", "administrator"),
     AssignmentSeen: STUDENT,
     SectionPublish: STAFF,
     SectionEdit: STAFF,
@@ -272,6 +280,8 @@ def _build_scenario() -> Scenario:
         "token": token,
         "invitation": invitation,
     }
+    world.accept(ADMIN, AccessSet(ACCESS))
+    world.accept(classroom.ann, make_grant("Phone"))
     cohort = world.accept(ADMIN, CohortSave(None, "7A", (classroom.outsider,), ()))
     material = world.add_material(instructor, course)
     quiz = world.add_quiz(instructor, course, QuizSettings())
@@ -339,6 +349,10 @@ def _build_scenario() -> Scenario:
         MaterialRead(material, material),
         AssignmentSeen(assignment),
         AppearanceSet("dark", 150),
+        AccessSet(ACCESS),
+        make_grant("Tablet"),
+        DeviceRenew(seed("Phone"), 30),
+        DeviceRevoke(seed("Phone")),
         SectionPublish(course, Section("Week 2")),
         SectionEdit(section, section, Section("Week 1 and 2")),
         SectionRemove(section),
@@ -422,6 +436,7 @@ def test_command_is_accepted_only_from_allowed_authors(
         Outcome.NOT_ENROLLED,
         Outcome.NOT_IN_COURSE,
         Outcome.NOT_OWNER,
+        Outcome.DEVICE_NOT_ALLOWED,
         Outcome.STAFF_MISMATCH,
         Outcome.BAD_KEY_PROOF,  # the join proof is bound to the admitting principal
         Outcome.INVALID_RULES_VERSION,  # allowed for a machine once all support the version

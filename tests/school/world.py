@@ -25,6 +25,8 @@ from lms_desktop.school import (
     revisions,
     rules,
 )
+from lms_desktop.school.access.devices import DeviceGrant, DeviceKind
+from lms_desktop.school.access.settings import AccessSettings
 from lms_desktop.school.audit import audit
 from lms_desktop.school.audit.audit import AuditRow
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, QuizDefinition
@@ -74,6 +76,7 @@ ADMIN, MACHINE_A = 1, 2
 
 NEXT_RULES_VERSION = rules.supported_rules_version() + 1
 """The first rules version that this build does not support."""
+ACCESS = AccessSettings(True, "https://home.example.org", MACHINE_A, True)
 
 
 def unwrap_annotated(hint: Any) -> tuple[Any, Meta]:
@@ -150,6 +153,11 @@ def make_generation(*staff: int, number: int = 1, key: int = 1, parent_generatio
         WrappedKey(parent_generation, b"above"),
         b"before" if number > 1 else None,
     )
+
+
+def make_grant(label: str, kind: DeviceKind = DeviceKind.BROWSER) -> DeviceGrant:
+    """Return a placeholder grant for 30 days, whose public key is `seed(label)`."""
+    return DeviceGrant(seed(label), kind, label, 30, seed("wrapped " + label))
 
 
 def revision_history(world: "World", content: type[R], item: int) -> list[tuple[R, bool]]:

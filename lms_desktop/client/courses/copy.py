@@ -369,7 +369,7 @@ class _Copier:
 
         def build_command(command_id: CommandRef) -> Command:
             generation = create_key_generation(
-                session.cluster_id, command_id.reference, 1, recipients, recovery
+                session.cluster_id, command_id.reference, 1, recipients, recovery, author=session.keys.signing
             )
             return CourseCreate(content, generation, self._plan.source)
 

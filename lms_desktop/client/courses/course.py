@@ -238,7 +238,10 @@ async def create_course(session: Session, content: Course) -> WriteResult:
     recipients = {session.person.number: Recipient(session.person.key, session.keys.encryption.public)}
     return await session.send(
         lambda command_id: CourseCreate(
-            content, create_key_generation(session.cluster_id, command_id.reference, 1, recipients, recovery)
+            content,
+            create_key_generation(
+                session.cluster_id, command_id.reference, 1, recipients, recovery, author=session.keys.signing
+            ),
         ),
         label=_("New course “{title}”").format(title=content.title),
     )

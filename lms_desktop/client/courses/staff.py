@@ -161,7 +161,9 @@ async def _rotate_course_key(
         )
     recipients = await _load_recipients(session, people)
     recovery = Recipient(1, (await session.query(get_school))[0].recovery)
-    generation = create_key_generation(session.cluster_id, course, number + 1, recipients, recovery, previous)
+    generation = create_key_generation(
+        session.cluster_id, course, number + 1, recipients, recovery, previous, author=session.keys.signing
+    )
     groups = [
         GroupKeyGeneration(
             group.group, await _rotate_group_key(session, group, recipients, generation, previous)
@@ -217,7 +219,7 @@ async def save_group(
     def build_command(command_id: CommandRef) -> Command:
         owner, number = (command_id.reference, 1) if group is None else (group.group, group.generation + 1)
         generation = create_key_generation(
-            session.cluster_id, owner, number, recipients, parent_key, previous
+            session.cluster_id, owner, number, recipients, parent_key, previous, author=session.keys.signing
         )
         group_id = None if group is None else group.group
         return CourseSetGroup(course, group_id, title, tuple(students), generation)
@@ -251,4 +253,5 @@ async def _rotate_group_key(
         assistants,
         Recipient(course.number, course.public),
         group_key.unwrap(newest.wrapped_for_parent, previous),
+        author=session.keys.signing,
     )

@@ -36,7 +36,7 @@ from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.machines import lifecycle
 from lms_desktop.school.machines.lifecycle import SchoolRecovery, parse_recovery_entry
 from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Changes, Outcome
-from lms_desktop.school.rules import ApplyResult, PrincipalKind, is_erasable
+from lms_desktop.school.rules import ApplyResult, is_erasable
 from lms_desktop.school.schema import CommandError
 from lms_desktop.trust.envelope import (
     COMMAND_ENTRY_TYPE,
@@ -447,9 +447,9 @@ class Ledger(LedgerView):
         return is_erasable(erased.kind) and self._lookahead.is_purged(entry.index, erased.envelope_hash)
 
     def _may_purge(self, purge: Envelope) -> bool:
-        """Return whether the author is a person, or is unknown and could become one before the purge."""
+        """Return whether the author is a kind of principal that signs purges, or is not known yet."""
         author = self._authors.find(purge.author)
-        return author is None or author.kind is PrincipalKind.PERSON
+        return author is None or author.kind in rules.COMMAND_SPECS[Purge.KIND].signers
 
     def _apply_erased(
         self, entry: Entry, parsed: ParsedCommand, erased: ErasedPayload

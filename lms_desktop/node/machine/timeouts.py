@@ -93,6 +93,12 @@ class Timeouts:
     publish_stagger_s: float = 10.0
     """Delay between the attempts of successive storage nodes to publish a scheduled item."""
 
+    # Devices
+    pairing_timeout_s: float = 6.0
+    """How long pairing waits for the gateway's node to answer, and for a grant to commit."""
+    grant_purge_interval_s: float = 900.0
+    """The minimum interval between a leader's purges of ended grants."""
+
     # Backup and recovery
     backup_sync_interval_ms: int = 60_000
     """Interval at which nodes exchange the time of the latest backup."""

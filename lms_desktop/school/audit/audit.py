@@ -9,9 +9,10 @@ from msgspec import Meta
 
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits, outcomes
+from lms_desktop.school.access.devices import ended_grant_entries
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.people import PersonAdd, PersonRename, Role, role_of
+from lms_desktop.school.people.people import PersonAdd, PersonRename, Role, end_grants, role_of
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import RECORD_KINDS, record_label
 from lms_desktop.school.rules import (
@@ -20,6 +21,7 @@ from lms_desktop.school.rules import (
     PrincipalKind,
     RuleResult,
     execute_for_entries,
+    get_principal,
     is_erasable,
     register_tables,
     require,
@@ -42,7 +44,7 @@ from lms_desktop.wire import Record
 class Purge(Command):
     """Permanently erase the text, ciphertexts, keys and files of log entries (administrators).
 
-    The entries' existence, authors and effects remain.
+    The entries' existence, authors and effects remain. A machine may purge only grants that have ended.
 
     Attributes:
         entries: Log indexes in ascending order.
@@ -99,6 +101,7 @@ WHERE s.person = ? AND o.position
     164,
     N_("{who} tried to erase content."),
     N_("{who} permanently erased the content of {items}. Reason: {subject}"),
+    signers=(PrincipalKind.PERSON, PrincipalKind.MACHINE),
 )
 def _apply_purge(db: Database, command: Purge, ctx: CommandContext) -> RuleResult:
     """Erase the entries and any duplicates of the same commands.
@@ -106,7 +109,13 @@ def _apply_purge(db: Database, command: Purge, ctx: CommandContext) -> RuleResul
     The effects list (index, hash of the erased form) for each newly erased entry, which forces every replica
     to keep identical tombstones.
     """
-    if role_of(db, ctx.author) is not Role.ADMINISTRATOR:
+    author = get_principal(db, ctx.author)
+    is_automatic = author is not None and author.kind is PrincipalKind.MACHINE
+    is_administrator = not is_automatic and role_of(db, ctx.author) is Role.ADMINISTRATOR
+    if is_automatic:
+        have_ended = set(command.entries) <= set(ended_grant_entries(db, ctx.timestamp))
+        require(have_ended and command.person is None, Outcome.NOT_ADMINISTRATOR)
+    elif not is_administrator:
         overrides = execute_for_entries(db, _TAUGHT_OVERRIDES, command.entries, ctx.author)
         require(len(overrides) == len(command.entries), Outcome.NOT_ADMINISTRATOR)
     if command.person is not None:
@@ -138,6 +147,10 @@ def _apply_purge(db: Database, command: Purge, ctx: CommandContext) -> RuleResul
         [(index, ctx.index, ctx.author, ctx.timestamp) for index in newly_erased],
     )
     effects = tuple((index, erased_hash) for index, (_kind, erased_hash) in newly_erased.items())
+    if is_automatic:
+        return RuleResult(effects, Changes.ERASED, audited=False)
+    if is_administrator and command.person is not None:
+        end_grants(db, "person", command.person)
     return RuleResult(
         effects, ~Changes.NOTHING, person=command.person, count=len(newly_erased), subject=command.reason
     )
@@ -234,7 +247,7 @@ SELECT position, max(kind) AS kind, max(size) AS size, max(own) AS own FROM (
     UNION ALL SELECT position, command, 0, 0 FROM school_items WHERE author = :person
     UNION ALL SELECT position, 125, size, 1 FROM school_grade_files WHERE student = :person
     UNION ALL SELECT position, 166, 0, 1 FROM school_claims WHERE student = :person
-    UNION ALL SELECT position, kind, 0, kind IN (100, 166, 181, 200, 201, 301, 470) FROM school_audit
+    UNION ALL SELECT position, kind, 0, kind IN (10, 100, 166, 181, 200, 201, 301, 470) FROM school_audit
         WHERE author = :person AND kind IN ({kinds}) AND kind NOT IN ({naming})
     UNION ALL SELECT position, kind, 0, 0 FROM school_audit -- scheduled items, published by a machine
         WHERE person = :person AND kind IN (60, 80, 220))

@@ -64,6 +64,7 @@ class KeyGeneration(Record):
         wrapped_for_parent: The private key, wrapped for the school's recovery key (always generation 1) or,
             for a group, for the current course key.
         predecessor: The previous private key, encrypted under this one. None exactly when `number` is 1.
+        signature: The author's `CourseKey.sign`. Only paired devices check it.
     """
 
     number: Number
@@ -71,6 +72,7 @@ class KeyGeneration(Record):
     staff: Annotated[tuple[StaffWrappedKey, ...], length_range(0, limits.MAX_STAFF)]
     wrapped_for_parent: WrappedKey
     predecessor: WrappedKeyBytes | None
+    signature: Annotated[bytes, length_range(0, 64)] = b""
 
 
 class Course(Record):
@@ -183,6 +185,7 @@ CREATE TABLE IF NOT EXISTS school_key_generations (
     parent_generation INTEGER NOT NULL,
     wrapped_for_parent BLOB NOT NULL,
     predecessor BLOB,
+    signature BLOB NOT NULL,
     PRIMARY KEY (owner, generation)
 ) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS school_staff_wrapped_keys (
@@ -380,6 +383,7 @@ def _add_generation(db: Database, course: int, generation: KeyGeneration, group:
         parent_generation=generation.wrapped_for_parent.key,
         wrapped_for_parent=generation.wrapped_for_parent.ciphertext,
         predecessor=generation.predecessor,
+        signature=generation.signature,
     )
     db.executemany(
         "INSERT INTO school_staff_wrapped_keys VALUES (?, ?, ?, ?, ?)",
@@ -664,6 +668,7 @@ class StaffKeyRow(Row):
     generation: int
     public: bytes
     rules_version: int
+    signature: bytes
 
 
 class KeyGenerationRow(Row):
@@ -781,7 +786,8 @@ def get_staff_key(db: Database, course: int, student: int) -> list[StaffKeyRow]:
     """
     cursor = db.execute(
         """
-        SELECT p."group", g.generation, g.public, (SELECT rules_version FROM school_settings) AS rules_version
+        SELECT p."group", g.generation, g.public, g.signature,
+            (SELECT rules_version FROM school_settings) AS rules_version
         FROM school_courses c
         LEFT JOIN school_enrolments e ON e.course = c.course AND e.student = :student
         LEFT JOIN school_groups p ON p."group" = e."group"

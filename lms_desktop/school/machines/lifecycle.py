@@ -420,10 +420,10 @@ def shift_timestamps_back(db: Database, first: int, last: int, offset_ms: int) -
     """Correct stored times after cluster time ran ahead.
 
     Subtracts `offset_ms` from every time recorded between `first` and `last` (Unix ms), and from the expiry
-    times of the tokens and guests created in that period.
+    times of the tokens, guests and grants created in that period.
     """
     span = (offset_ms, first - _LEEWAY_MS, last + _LEEWAY_MS)
-    for table in ("school_tokens", "school_machines"):
+    for table in ("school_tokens", "school_machines", "school_devices"):
         db.execute(f"UPDATE {table} SET expires = expires - ? WHERE timestamp BETWEEN ? AND ?", span)
     columns = db.execute(
         "SELECT t.name, c.name FROM sqlite_master t JOIN pragma_table_info(t.name) c WHERE t.type = 'table'"

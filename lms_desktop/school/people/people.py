@@ -1,7 +1,7 @@
 """User accounts with their roles, keys and invitations."""
 
 from enum import IntEnum
-from typing import Annotated
+from typing import Annotated, Literal
 
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
@@ -209,6 +209,12 @@ def require_administrator(db: Database, ctx: CommandContext) -> None:
     require(role_of(db, ctx.author) is Role.ADMINISTRATOR, Outcome.NOT_ADMINISTRATOR)
 
 
+def end_grants(db: Database, column: Literal["person", "public", "kind"], value: int | bytes) -> None:
+    """End the device grants that have `value` in `column`, and drop their wrapped keys."""
+    sql = f"UPDATE school_devices SET expires = 0, label = '', wrapped = x'', pins = x'' WHERE {column} = ?"
+    db.execute(sql, (value,))
+
+
 def _require_active(db: Database, person: int) -> None:
     require(
         select_int(db, "SELECT active FROM school_principals WHERE number = ?", (person,)),
@@ -332,6 +338,7 @@ def _apply_invitation_accept(db: Database, command: InvitationAccept, ctx: Comma
 def register_person_keys(db: Database, person: int, signing: bytes, encryption: bytes, timestamp: int) -> int:
     """Make these public keys a person's current keys and return their generation, starting at 1."""
     key = select_int(db, "SELECT key FROM school_people WHERE person = ?", (person,)) + 1
+    end_grants(db, "person", person)
     db.execute("UPDATE school_principals SET public = ? WHERE number = ?", (signing, person))
     db.execute("UPDATE school_people SET key = ?, encryption = ? WHERE person = ?", (key, encryption, person))
     insert(
@@ -370,6 +377,8 @@ def _apply_person_set_active(db: Database, command: PersonSetActive, ctx: Comman
     if role_of(db, command.person) is Role.ADMINISTRATOR and not command.active:
         _require_other_administrator(db, command.person)
     db.execute("UPDATE school_principals SET active = ? WHERE number = ?", (command.active, command.person))
+    if not command.active:
+        end_grants(db, "person", command.person)
     return RuleResult(
         (command.person, command.active),
         Changes.PEOPLE,
@@ -412,6 +421,8 @@ def _apply_person_set_role(db: Database, command: PersonSetRole, ctx: CommandCon
             (command.person,),
         )
     db.execute("UPDATE school_people SET role = ? WHERE person = ?", (role, command.person))
+    if role is not Role.STUDENT:
+        end_grants(db, "person", command.person)
     inviters = db.execute(
         "SELECT DISTINCT author FROM school_invitations WHERE person = ? AND state = ?",
         (command.person, InvitationState.OPEN),

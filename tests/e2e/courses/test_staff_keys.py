@@ -25,7 +25,7 @@ async def rotate_course_key(
     recovery = Recipient(1, (await author.query(get_school))[0].recovery)
     previous = await author.decryptor.course_key(classroom.course, number - 1)
     generation = create_key_generation(
-        author.cluster_id, classroom.course, number, readers, recovery, previous
+        author.cluster_id, classroom.course, number, readers, recovery, previous, author=author.keys.signing
     )
     await author.send(CourseSetStaff(classroom.course, generation), label="New staff")
 

@@ -37,6 +37,8 @@ from tests.school.world import (
 __all__ = ["scenario"]
 
 STRUCTURAL_FIELDS = {
+    ("DeviceGrant", "pins"),
+    ("DeviceGrant", "public"),
     ("SchoolEdit", "zone"),
     ("SchoolEdit", "name"),
     ("MaterialPublish", "content.solutions"),

@@ -1,0 +1,1 @@
+"""Home access and school sign-in."""

@@ -1,0 +1,1 @@
+"""Pairing devices, and erasing their grants once they end."""

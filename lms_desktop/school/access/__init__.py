@@ -1,0 +1,1 @@
+"""Home access settings and device grants."""
