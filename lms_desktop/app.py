@@ -33,7 +33,9 @@ from PySide6.QtCore import (
 )
 from PySide6.QtWidgets import QApplication, QWidget
 
+from lms_desktop.client.user_folder import open_user_folder
 from lms_desktop.config import machine_data_dir, service_data_dir, user_data_dir
+from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _, set_language_from_environment
 from lms_desktop.system.filesystem import is_writable
 from lms_desktop.system.qt_check import TERMINATION_SIGNALS
@@ -47,6 +49,7 @@ from lms_desktop.views.shell.crash import (
 from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.language import apply_language
 from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.widgets.common import EmptyState
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.theme import make_application, theme
@@ -54,6 +57,7 @@ from lms_desktop.views.widgets.theme import make_application, theme
 if TYPE_CHECKING:
     from lms_desktop.client.node_client import NodeClient
     from lms_desktop.demo.school import DemoSchool
+    from lms_desktop.protocol.startup import StartupStatus
 
 SHUTDOWN_TIMEOUT_MS = 4000  # Windows waits for 5 s
 NODE_STOP_TIMEOUT_MS = 3000
@@ -62,6 +66,7 @@ NODE_MIN_UPTIME_S = 10.0
 CONNECT_TIMEOUT_MS = 500
 ACTIVATION_TIMEOUT_MS = 3000
 RETRY_DELAY_MS = 50
+STARTUP_POLL_MS = 250
 MAX_STDERR_LINES = 20
 SCALE_ENV_VAR = "QT_SCALE_FACTOR"
 
@@ -94,6 +99,13 @@ def main(
     preferences = Preferences(user_data_dir())
     app = _create_application(preferences.scale_percent)
     apply_language(app, preferences.language)
+    try:
+        open_user_folder(user_data_dir())
+    except UserFacingError as error:
+        print(error, file=sys.stderr, flush=True)
+        theme.apply(preferences.scheme)
+        _run(app, _show_refusal(app, error, pending_signals))
+        return 1
     instance = SingleInstance(data_dir)
     if not instance.acquire():
         print(_("LMS Desktop is already running. Switching to its window."), file=sys.stderr)
@@ -226,6 +238,7 @@ async def _run_main_window(  # noqa: PLR0913
     if node is not None:
         node.failed.connect(lambda reason: window.on_node_failed(reason, node.start))
         node.started.connect(window.on_node_restarted)
+        node.updating.connect(window.on_node_updating)
         node.find_or_start()
     window.start(link)
     await closed
@@ -234,6 +247,15 @@ async def _run_main_window(  # noqa: PLR0913
     if node is not None:
         node.stop()
     crash_marker.clear()
+
+
+async def _show_refusal(app: QApplication, error: UserFacingError, pending_signals: Sequence[int]) -> None:
+    closed = _last_window_closed(app)
+    view = EmptyState("alert", error.message, f"{error.hint}\n{error.location}")
+    theme.apply_to(view)
+    view.show()
+    _install_shutdown_handlers(app, view.close, pending_signals)
+    await closed
 
 
 async def _run_demo_launcher(app: QApplication, school: DemoSchool, pending_signals: Sequence[int]) -> None:
@@ -357,6 +379,8 @@ class EmbeddedNode(QObject):
 
     failed = Signal(str)
     started = Signal()
+    updating = Signal(str)
+    """Emitted with a progress message while the node, embedded or not, updates its data at start-up."""
 
     def __init__(self, data_dir: Path, link: NodeClient, *, min_uptime_s: float = NODE_MIN_UPTIME_S) -> None:
         super().__init__()
@@ -372,6 +396,9 @@ class EmbeddedNode(QObject):
         self._started_at = 0.0
         self._stopping = False
         self._restarted = False
+        self._startup_timer = QTimer(self, interval=STARTUP_POLL_MS)
+        self._startup_timer.timeout.connect(self._poll_startup)
+        self._startup_status: StartupStatus | None = None
 
     def find_or_start(self) -> None:
         """Start a node unless one is listening at the address recorded in the data folder."""
@@ -393,7 +420,11 @@ class EmbeddedNode(QObject):
     def _start(self) -> None:
         if self._process.state() != QProcess.ProcessState.NotRunning:
             return
+        self._startup_status = None
+        self._startup_timer.start()
         if self._is_service_managed():
+            if self._read_startup_status() is not None:
+                return  # `_poll_startup` reports it
             if not self._is_listening():
                 self.failed.emit(
                     _(
@@ -410,6 +441,21 @@ class EmbeddedNode(QObject):
         self._process.start(program, arguments)
         if self._restarted:
             self.started.emit()
+
+    def _read_startup_status(self) -> StartupStatus | None:
+        from lms_desktop.protocol.startup import read_startup_status
+
+        return read_startup_status(self._data)
+
+    def _poll_startup(self) -> None:
+        if self._link.connected or self._stopping:
+            self._startup_timer.stop()
+        elif (status := self._read_startup_status()) is not None and status != self._startup_status:
+            self._startup_status = status
+            if not status.failed:
+                self.updating.emit(str(status.message))
+            elif self._is_service_managed():  # an embedded node reports its failure by exiting
+                self.failed.emit(str(status.message))
 
     def stop(self) -> None:
         """Stop the node gracefully, killing it after a timeout."""
@@ -437,7 +483,7 @@ class EmbeddedNode(QObject):
     def _on_finished(self, status: int) -> None:
         if self._stopping:
             return
-        if time.monotonic() - self._started_at > self._min_uptime_s:
+        if time.monotonic() - self._started_at > self._min_uptime_s and self._read_startup_status() is None:
             log.error("node exited with status %s; restarting", status)
             self._start()
         else:

@@ -120,10 +120,15 @@ def latest_backup(folder: Path) -> Path:
     """Return the index path of the most up-to-date usable backup.
 
     Raises:
-        BackupError: There is none, or the folder has backups of several schools.
+        BackupError: There is none, the folder has backups of several schools, or this release cannot read
+            a later backup.
     """
     listings = list_backups(folder)
     usable = [listing for listing in listings if listing.header is not None]
+    for listing in listings:
+        if listing.parts_unknown and (not usable or listing.path.name > usable[0].path.name):
+            with contextlib.suppress(BackupFolderUnavailableError):
+                read_index(listing.path)  # Raises, instead of silently choosing older data.
     if not usable:
         raise CorruptBackupError(
             listings[0].problem if listings else translatable("This folder contains no LMS Desktop backups"),

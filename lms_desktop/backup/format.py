@@ -1,6 +1,6 @@
 """The backup format: a signed index and the encrypted parts that it lists.
 
-    index        "LMS backup 1\\n" + a signed `BackupIndex`
+    index        "LMS backup FORMAT PROGRAM\\n" + a signed `BackupIndex`
     part         wrapped part key (80 bytes) + XChaCha20-Poly1305(part key, content)
       associated   "LMS/v1/backup-part\\0" + [cluster_id, kind, name]
       hash         BLAKE2b("LMS/v1/backup-file\\0" + part), also its file name
@@ -14,6 +14,7 @@ earlier index. The hash allows integrity checks without a key. Names are keyed s
 not reveal which files it contains.
 """
 
+import re
 from collections.abc import Iterable, Sequence
 from enum import IntEnum
 from typing import Annotated, Final
@@ -42,7 +43,8 @@ from lms_desktop.trust.signed import SignedRecord
 from lms_desktop.wire import Count, Hash, Number, Record, WireError, decode, encode
 
 MAGIC: Final = b"LMS backup "
-VERSION: Final = b"1"
+VERSION: Final = b"2"
+"""The format that is written. Format 1 predates the first release."""
 ID_BYTES: Final = 16
 MAX_INDEX_BYTES: Final = 128 << 20
 """Enough for 1.5 million parts."""
@@ -147,6 +149,11 @@ class BackedUpEntries(Record):
 
 # --- Indexes ---
 
+_INDEX_TYPES: Final = {2: BackupIndex}
+"""The reader of each format that was ever released. Never remove one."""
+_FIRST_LINE: Final = re.compile(MAGIC + rb"(\d{1,9})(?: ([!-~]{1,64}))?\n")
+"""The same in every format, so that an older release can name the one that it takes."""
+
 
 def encode_index(header: BackupHeader, parts: Sequence[BackupPart], key: SigningKey) -> bytes:
     """Serialise and sign a backup index.
@@ -154,7 +161,10 @@ def encode_index(header: BackupHeader, parts: Sequence[BackupPart], key: Signing
     Raises:
         WireError: There are too many parts.
     """
-    return MAGIC + VERSION + b"\n" + BackupIndex(header, tuple(parts)).sign(b"", key).raw
+    return (
+        b"%s%s %s\n" % (MAGIC, VERSION, header.program.encode())
+        + BackupIndex(header, tuple(parts)).sign(b"", key).raw
+    )
 
 
 def decode_index(raw: bytes) -> BackupIndex:
@@ -164,41 +174,32 @@ def decode_index(raw: bytes) -> BackupIndex:
         CorruptBackupError: It is malformed or its signature is invalid.
         UnsupportedBackupFormatError: It has another format version.
     """
-    start = _skip_version_line(raw)
-    try:
-        index = BackupIndex.parse(raw[start:])
-    except WireError as error:
-        raise _corrupt_index_error() from error
-    if not index.verify(b"", index.header.machine_public):
-        raise _corrupt_index_error()
-    return index
-
-
-def _skip_version_line(raw: bytes) -> int:
-    line, newline, _rest = raw[:64].partition(b"\n")
-    version = line.removeprefix(MAGIC)
-    if not line.startswith(MAGIC) or not newline or not version.isdigit():
+    line = _FIRST_LINE.match(raw)
+    if line is None:
         raise CorruptBackupError(
             translatable("This is not an LMS Desktop backup, or it is damaged"),
             hint=translatable("Choose another backup."),
         )
-    if version != VERSION:
-        newer = int(version) > int(VERSION)
+    version, program = int(line[1]), (line[2] or b"?").decode()
+    if version < min(_INDEX_TYPES):
+        raise UnsupportedBackupFormatError(
+            translatable("This backup is from a test version older than LMS Desktop 0.1.0"),
+            hint=translatable("Only that test version can restore it."),
+        )
+    if version not in _INDEX_TYPES:
         raise UnsupportedBackupFormatError(
             translatable(
-                "This backup was made by a newer version of LMS Desktop (format {format})",
-                format=version.decode("ascii"),
-            )
-            if newer
-            else translatable(
-                "This backup was made by an older version of LMS Desktop (format {format})",
-                format=version.decode("ascii"),
+                "This backup was made by a newer version of LMS Desktop, {version}", version=program
             ),
-            hint=translatable("Update LMS Desktop on this computer.")
-            if newer
-            else translatable("Restore it with the version that made it, then update."),
+            hint=translatable("Nothing was changed. Install version {version} or later.", version=program),
         )
-    return len(line) + 1
+    try:
+        index = _INDEX_TYPES[version].parse(raw[line.end() :])
+    except WireError as error:
+        raise _corrupt_index_error() from error
+    if not index.verify(b"", index.header.machine_public) or index.header.program != program:
+        raise _corrupt_index_error()
+    return index
 
 
 def _corrupt_index_error() -> CorruptBackupError:

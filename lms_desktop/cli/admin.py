@@ -32,21 +32,25 @@ from lms_desktop.backup.errors import BackupError, BackupFolderUnavailableError
 from lms_desktop.backup.folder import ProgressCallback
 from lms_desktop.backup.format import BackupCounts
 from lms_desktop.backup.writer import write_backup
-from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreachableError
 from lms_desktop.client.machines.disaster_recovery import RecoveryPlan, plan_recovery, recover_school
 from lms_desktop.client.machines.restore import RestoreResult, restore_school, summarize_contents
 from lms_desktop.client.machines.setup import SetupStatus, join_school
 from lms_desktop.client.node_client import NodeClient, is_listening
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import sign_in
-from lms_desktop.errors import Text, as_text, translatable
+from lms_desktop.client.user_folder import open_user_folder
+from lms_desktop.errors import Text, as_text, decode_line, translatable
 from lms_desktop.i18n import _, format_integer, set_language_from_environment
 from lms_desktop.node.backup import last_backup, plan
 from lms_desktop.node.backup.source import LedgerSource
+from lms_desktop.node.errors import DataVersionError
 from lms_desktop.node.recovery.archive import permit_rejoin
+from lms_desktop.node.upgrade import require_current
 from lms_desktop.protocol.latest_values import REPAIR_WAIT_S, RepairValues
 from lms_desktop.protocol.local import BackupContents, BackupInfo, CompletedBackup, Rebuild
 from lms_desktop.protocol.peers import BackupRecord
+from lms_desktop.protocol.startup import read_startup_status
 from lms_desktop.system.limited_process import lower_priority
 from lms_desktop.system.subprocesses import (
     NO_WINDOW,
@@ -76,7 +80,7 @@ def main(arguments: Sequence[str]) -> int:
         if not options.lines:  # a subprocess of the node already runs as the node's user
             _switch_to_node_user(options)
         result = options.run(options, progress)
-    except (BackupError, ClientError, InvalidDataError, TimeoutError) as error:
+    except (BackupError, ClientError, DataVersionError, InvalidDataError, TimeoutError) as error:
         if options.lines:
             _write_json_line({"error": [getattr(error, "code", "backup_failed"), as_text(error)]})
         else:
@@ -182,6 +186,7 @@ def _switch_to_node_user(options: argparse.Namespace) -> None:
 
 def _backup(options: argparse.Namespace, progress: ProgressCallback) -> CompletedBackup:
 
+    require_current(options.data)
     os.umask(BACKUP_UMASK)
     data_dir, folder = options.data, options.folder.absolute()
     keep = options.keep or plan.load(data_dir).retention_for(folder)
@@ -278,7 +283,7 @@ def _recover_school(options: argparse.Namespace, _progress: ProgressCallback) ->
 
     async def load_preview(link: NodeClient) -> tuple[Session, RecoveryPlan]:
         session = await sign_in(
-            link, username=username, passphrase=passphrase, user_data=config.user_data_dir()
+            link, username=username, passphrase=passphrase, user_data=open_user_folder(config.user_data_dir())
         )
         return session, await plan_recovery(session)
 
@@ -317,7 +322,7 @@ def _rebuild(options: argparse.Namespace, _progress: ProgressCallback) -> str:
 
     async def rebuild(link: NodeClient) -> None:
         session = await sign_in(
-            link, username=username, passphrase=passphrase, user_data=config.user_data_dir()
+            link, username=username, passphrase=passphrase, user_data=open_user_folder(config.user_data_dir())
         )
         await session.send_admin_request(Rebuild())
 
@@ -335,20 +340,39 @@ def _connect_to_node(data_dir: Path) -> Iterator[NodeClient]:
     link.start()
     process: subprocess.Popen[bytes] | None = None
     try:
+        _wait_for_update(data_dir)
         if not is_listening(data_dir):
             process = subprocess.Popen(
                 subprocess_command("node", "--data", str(data_dir), "--embedded"),
                 stdin=subprocess.PIPE,
+                stderr=subprocess.PIPE,
                 env=subprocess_environment(),
                 creationflags=NO_WINDOW,
             )
+            while process.poll() is None and not is_listening(data_dir):
+                time.sleep(POLL_INTERVAL_S)
+                _wait_for_update(data_dir)
+            if process.poll():
+                assert process.stderr is not None
+                lines = process.stderr.read().decode(errors="replace").splitlines() or [""]
+                raise NodeUnreachableError(
+                    _("The background service could not start"), hint=decode_line(lines[-1])
+                )
         yield link
     finally:
         link.close()
         if process is not None:
-            assert process.stdin is not None
-            process.stdin.close()
-            process.wait()
+            process.communicate()  # Closing its stdin stops it.
+
+
+def _wait_for_update(data_dir: Path) -> None:
+    """Print the node's progress for as long as it is updating its data."""
+    shown = None
+    while (status := read_startup_status(data_dir)) is not None and not status.failed:
+        if status != shown:
+            print(status.message, file=sys.stderr, flush=True)
+        shown = status
+        time.sleep(POLL_INTERVAL_S)
 
 
 def _join(options: argparse.Namespace, _progress: ProgressCallback) -> str:

@@ -25,7 +25,9 @@ from lms_desktop import config
 from lms_desktop.client.errors import ClientError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _, format_integer
+from lms_desktop.node.errors import DataVersionError
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
+from lms_desktop.node.upgrade import require_current
 from lms_desktop.protocol.local import CatchUp, CommittedEntry, GetEntry, GetStatus
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.courses import get_course
@@ -280,8 +282,11 @@ def _from_database(path: Path, read: LedgerReader[T]) -> T:
             ).format(folder=path.parent)
         )
     try:
+        require_current(path.parent)
         with contextlib.closing(_OfflineLedger(path)) as database:
             return asyncio.run(read(database, database.entry, False))
+    except DataVersionError as error:
+        raise UnverifiableError(str(error)) from error
     except (sqlite3.Error, OSError, SegmentCorruptError) as error:
         raise UnverifiableError(
             _(

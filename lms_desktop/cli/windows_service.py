@@ -19,6 +19,7 @@ import win32service
 import win32serviceutil
 
 from lms_desktop.config import DEFAULT_FILES_PORT, DEFAULT_PORT
+from lms_desktop.errors import decode_line
 from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command
 from lms_desktop.system.windows import event_log
 from lms_desktop.system.windows.acl import SERVICE_NAME
@@ -136,6 +137,7 @@ class NodeService(win32serviceutil.ServiceFramework):
         if self._stopping:
             event_log.report("The node has stopped normally.")
             return
-        event_log.report(f"The node exited with status {status}. {''.join(last_line).strip()}", failed=True)
+        reason = decode_line("".join(last_line).strip())
+        event_log.report(f"The node exited with status {status}. {reason}", failed=True)
         if status not in NO_RESTART_STATUSES:
             raise SystemExit(status or 1)  # reported to the SCM as a failure

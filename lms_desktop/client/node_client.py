@@ -50,6 +50,7 @@ from lms_desktop.protocol.rpc import (
     decode_response,
     encode_call,
 )
+from lms_desktop.protocol.startup import read_startup_status
 from lms_desktop.system import filesystem
 from lms_desktop.system.zmq_loop import SocketReader, new_selector_loop
 from lms_desktop.wire import WireError
@@ -234,6 +235,8 @@ class NodeClient(Link):
             raise
         finally:
             del self._calls[call_id]
+        if isinstance(outcome, NodeUnreachableError) and (status := read_startup_status(self.data_dir)):
+            raise NodeUnreachableError(status.message)
         if isinstance(outcome, Exception):
             raise outcome
         return outcome

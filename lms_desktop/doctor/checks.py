@@ -17,11 +17,13 @@ from lms_desktop.doctor.local_checks import (
     check_port_free,
     probe_port,
     read_machines,
+    redact_home,
 )
 from lms_desktop.i18n import _
 from lms_desktop.node.errors import DirectoryLockedError, NodeError
 from lms_desktop.node.machine.data_dir import LOCK_FILE, DataDirectory
 from lms_desktop.protocol.local import MachineInfo
+from lms_desktop.protocol.startup import read_startup_status
 from lms_desktop.school.machines.machines import MachineRow
 from lms_desktop.system.platform_hints import START_SERVICE
 
@@ -76,6 +78,16 @@ def _check_listening_ports(host: str, *ports: int) -> list[Finding]:
 def _run_offline_checks(data_dir: Path, name: str) -> list[Finding]:
     if name:
         return diagnose_peer(name, read_machines(data_dir))
+    if (status := read_startup_status(data_dir)) is not None:
+        health, fix = (
+            (Health.FAULT, _(START_SERVICE))
+            if status.failed
+            else (Health.NOTE, _("Wait for it to finish, then try again."))
+        )
+        return [
+            *check_data_folder(data_dir),
+            Finding("service", health, redact_home(str(status.message)), fix),
+        ]
     return [
         *check_data_folder(data_dir),
         _check_stopped_service(data_dir),

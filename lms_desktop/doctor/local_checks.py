@@ -13,13 +13,18 @@ from typing import TypeVar
 
 import psutil
 
+from lms_desktop.client.errors import ClientError
 from lms_desktop.client.machines.diagnostics import Finding, Health
+from lms_desktop.client.user_folder import check_user_folder
+from lms_desktop.config import user_data_dir
 from lms_desktop.i18n import _, format_decimal, ngettext
 from lms_desktop.node.blobs.store import DEFAULT_RESERVE_BYTES
-from lms_desktop.node.errors import NodeError
+from lms_desktop.node.errors import DataVersionError, NodeError
 from lms_desktop.node.machine import identity
 from lms_desktop.node.machine.data_dir import reject_network_path, reject_roaming_path
 from lms_desktop.node.storage.log_storage import LEDGER_FILE
+from lms_desktop.node.storage.migrations import connect_read_only
+from lms_desktop.node.upgrade import check_versions
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.machines.machines import MachineRow, list_machines
 from lms_desktop.system import filesystem, platform_hints
@@ -59,7 +64,18 @@ def check_data_folder(data_dir: Path) -> list[Finding]:
         _check_machine_key(data_dir),
         *_check_permissions(data_dir),
         _check_log(data_dir),
+        *_check_user_folder(),
     ]
+
+
+def _check_user_folder() -> list[Finding]:
+    try:
+        check_user_folder(user_data_dir())
+    except ClientError as error:
+        return [
+            Finding("folder", Health.FAULT, f"{error.message} ({redact_home(user_data_dir())}).", error.hint)
+        ]
+    return []
 
 
 def _check_location(data_dir: Path) -> Finding:
@@ -209,7 +225,12 @@ def _check_log(data_dir: Path) -> Finding:
 def check_ledger(data_dir: Path) -> Finding:
     """Check that the ledger database is readable, and report its cluster ID and epoch."""
     try:
+        if check_versions(data_dir):
+            text = _("This computer's data has not been updated for this version yet.")
+            return Finding("school", Health.NOTE, text, _("Start the background service."))
         rows = _query_read_only(data_dir / LEDGER_FILE, get_school)
+    except DataVersionError as error:
+        return Finding("school", Health.FAULT, f"{error.message}.", error.hint)
     except FileNotFoundError:
         return Finding(
             "school",
@@ -249,16 +270,8 @@ def read_machines(data_dir: Path) -> list[MachineRow]:
 
 
 def _query_read_only(path: Path, query: Callable[[sqlite3.Connection], T]) -> T:
-    """Run a query without creating WAL files that the service account could not write."""
-    has_wal = path.with_name(path.name + "-wal").exists()
-    with filesystem.retry_if_locked(path.open, "r+b" if has_wal else "rb"):  # clearer error than SQLite's
-        pass
-    mode = "mode=ro" if has_wal else "immutable=1"
-    db = sqlite3.connect(f"{path.resolve().as_uri()}?{mode}", uri=True, timeout=1.0)
-    try:
+    with connect_read_only(path) as db:
         return query(db)
-    finally:
-        db.close()
 
 
 # Ports
@@ -329,7 +342,7 @@ def probe_port(host: str, port: int, area: str) -> Finding:
     )
 
 
-def redact_home(path: Path) -> str:
+def redact_home(path: Path | str) -> str:
     """Replace the home folder in a path with `~`, to keep the user's name out of reports."""
     home = str(Path.home())
     return str(path).replace(home, "~", 1) if len(home) > 1 else str(path)

@@ -52,12 +52,12 @@ class NodeState:
 
 
 def open_node_state(
-    folder: Path, provisioning: Provisioning | None, now_ms: int, stack: AsyncExitStack
+    storage: LogStorage, provisioning: Provisioning | None, now_ms: int, stack: AsyncExitStack
 ) -> NodeState:
-    """Open the log and ledger, record this boot, and finish any interrupted recovery.
+    """Open the ledger, record this boot, and finish any interrupted recovery.
 
     Args:
-        folder: The locked data directory.
+        storage: The log of a locked data directory.
         provisioning: The provisioning file, if there is one.
         now_ms: UTC time.
         stack: Closes the storage and ledger on exit.
@@ -66,7 +66,7 @@ def open_node_state(
         NodeError: The files are unreadable or belong to different clusters.
         OSError: The directory cannot be read or written.
     """
-    storage = LogStorage.open(folder)
+    folder = storage.path.parent
     stack.callback(storage.close)
     if storage.quarantined_path is not None:
         _log.error("the ledger database was corrupt and has been quarantined as %s", storage.quarantined_path)

@@ -1,5 +1,7 @@
 """Errors that prevent a node from starting or from serving a request."""
 
+import sqlite3
+
 from lms_desktop.errors import Text, UserFacingError
 
 
@@ -44,8 +46,8 @@ class ClusterMismatchError(NodeConfigError):
     """The database or genesis does not match this machine or its configured cluster."""
 
 
-class DatabaseTooNewError(NodeConfigError):
-    """The database was written by a newer version."""
+class DataVersionError(NodeConfigError):
+    """This release cannot open or update the data, which is intact. The hint names one that can."""
 
 
 class DiskFullError(NodeError):
@@ -73,3 +75,10 @@ class PeerError(RequestRejectedError):
     def is_unanswered(self) -> bool:
         """Whether the request timed out or was not delivered, as opposed to being rejected."""
         return self.code in ("timeout", "unreachable")
+
+
+def corruption_error(message: str) -> sqlite3.DatabaseError:
+    """Build an SQLITE_CORRUPT error for corruption that SQLite cannot detect itself."""
+    error = sqlite3.DatabaseError(message)
+    error.sqlite_errorcode = sqlite3.SQLITE_CORRUPT
+    return error

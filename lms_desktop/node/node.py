@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import gc
 import logging
+import sqlite3
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
@@ -12,7 +13,8 @@ import zmq
 
 from lms_desktop import __version__
 from lms_desktop.config import PROVISIONING_FILE
-from lms_desktop.errors import as_text, translatable
+from lms_desktop.errors import Text, as_text, translatable
+from lms_desktop.node import upgrade
 from lms_desktop.node.bootstrap import NodeState, bootstrap_cluster, open_node_state
 from lms_desktop.node.cluster_member import ClusterMember
 from lms_desktop.node.errors import ClusterMismatchError, NodeError, PeerError, RequestRejectedError
@@ -20,6 +22,7 @@ from lms_desktop.node.machine.alarms import make_alarm
 from lms_desktop.node.machine.boots import BootRegistry
 from lms_desktop.node.machine.data_dir import DataDirectory
 from lms_desktop.node.machine.lifecycle import InvalidMachineStateError, Lifecycle, MachineState
+from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.membership import guest
 from lms_desktop.node.membership.join import (
     JOIN_RETRY_DELAY_S,
@@ -39,6 +42,7 @@ from lms_desktop.node.recovery.archive import (
 )
 from lms_desktop.node.recovery.restore import RestoreService
 from lms_desktop.node.snapshots.installer import SnapshotInstaller, discard_snapshot
+from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.authenticator import Authenticator
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
@@ -50,6 +54,7 @@ from lms_desktop.protocol import local
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import PROTOCOLS, ActiveAlarm, NodeStatus, StatusChanged
 from lms_desktop.protocol.peers import PeerObservation
+from lms_desktop.protocol.startup import clear_startup_status, write_startup_status
 from lms_desktop.school import rules
 from lms_desktop.school.people.people import Role, active_signing_key
 from lms_desktop.system import filesystem
@@ -80,8 +85,10 @@ class Node:
 
     # --- Startup and shutdown ---
 
-    async def run(self, on_ready: Callable[[], None]) -> None:
+    async def run(self, on_ready: Callable[[], None], on_progress: Callable[[Text], None]) -> None:
         """Start up, call `on_ready`, and serve until `lifecycle` requests a shutdown.
+
+        `on_progress` is told how far the data has been updated, if it is from another release.
 
         Raises:
             NodeError: The node could not start or hit a fatal error.
@@ -90,12 +97,19 @@ class Node:
             folder = DataDirectory.open(self._options.data)
             stack.callback(folder.close)
             self._folder = folder.path
-            archive_if_scheduled(self._folder)
+            opening = asyncio.create_task(self._open_storage(on_progress))
+            stopping = asyncio.create_task(self.lifecycle.wait_for_stop())
+            stack.push_async_callback(cancel_and_wait, stopping)
+            await asyncio.wait((opening, stopping), return_when=asyncio.FIRST_COMPLETED)
+            if not opening.done():
+                await cancel_and_wait(opening)
+                return
+            storage = opening.result()
             joined = (self._folder / cluster_file.CLUSTER_FILE).exists()
             self._provisioning = find_provisioning(self._folder, self._options.provision, has_joined=joined)
             if self._provisioning is not None and self._provisioning.guest:
                 guest.clear_stale_identity(self._folder)
-            state = open_node_state(self._folder, self._provisioning, self._clock.utc_ms(), stack)
+            state = open_node_state(storage, self._provisioning, self._clock.utc_ms(), stack)
             self.identity, self._storage, self._ledger = state.identity, state.storage, state.ledger
             self._listen(stack)
             self._server.write_link_file()
@@ -114,6 +128,31 @@ class Node:
                 location=str(self._folder / LOG_FOLDER / NODE_LOG),
                 hint=translatable("Restart the service. If it stops again, send this file to support."),
             ) from failure
+
+    async def _open_storage(self, on_progress: Callable[[Text], None]) -> LogStorage:
+        """Update the data if necessary. Apps learn of the progress or failure from `startup.json`."""
+
+        def report(percent: int) -> None:
+            message = translatable(
+                "Updating this computer's data for version {version}: {percent}%.",
+                version=__version__,
+                percent=percent,
+            )
+            write_startup_status(self._folder, message)
+            on_progress(message)
+
+        clear_startup_status(self._folder)
+        try:
+            if upgrade.check_versions(self._folder):
+                report(0)
+            archive_if_scheduled(self._folder)
+            interval = self._options.timeouts.snapshot_interval_entries
+            storage = await upgrade.open_storage(self._folder, interval, report)
+        except (NodeError, OSError, sqlite3.Error) as error:
+            write_startup_status(self._folder, as_text(error), failed=True)
+            raise
+        clear_startup_status(self._folder)
+        return storage
 
     def _listen(self, stack: contextlib.AsyncExitStack) -> None:
         context: Context = zmq.Context()

@@ -16,7 +16,7 @@ import sys
 import threading
 from collections.abc import Callable, MutableMapping
 
-from lms_desktop.errors import as_text, encode_line, translatable
+from lms_desktop.errors import Text, as_text, encode_line, translatable
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.data_dir import (
     DataDirectory,
@@ -34,6 +34,8 @@ from lms_desktop.system.zmq_loop import new_selector_loop
 from lms_desktop.wire import InvalidDataError
 
 EXIT_FAILURE = 1
+PROGRESS_TIMEOUT_S = 900
+"""How long systemd waits for the next step of an update."""
 _log = logging.getLogger(__name__)
 
 
@@ -90,15 +92,20 @@ async def _serve(options: NodeOptions, notifier: "SystemdNotifier") -> None:
         notifier.stopping()
         node.lifecycle.stop()
 
+    def show_progress(message: Text) -> None:
+        notifier.progress(message)
+        if not options.embedded:
+            print(message, file=sys.stderr, flush=True)
+
     for signum in (signal.SIGINT, signal.SIGTERM):
         with contextlib.suppress(NotImplementedError):  # On Windows, the runner handles Ctrl+C itself.
             loop.add_signal_handler(signum, stop)
     if options.embedded:
         threading.Thread(target=_stop_on_stdin_eof, args=(loop, stop), daemon=True).start()
-    await node.run(notifier.ready)
+    await node.run(notifier.ready, show_progress)
     while node.lifecycle.state is MachineState.REBUILDING and not stop_requested:
         node = Node(options)
-        await node.run(notifier.ready)
+        await node.run(notifier.ready, show_progress)
 
 
 def _stop_on_stdin_eof(loop: asyncio.AbstractEventLoop, stop: Callable[[], None]) -> None:
@@ -123,6 +130,10 @@ class SystemdNotifier:
         pid = environment.pop("WATCHDOG_PID", str(os.getpid()))
         self._watchdog_s = int(period) / 1e6 if period.isdigit() and pid == str(os.getpid()) else 0.0
         self._timer: asyncio.TimerHandle | None = None
+
+    def progress(self, message: Text) -> None:
+        """Show a message in `systemctl status`, and extend the startup timeout."""
+        self._send(f"STATUS={message}\nEXTEND_TIMEOUT_USEC={PROGRESS_TIMEOUT_S * 1_000_000}")
 
     def ready(self) -> None:
         """Report that startup is complete, and start sending watchdog pings."""

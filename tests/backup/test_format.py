@@ -58,7 +58,11 @@ def test_signed_index_with_undisplayable_header_is_rejected(change: dict[str, An
     school = source_with_files()
     invalid = encode(BackupIndex(replace(school.header, **change), tuple(PARTS)))
     for body in (invalid, encode(BackupIndex(school.header, tuple(PARTS)))):
-        signed = b"LMS backup 1\n" + school.key.sign(BackupIndex.TAG + body) + body
+        signed = (
+            f"LMS backup 2 {school.header.program}\n".encode()
+            + school.key.sign(BackupIndex.TAG + body)
+            + body
+        )
         if body == invalid:
             with pytest.raises(CorruptBackupError):
                 layout.decode_index(signed)
@@ -77,15 +81,15 @@ def test_trailing_bytes_are_rejected() -> None:
         layout.decode_index(encoded_index() + b"\0")
 
 
-@pytest.mark.parametrize(("version", "word"), [(b"2", "newer"), (b"0", "older"), (b"17", "newer")])
+@pytest.mark.parametrize(("version", "word"), [(b"3", "newer"), (b"1", "older"), (b"17", "newer")])
 def test_other_format_version_is_reported(version: bytes, word: str) -> None:
     with pytest.raises(UnsupportedBackupFormatError, match=word):
-        layout.decode_index(encoded_index().replace(b"LMS backup 1", b"LMS backup " + version, 1))
+        layout.decode_index(encoded_index().replace(b"LMS backup 2", b"LMS backup " + version, 1))
 
 
 @given(st.binary(max_size=300))
 def test_arbitrary_bytes_are_rejected(raw: bytes) -> None:
-    for start in (b"", b"LMS backup 1\n"):
+    for start in (b"", b"LMS backup 2 0.1.0\n"):
         with pytest.raises(BackupError):
             layout.decode_index(start + raw)
 

@@ -4,12 +4,14 @@ import sqlite3
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import count
+from pathlib import Path
 from typing import ClassVar
 
 from msgspec.structs import replace
 
 from lms_desktop.node.ledger.ledger import EntryOutcome, Ledger
 from lms_desktop.node.machine.identity import MachineIdentity
+from lms_desktop.node.storage.database import prepare_connection
 from lms_desktop.protocol.consensus import Entry, EntryType
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
 from lms_desktop.school.courses.courses import (
@@ -291,7 +293,7 @@ class LedgerReplica:
 
     def __init__(self, path: str = ":memory:", pinned: bytes | None = None) -> None:
         self.db = sqlite3.connect(path, isolation_level=None)
-        self.db.execute("BEGIN IMMEDIATE")
+        prepare_connection(Path(path), self.db)
         self.log: dict[int, Entry] = {}
         self.ledger = Ledger(self.db, self, pinned=pinned)
         self.opened.append(self)

@@ -17,6 +17,7 @@ from tempfile import TemporaryDirectory
 import msgpack
 from msgspec.structs import replace
 
+from lms_desktop.node.errors import corruption_error
 from lms_desktop.node.ledger.integrity import STARTUP_CHECK_ENTRIES, first_corrupt_index
 from lms_desktop.node.raft.types import PersistedState
 from lms_desktop.node.storage import compaction, database
@@ -62,7 +63,7 @@ class StorageDisk(Disk):
             self._files = MemoryFiles(self._durable_files)
             self._storage = LogStorage(_PATH, db, self._files, SEGMENT_ENTRIES)
             if self._storage.segments.find_corrupt_metadata() is not None:
-                raise database.corruption_error("rows of a segment were altered")
+                raise corruption_error("rows of a segment were altered")
             db.execute(_TABLE)
         except BaseException:
             db.close()

@@ -19,6 +19,7 @@ from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool, wait_for_v
 from lms_desktop.node.bootstrap import open_node_state
 from lms_desktop.node.recovery.archive import create_archive_folder
 from lms_desktop.node.recovery.disaster_recovery import PENDING_RECOVERY_FILE, sign_recovery_proof
+from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.local import GetIdentity
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment
@@ -138,7 +139,7 @@ async def abandoned_history(classroom: Classroom) -> AsyncIterator[None]:
         image, node.data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("outbox.db*", "values-*", "blobs")
     )
     async with contextlib.AsyncExitStack() as stack:
-        records = open_node_state(node.data, None, now, stack)
+        records = open_node_state(LogStorage.open(node.data), None, now, stack)
         assert records.cluster is not None
         proof = sign_recovery_proof(records.ledger, records.identity, classroom.admin.person.number)
         order = build_recovery_command(2, records.cluster.machine, facts, proof, ())

@@ -15,7 +15,7 @@ from lms_desktop.backup import folder as folders
 from lms_desktop.backup import format as layout
 from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import BackupHeader, BackupIndex, BackupPart, PartKind
-from lms_desktop.client.errors import InvalidFileError, InvalidInputError, SignInError
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError, SignInError
 from lms_desktop.client.key_unlock import select_account, unwrap_keys
 from lms_desktop.client.machines.disaster_recovery import build_recovery_command
 from lms_desktop.client.node_client import NodeClient
@@ -98,7 +98,7 @@ async def restore_school(
 
     Raises:
         InvalidInputError: The recovery key is malformed or belongs to another school.
-        InvalidFileError: The backup is damaged or forged.
+        InvalidFileError: The backup is damaged or forged, or needs another release.
         SignInError: The administrator's credentials are wrong.
         NodeRequestError: The node rejected a step.
     """
@@ -148,9 +148,15 @@ class _RestoreJob:
 
     async def run(self, username: str, passphrase: str) -> RestoreResult:
         header = self._backup.header
-        for part in self._parts(PartKind.ENTRIES):
-            await self._restore_entries(part)
-        state = await self._link.call(GetRestoredState(username, header.machine))
+        try:
+            for part in self._parts(PartKind.ENTRIES):
+                await self._restore_entries(part)
+            state = await self._link.call(GetRestoredState(username, header.machine))
+        except NodeRequestError as error:
+            node = self._link.node
+            if error.code == "restore_failed" and node is not None and node.version != header.program:
+                raise _other_version_error(header) from error
+            raise
         _verify_state(state, header)
         row, proof = await _authenticate_administrator(state, username, passphrase)
         keys = await unwrap_keys(header.cluster_id, row, passphrase)
@@ -225,14 +231,24 @@ def _verify_state(state: RestoredState, header: BackupHeader) -> None:
     message = ""
     if (state.cluster_id, state.index, state.head) != (header.cluster_id, header.index, header.head):
         message = _("The backup's contents do not match its index.")
-    elif state.digest != header.digest:
-        message = _("The restored data does not match the backup's checksum.")
+    elif state.digest != header.digest:  # The log is intact, so the rules differ.
+        raise _other_version_error(header)
     elif state.machine_key != header.machine_public:
         message = _("The backup was not made by one of the school's computers.")
     if message:
         raise InvalidFileError(
             message, location=folders.index_file_name(header), hint=_("Choose another backup.")
         )
+
+
+def _other_version_error(header: BackupHeader) -> InvalidFileError:
+    return InvalidFileError(
+        _("This version of LMS Desktop cannot reproduce the records in this backup."),
+        location=folders.index_file_name(header),
+        hint=_("Restore it with version {version}, which made it, or choose another backup.").format(
+            version=header.program
+        ),
+    )
 
 
 async def _authenticate_administrator(

@@ -11,7 +11,9 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
 
-from lms_desktop.node.storage.database import corruption_error, is_corruption
+from lms_desktop.node.errors import corruption_error
+from lms_desktop.node.storage.database import is_corruption
+from lms_desktop.node.storage.migrations import migrate
 from lms_desktop.node.storage.salvage import finish_salvage, salvage
 
 DATABASE_FILE: Final = "small.db"
@@ -19,10 +21,7 @@ MAX_SMALL_BYTES: Final = 64 * 1024
 """SQLite is faster than files up to about 100 kB (https://www.sqlite.org/intern-v-extern-blob.html)."""
 TOUCH_INTERVAL_S: Final = 3_600
 """Storing an object again within this time costs no write."""
-_SCHEMA: Final = """
-PRAGMA auto_vacuum=FULL;
-PRAGMA journal_mode=WAL;
-BEGIN;
+_VERSION_1: Final = """
 CREATE TABLE objects (
     digest BLOB NOT NULL UNIQUE,
     size INTEGER NOT NULL,
@@ -30,8 +29,8 @@ CREATE TABLE objects (
     data BLOB NOT NULL
 ) STRICT;
 CREATE INDEX objects_listing ON objects (stored_at, size, digest);
-COMMIT;
 """
+MIGRATIONS: Final = (_VERSION_1,)
 _INSERT: Final = "INSERT OR REPLACE INTO objects VALUES (?, ?, ?, ?)"
 _log = logging.getLogger(__name__)
 T = TypeVar("T")
@@ -145,7 +144,7 @@ class SmallObjects:
         self._path.parent.mkdir(parents=True, exist_ok=True)
         finish_salvage(self._path)
         self._db = db = sqlite3.connect(self._path, check_same_thread=False)
-        self.used_bytes = _prepare(db)
+        self.used_bytes = _prepare(db, self._path)
         return db
 
     def _disconnect(self) -> None:
@@ -154,15 +153,18 @@ class SmallObjects:
             self._db = None
 
 
-def _prepare(db: sqlite3.Connection) -> int:
+def _prepare(db: sqlite3.Connection, path: Path) -> int:
     """Configure a connection, create the schema if necessary, and return the total size of the objects."""
     try:
         if not db.execute("SELECT 1 FROM sqlite_master").fetchone():
-            db.executescript(_SCHEMA)
+            db.execute("PRAGMA auto_vacuum=FULL")
         db.executescript(
             "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; PRAGMA secure_delete=ON;"
-            "PRAGMA wal_autocheckpoint=250; SELECT digest, stored_at, data FROM objects LIMIT 0"
+            "PRAGMA wal_autocheckpoint=250"
         )
+        migrate(db, path, MIGRATIONS)
+        db.commit()
+        db.execute("SELECT digest, stored_at, data FROM objects LIMIT 0")
         return int(db.execute("SELECT total(size) FROM objects").fetchone()[0])
     except (sqlite3.OperationalError, UnicodeError) as error:
         if isinstance(error, UnicodeError) or error.sqlite_errorcode == sqlite3.SQLITE_ERROR:

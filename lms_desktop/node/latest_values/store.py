@@ -14,8 +14,10 @@ from typing import Final, NamedTuple, TypeVar
 
 from msgspec.structs import astuple, replace
 
+from lms_desktop.node.errors import corruption_error
 from lms_desktop.node.machine.runtime import cancel_and_wait
-from lms_desktop.node.storage.database import corruption_error, is_corruption, truncate_wal
+from lms_desktop.node.storage.database import is_corruption, truncate_wal
+from lms_desktop.node.storage.migrations import migrate
 from lms_desktop.node.storage.salvage import finish_salvage, salvage
 from lms_desktop.protocol.latest_values import (
     ARRIVAL_TOLERANCE_MS,
@@ -35,14 +37,15 @@ from lms_desktop.wire import WireError
 
 T = TypeVar("T")
 
-_SCHEMA: Final = """
-CREATE TABLE IF NOT EXISTS latest_values (
+_VERSION_1: Final = """
+CREATE TABLE latest_values (
     topic TEXT NOT NULL, subject INTEGER NOT NULL, author INTEGER NOT NULL, slot BLOB NOT NULL,
     written_ms INTEGER NOT NULL, received_ms INTEGER NOT NULL, followed_ms INTEGER,
     is_local INTEGER NOT NULL, value BLOB NOT NULL,
     PRIMARY KEY (topic, subject, author, slot)
 ) STRICT;
 """
+MIGRATIONS: Final = (_VERSION_1,)
 _KEY: Final = "(topic, subject, author, slot) = (?, ?, ?, ?)"
 _SELECT: Final = "SELECT value, written_ms, received_ms, followed_ms FROM latest_values"
 _log = logging.getLogger(__name__)
@@ -108,8 +111,10 @@ def _store_path(folder: Path, cluster_id: bytes) -> Path:
     return folder / f"values-{cluster_id.hex()[:16]}.db"
 
 
-def _prepare(db: sqlite3.Connection) -> None:
-    db.executescript(f"PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; PRAGMA secure_delete=ON; {_SCHEMA}")
+def _prepare(db: sqlite3.Connection, path: Path) -> None:
+    db.executescript("PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL; PRAGMA secure_delete=ON")
+    migrate(db, path, MIGRATIONS)
+    db.commit()
 
 
 def _is_valid_row(row: Sequence[object]) -> bool:
@@ -277,7 +282,7 @@ class ValueStore:
         self._path.touch(0o600)
         db = sqlite3.connect(self._path)
         try:
-            _prepare(db)
+            _prepare(db, self._path)
             for raw, times in _select(db):
                 self._index(ValueInfo.of(LatestValue.parse(raw), times))
         except BaseException as error:

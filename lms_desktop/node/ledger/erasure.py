@@ -38,7 +38,6 @@ from lms_desktop.trust.item_encryption import encrypted_size
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.wire import InvalidDataError, WireError, decode, encode
 
-ERASURES_SCHEMA: Final = "CREATE TABLE IF NOT EXISTS erasures (idx INTEGER PRIMARY KEY, manifest BLOB) STRICT"
 MAX_SCAN_ENTRIES: Final = 4096
 """Limits one scan for purges to a few tens of milliseconds."""
 _READ_BYTES: Final = 1 << 20

@@ -76,8 +76,8 @@ class _RuleCrashError(Exception):
 class Ledger(LedgerView):
     """Applies committed entries to the school's tables, inside the host's transactions.
 
-    Tables with another version's schema are recreated on construction. `applied` is then 0 and the host
-    replays the log.
+    Tables with another version's schema are recreated on construction. `applied` is then 0, and the log must
+    be replayed (`node.upgrade`).
 
     Args:
         log: The stored log. Purges erase its entries in the same transaction.

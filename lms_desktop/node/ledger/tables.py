@@ -4,7 +4,6 @@ import sqlite3
 from typing import Final
 
 from lms_desktop.node.ledger.client_sessions import SCHEMA as CLIENT_SESSIONS_SCHEMA
-from lms_desktop.node.ledger.erasure import ERASURES_SCHEMA
 from lms_desktop.school import rules
 from lms_desktop.trust.envelope import ZERO_HASH
 
@@ -25,7 +24,6 @@ def create(db: sqlite3.Connection) -> None:
         db.execute(statement)
     db.execute("INSERT INTO ledger_state VALUES (1, 0, ?, ?, 0, NULL)", (ZERO_HASH, ZERO_HASH))
     rules.create_tables(db)
-    db.execute(ERASURES_SCHEMA)
 
 
 def drop(db: sqlite3.Connection) -> None:

@@ -193,9 +193,6 @@ def detect_ledger_rollback(db: sqlite3.Connection, last_boot: int, boot: int) ->
         last_boot: The boot counter in the key file.
         boot: The counter of the boot that is starting.
     """
-    db.execute(
-        "CREATE TABLE IF NOT EXISTS node_boot (id INTEGER PRIMARY KEY CHECK (id = 1), boot INTEGER) STRICT"
-    )
     row = db.execute("SELECT boot FROM node_boot").fetchone()
     db.execute("INSERT OR REPLACE INTO node_boot VALUES (1, ?)", (boot,))
     return row is not None and row[0] < last_boot

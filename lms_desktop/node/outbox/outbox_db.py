@@ -4,23 +4,17 @@ import contextlib
 import sqlite3
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
+from lms_desktop.node.errors import corruption_error
 from lms_desktop.node.ledger.client_sessions import CommandKey
-from lms_desktop.node.storage.database import corruption_error, is_corruption
+from lms_desktop.node.storage.database import is_corruption
+from lms_desktop.node.storage.migrations import migrate
 from lms_desktop.protocol.local import ItemState, OutboxItem, UploadProgress
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import decode, encode
 
 Row = tuple[object, ...]
-
-COLUMNS = """
-    author INTEGER NOT NULL, client_session BLOB NOT NULL, seq INTEGER NOT NULL,
-    envelope BLOB NOT NULL, manifest BLOB, label TEXT NOT NULL, queued_ms INTEGER NOT NULL,
-    attestations BLOB NOT NULL, state TEXT NOT NULL,
-    code INTEGER, position INTEGER, timestamp INTEGER, finished_ms INTEGER, arrival BLOB
-"""
-"""The columns that `Item.to_row` produces."""
 
 SELECT_ITEMS = (
     "SELECT envelope, manifest, label, queued_ms, attestations, state,"
@@ -30,21 +24,26 @@ SELECT_ITEMS = (
 """Selects the rows that `Item.from_row` expects."""
 
 FILE_NAME = "outbox.db"
-_SCHEMA = f"""
-CREATE TABLE IF NOT EXISTS outbox_items ({COLUMNS},
+_VERSION_1: Final = """
+CREATE TABLE outbox_items (
+    author INTEGER NOT NULL, client_session BLOB NOT NULL, seq INTEGER NOT NULL,
+    envelope BLOB NOT NULL, manifest BLOB, label TEXT NOT NULL, queued_ms INTEGER NOT NULL,
+    attestations BLOB NOT NULL, state TEXT NOT NULL,
+    code INTEGER, position INTEGER, timestamp INTEGER, finished_ms INTEGER, arrival BLOB,
     PRIMARY KEY (author, client_session, seq)
 ) STRICT, WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS outbox_receipts (
+CREATE TABLE outbox_receipts (
     author INTEGER NOT NULL, client_session BLOB NOT NULL, seq INTEGER NOT NULL,
     receipt BLOB NOT NULL, durable INTEGER NOT NULL,
     PRIMARY KEY (author, client_session, seq)
 ) STRICT, WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS outbox_earlier_receipts (
+CREATE TABLE outbox_earlier_receipts (
     author INTEGER NOT NULL, client_session BLOB NOT NULL, seq INTEGER NOT NULL,
     receipt BLOB NOT NULL, durable INTEGER NOT NULL,
     PRIMARY KEY (author, client_session, seq)
 ) STRICT, WITHOUT ROWID;
 """
+MIGRATIONS: Final = (_VERSION_1,)
 
 
 @dataclass(slots=True, eq=False)
@@ -142,15 +141,17 @@ def connect(path: Path) -> sqlite3.Connection:
 
     Raises:
         sqlite3.DatabaseError: It is corrupt.
+        DataVersionError: This release cannot open it.
     """
     db = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
     try:
         db.execute("PRAGMA journal_mode=WAL")
         db.execute("PRAGMA synchronous=FULL")
         db.execute("PRAGMA secure_delete=ON")
+        migrate(db, path, MIGRATIONS)
         if db.execute("PRAGMA quick_check(1)").fetchone() != ("ok",):
             raise corruption_error("quick_check found damage")
-        db.executescript(_SCHEMA)
+        db.commit()
     except BaseException:
         db.close()
         raise

@@ -27,11 +27,10 @@ def snapshot_path(folder: Path, index: int) -> Path:
 
 
 def write_snapshot(
-    folder: Path, manifest: SnapshotManifest, chunks: Iterable[bytes], stop: threading.Event
+    path: Path, manifest: SnapshotManifest, chunks: Iterable[bytes], stop: threading.Event
 ) -> SnapshotManifest | None:
     """Write a snapshot atomically. Return `manifest` with its chunks, or None once `stop` is set."""
-    folder.mkdir(mode=0o700, exist_ok=True)
-    path = snapshot_path(folder, manifest.position.index)
+    path.parent.mkdir(mode=0o700, exist_ok=True)
     temp_path = path.with_suffix(".tmp")
     try:
         with temp_path.open("wb") as file:

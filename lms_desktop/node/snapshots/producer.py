@@ -14,20 +14,21 @@ import logging
 import shutil
 import sqlite3
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.ledger.ledger import EntryOutcome
+from lms_desktop.node.ledger.ledger import EntryOutcome, Ledger
 from lms_desktop.node.snapshots import files, rows
 from lms_desktop.node.snapshots.voter_history import VoterHistory
+from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
-from lms_desktop.node.transport.cluster_file import LocalMachine
+from lms_desktop.node.transport.cluster_file import LocalMachine, load_cluster_info
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.alarms import Capability
-from lms_desktop.protocol.consensus import Entry, EntryType
+from lms_desktop.protocol.consensus import Entry, EntryType, decode_configuration
 from lms_desktop.protocol.peers import GetSnapshotChunk, GetSnapshotOffer, SnapshotManifest, SnapshotOffer
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.machines.machines import GuestTokenAdd, admits_guests
@@ -51,6 +52,66 @@ class _SnapshotJob:
     manifest: SnapshotManifest
     due: float
     stop: threading.Event = field(default_factory=threading.Event)
+
+
+def _takes_snapshots(ledger: Ledger, machine: int) -> bool:
+    return (
+        ledger.is_storage_node(machine)
+        and admits_guests(ledger.db, ledger.timestamp)
+        and ledger.first_unverified_erasure() is None
+    )
+
+
+def _describe(ledger: Ledger, last: Entry, entry_at: Callable[[int], Entry | None]) -> SnapshotManifest:
+    """Return the manifest, without chunks, of a ledger that has just applied `last`."""
+    entry = entry_at(select_int(ledger.db, "SELECT max(idx) FROM ledger_voters"))
+    assert entry is not None
+    return SnapshotManifest(
+        ledger.epoch,
+        ledger.epoch_id,
+        last.position,
+        ledger.digest,
+        entry.index,
+        decode_configuration(entry.payload)[0] if entry.type == _CONFIG else ledger.configuration_of(entry),
+        rows.hash_schema(ledger.db),
+    )
+
+
+def last_snapshot_point(db: sqlite3.Connection, applied: int, interval: int) -> int:
+    """Return the index of the latest snapshot that was due, or 0. The tables may be another release's."""
+    if applied < interval:
+        return 0
+    index = applied - applied % interval
+    with contextlib.suppress(sqlite3.OperationalError):
+        index = select_int(
+            db,
+            f"""SELECT max(idx) FROM (SELECT idx FROM ledger_voters UNION SELECT ? UNION
+            SELECT position FROM school_audit
+            WHERE position > ? AND kind IN {tuple(_TRIGGER_KINDS)} AND NOT code)""",
+            (index, index),
+        )
+    return index
+
+
+@contextlib.contextmanager
+def stage_snapshot(storage: LogStorage, ledger: Ledger) -> Iterator[None]:
+    """Take a snapshot during a replay, on a storage node. It is kept only if the block succeeds."""
+    folder, last = storage.path.parent, storage.entry(ledger.applied)
+    cluster = load_cluster_info(folder)
+    path = files.snapshot_path(folder / files.SNAPSHOTS_DIR, ledger.applied)
+    staged = path.with_suffix(".staged")  # After a crash, it is deleted like any stale file.
+    try:
+        if cluster is not None and last is not None and _takes_snapshots(ledger, cluster.machine):
+            manifest = _describe(ledger, last, storage.entry)
+            files.write_snapshot(staged, manifest, rows.dump_chunks(ledger.db), threading.Event())
+    except OSError as error:
+        _log.warning("could not write a snapshot at entry %d: %s", ledger.applied, error)
+    try:
+        yield
+        with contextlib.suppress(OSError):
+            filesystem.replace(staged, path)
+    finally:
+        filesystem.remove(staged, missing_ok=True)
 
 
 class SnapshotProducer:
@@ -111,11 +172,8 @@ class SnapshotProducer:
         self._cancel_jobs()
         if last.kind == Purge.KIND and not last.code:
             self._manifests, self._has_stale_files = [], True
-        if (
-            last.index >= self._interval > host.raft.commit_index - last.index
-            and ledger.is_storage_node(host.machine)
-            and admits_guests(ledger.db, ledger.timestamp)
-            and ledger.first_unverified_erasure() is None
+        if last.index >= self._interval > host.raft.commit_index - last.index and _takes_snapshots(
+            ledger, host.machine
         ):
             host.run_guarded(host.storage.commit)
             if not host.is_disk_full:
@@ -132,18 +190,8 @@ class SnapshotProducer:
             self._running.stop.set()
 
     def _schedule(self, last: Entry) -> None:
-        host, ledger = self._host, self._ledger
-        configuration = host.entry(select_int(ledger.db, "SELECT max(idx) FROM ledger_voters"))
-        assert configuration is not None
-        manifest = SnapshotManifest(
-            ledger.epoch,
-            ledger.epoch_id,
-            last.position,
-            ledger.digest,
-            configuration.index,
-            host.configuration_of(configuration),
-            rows.hash_schema(ledger.db),
-        )
+        host = self._host
+        manifest = _describe(self._ledger, last, host.entry)
         uri = f"{host.storage.path.resolve().as_uri()}?mode=ro"
         db = sqlite3.connect(uri, uri=True, isolation_level=None, check_same_thread=False)
         db.execute("BEGIN")
@@ -166,7 +214,8 @@ class SnapshotProducer:
         with contextlib.closing(job.db):
             if shutil.disk_usage(self._me.folder).free < 2 * self._host.storage.path.stat().st_size:
                 raise OSError("the remaining disk space is needed for the log")
-            return files.write_snapshot(self._folder, job.manifest, rows.dump_chunks(job.db), job.stop)
+            path = files.snapshot_path(self._folder, job.manifest.position.index)
+            return files.write_snapshot(path, job.manifest, rows.dump_chunks(job.db), job.stop)
 
     # --- Files ---
 

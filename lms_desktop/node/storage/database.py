@@ -14,16 +14,14 @@ from itertools import chain
 from pathlib import Path
 from typing import Final
 
-from lms_desktop.errors import translatable
-from lms_desktop.node.errors import DatabaseTooNewError
-from lms_desktop.node.storage.segments import SCHEMA as SEGMENTS_SCHEMA
+from lms_desktop.node.errors import corruption_error
+from lms_desktop.node.storage import migrations
 from lms_desktop.protocol.consensus import HardState
 from lms_desktop.system import filesystem
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.wire import decode, encode
 
 LEDGER_FILE = "ledger.db"
-FORMAT_VERSION = 1
 CHECKPOINT_PAGES = 4000
 STARTUP_CHECK_TIMEOUT_S: Final = 1.0
 MAX_ROWS_PER_INSERT: Final = 64
@@ -34,10 +32,9 @@ _PAGE_BYTES: Final = 4096
 # TOOBIG results from a corrupt length field.
 _CORRUPTION_CODES: Final = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_TOOBIG)
 _CORRUPT_MARKER_SUFFIX: Final = "-corrupt"
-_SCHEMA = """
+_VERSION_1: Final = """
 CREATE TABLE raft_meta (
     id INTEGER PRIMARY KEY CHECK (id = 1),
-    format INTEGER NOT NULL,
     incarnation BLOB
 ) STRICT;
 CREATE TABLE raft_state (
@@ -60,12 +57,27 @@ CREATE TABLE raft_log (
     head BLOB NOT NULL,
     hash BLOB NOT NULL
 ) STRICT;
+CREATE TABLE raft_segments (
+    number INTEGER PRIMARY KEY, term INTEGER NOT NULL, timestamp INTEGER NOT NULL, checkpoints BLOB NOT NULL,
+    hash BLOB NOT NULL) STRICT;
+CREATE TABLE raft_history (idx INTEGER PRIMARY KEY, configuration BLOB NOT NULL) STRICT;
+CREATE TABLE raft_erasures (idx INTEGER PRIMARY KEY, payload BLOB NOT NULL) STRICT;
+CREATE TABLE erasures (idx INTEGER PRIMARY KEY, manifest BLOB) STRICT;
+CREATE TABLE node_boot (id INTEGER PRIMARY KEY CHECK (id = 1), boot INTEGER) STRICT;
+INSERT INTO raft_meta VALUES (1, NULL);
+INSERT INTO raft_state VALUES (1, x'', x'');
 """
 """`raft_state` stores the `HardState` with a hash, so that a corrupt vote is never trusted.
 
 `raft_log.hash` caches H(payload) for building the segment index. On a guest that installed a snapshot,
 `raft_snapshot` has the position after which its log starts.
+
+`raft_segments` has each segment's last term and timestamp, its checkpoints, and a hash over these and the
+segment's configurations in `raft_history`. `raft_erasures` has the tombstones that are not yet in the files.
+
+See `ledger.erasure` for `erasures`, and `machine.boots` for `node_boot`.
 """
+MIGRATIONS: Final = (_VERSION_1,)
 _COLUMNS: Final = (
     "idx, term, type, timestamp, payload, head, hash FROM raft_log",
     "number, term, timestamp, checkpoints, hash FROM raft_segments",
@@ -73,6 +85,9 @@ _COLUMNS: Final = (
     "idx, payload FROM raft_erasures",
     "idx, term, head, timestamp FROM raft_snapshot",
     "incarnation FROM raft_meta",
+    "idx, manifest FROM erasures",
+    "boot FROM node_boot",
+    "program FROM written_by",
 )
 _STATE_TAG: Final = domain_tag("raft-state")
 
@@ -80,8 +95,10 @@ _STATE_TAG: Final = domain_tag("raft-state")
 def connect(path: Path) -> sqlite3.Connection:
     """Open or create the database, check its integrity and begin a write transaction.
 
+    Any migrations are part of that transaction.
+
     Raises:
-        DatabaseTooNewError: A newer version of the program wrote it.
+        DataVersionError: This release cannot open it.
         sqlite3.DatabaseError: It cannot be opened. Use `is_corruption` to find out whether it is corrupt.
     """
     durable = _last_durable_frame(path.with_name(path.name + "-wal"))
@@ -181,8 +198,11 @@ def _prepare(path: Path, db: sqlite3.Connection) -> None:
     read_hard_state(db)
     for columns in _COLUMNS:
         db.execute(f"SELECT {columns} LIMIT 0")
-    db.execute("BEGIN IMMEDIATE")
-    db.execute("UPDATE raft_meta SET format = format")  # BEGIN alone succeeds on a read-only database.
+    if not db.in_transaction:
+        db.execute("BEGIN IMMEDIATE")
+    # BEGIN alone succeeds on a read-only database.
+    if not db.execute("UPDATE raft_meta SET incarnation = incarnation").rowcount:
+        raise corruption_error("the incarnation is missing")
 
 
 def _check_integrity(db: sqlite3.Connection) -> None:
@@ -210,23 +230,11 @@ def _quick_check(db: sqlite3.Connection, argument: str) -> None:
 
 
 def _ensure_schema(path: Path, db: sqlite3.Connection) -> None:
-    """Create the tables of a new database, and check the format version."""
-    if not db.execute("SELECT 1 FROM sqlite_master WHERE name = 'raft_meta'").fetchone():
-        db.executescript(f"BEGIN IMMEDIATE; {_SCHEMA} {SEGMENTS_SCHEMA}")
-        db.execute("INSERT INTO raft_meta VALUES (1, ?, NULL)", (FORMAT_VERSION,))
-        db.execute("INSERT INTO raft_state VALUES (1, x'', x'')")
+    is_new = not migrations.check_version(db, path, MIGRATIONS)
+    migrations.migrate(db, path, MIGRATIONS)
+    if is_new:
         write_hard_state(db, HardState())
         db.execute("COMMIT")
-    row = db.execute("SELECT format FROM raft_meta").fetchone()
-    if row is None:
-        raise corruption_error("the format version is missing")
-    (version,) = row
-    if version > FORMAT_VERSION:
-        raise DatabaseTooNewError(
-            f"This database was created by a newer version of LMS Desktop (format {version})",
-            location=str(path),
-            hint=translatable("Update LMS Desktop on this computer."),
-        )
 
 
 def insert_all(db: sqlite3.Connection, table: str, rows: Sequence[Sequence[object]]) -> None:
@@ -265,13 +273,6 @@ def read_hard_state(db: sqlite3.Connection) -> HardState:
     if row is None or tagged_hash(_STATE_TAG, row[0]) != row[1]:
         raise corruption_error("the hard state is corrupt")
     return decode(HardState, row[0])
-
-
-def corruption_error(message: str) -> sqlite3.DatabaseError:
-    """Build an SQLITE_CORRUPT error for corruption that SQLite cannot detect itself."""
-    error = sqlite3.DatabaseError(message)
-    error.sqlite_errorcode = sqlite3.SQLITE_CORRUPT
-    return error
 
 
 def is_corruption(error: sqlite3.DatabaseError) -> bool:

@@ -13,7 +13,7 @@ from pathlib import Path
 from msgspec import structs
 
 from lms_desktop.errors import translatable
-from lms_desktop.node.errors import DiskFullError, NodeError
+from lms_desktop.node.errors import DiskFullError, NodeError, corruption_error
 from lms_desktop.node.machine.data_dir import quarantine_file
 from lms_desktop.node.raft.types import PersistedState
 from lms_desktop.node.storage import database
@@ -85,21 +85,21 @@ class LogStorage:
             size: Entries per segment.
 
         Raises:
-            DatabaseTooNewError: A newer version of the program wrote the database.
+            DataVersionError: This release cannot open the database.
             DiskFullError: The disk is full.
         """
         path, files = folder / LEDGER_FILE, SegmentDirectory(folder / SEGMENTS_DIR)
         files.remove_temp_files()
         try:
             if database.consume_corrupt_marker(path):
-                raise database.corruption_error("corruption was detected during the previous boot")
+                raise corruption_error("corruption was detected during the previous boot")
             db = database.connect(path)
             storage = cls(path, db, files, size)
             corrupt_segment = storage.segments.find_corrupt_metadata()
             if corrupt_segment is None:
                 return storage
             db.close()
-            raise database.corruption_error(f"the metadata of segment {corrupt_segment} is corrupt")
+            raise corruption_error(f"the metadata of segment {corrupt_segment} is corrupt")
         except sqlite3.DatabaseError as error:
             if not database.is_corruption(error):
                 raise
@@ -360,15 +360,18 @@ class LogStorage:
         Returns:
             False if a reader blocked the truncation, in which case the caller should retry.
         """
-        if not self._wal_has_erased_data:
-            return True
+        if self._wal_has_erased_data:
+            self._wal_has_erased_data = not self.shrink_wal()
+        return not self._wal_has_erased_data
+
+    def shrink_wal(self) -> bool:
+        """Commit and truncate SQLite's write-ahead log. Return False if a reader blocked the truncation."""
         with self._rollback_if_disk_full():
             self.db.execute("COMMIT")
             try:
-                self._wal_has_erased_data = not database.truncate_wal(self.db)
+                return database.truncate_wal(self.db)
             finally:
                 self.db.execute("BEGIN IMMEDIATE")
-        return not self._wal_has_erased_data
 
     # --- Reading ---
 

@@ -15,7 +15,7 @@ _MAX_SALVAGE_GAP: Final = 100_000
 def salvage(
     path: Path,
     table: str,
-    prepare: Callable[[sqlite3.Connection], object],
+    prepare: Callable[[sqlite3.Connection, Path], object],
     is_valid: Callable[[Sequence[object]], bool] = bool,
 ) -> Path:
     """Copy a closed database's valid rows, then quarantine it and return its new path.
@@ -31,12 +31,17 @@ def salvage(
     replacement.touch(0o600)
     try:
         with closing(sqlite3.connect(replacement)) as db:
-            prepare(db)
+            prepare(db, replacement)
             db.execute("PRAGMA journal_mode=DELETE")  # so that the commit leaves a single file
             with db:
+                columns = [name for (name,) in db.execute("SELECT name FROM pragma_table_info(?)", (table,))]
                 for row in filter(is_valid, _readable_rows(path, table)):
+                    names = ",".join(columns[: len(row)])  # Corruption may have prevented a migration.
                     with suppress(sqlite3.IntegrityError):
-                        db.execute(f"INSERT OR REPLACE INTO {table} VALUES ({','.join('?' * len(row))})", row)
+                        db.execute(
+                            f"INSERT OR REPLACE INTO {table} ({names}) VALUES ({','.join('?' * len(row))})",
+                            row,
+                        )
     except sqlite3.Error:
         filesystem.remove(replacement, missing_ok=True)
         raise

@@ -33,19 +33,6 @@ from lms_desktop.trust.envelope import next_head
 from lms_desktop.trust.primitives import HASH_BYTES, domain_tag, tagged_hash
 from lms_desktop.wire import encode
 
-SCHEMA: Final = """
-CREATE TABLE IF NOT EXISTS raft_segments (
-    number INTEGER PRIMARY KEY, term INTEGER NOT NULL, timestamp INTEGER NOT NULL, checkpoints BLOB NOT NULL,
-    hash BLOB NOT NULL) STRICT;
-CREATE TABLE IF NOT EXISTS raft_history (idx INTEGER PRIMARY KEY, configuration BLOB NOT NULL) STRICT;
-CREATE TABLE IF NOT EXISTS raft_erasures (idx INTEGER PRIMARY KEY, payload BLOB NOT NULL) STRICT;
-"""
-"""`raft_segments` has each segment's last term and timestamp, its checkpoints, and a hash over
-these and the segment's configurations in `raft_history`.
-
-`raft_erasures` has the tombstones that are not yet written to the files.
-"""
-
 ENTRY_COLUMNS: Final = "idx, term, type, timestamp, payload, head"
 """The `raft_log` columns, in the order of `Entry`'s fields."""
 IndexedConfigurations = Sequence[tuple[int, Configuration]]

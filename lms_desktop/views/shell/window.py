@@ -186,15 +186,20 @@ class AppWindow(QWidget):
     def _show_joining(self, reason: str) -> None:
         """Show that a provisioned machine is joining automatically, and why it is delayed if it is."""
         message = reason or _("Downloading school data. You can sign in when this has finished.")
+        self._show_progress("window.joining", _("Joining the school network ..."), message)
+
+    def on_node_updating(self, message: str) -> None:
+        """Show how far the node has updated its data, until it responds."""
+        self._show_progress("window.updating", _("Finishing the update ..."), message)
+        if not self.tasks.is_running("stage"):
+            self.tasks.start(self._wait_for_stage(), key="stage")
+
+    def _show_progress(self, name: str, title: str, message: str) -> None:
         view = self._stack.currentWidget()
-        if isinstance(view, EmptyState) and view.objectName() == "window.joining":
+        if isinstance(view, EmptyState) and view.objectName() == name:
             view.message.setText(message)
-            return
-        self.show_view(
-            named(
-                EmptyState("clock", _("Joining the school network ..."), message), "window.joining", message
-            )
-        )
+        else:
+            self.show_view(named(EmptyState("clock", title, message), name, message))
 
     def set_school_name(self, school: str) -> None:
         """Show the school's name on the sign-in form and in the window title."""

@@ -93,7 +93,7 @@ def truncate_list(share: Path, _key: RecoveryKey) -> None:
 
 def bump_format_version(share: Path, _key: RecoveryKey) -> None:
     path = list_path(share)
-    path.write_bytes(path.read_bytes().replace(b"LMS backup 1", b"LMS backup 3", 1))
+    path.write_bytes(path.read_bytes().replace(b"LMS backup 2", b"LMS backup 3", 1))
 
 
 def flip_bit(share: Path, _key: RecoveryKey) -> None:
@@ -122,6 +122,13 @@ def rewrite(
     target.write_bytes(encrypted)
     parts = [other if existing == part else existing for existing in backup.parts]
     path.write_bytes(layout.encode_index(replace(header, machine_public=signer.public), parts, signer))
+
+
+def change_rules(share: Path, _key: RecoveryKey) -> None:
+    path = list_path(share)
+    backup = folders.read_index(path)
+    header = replace(backup.header, digest=bytes(32), program="7.1.0", machine_public=UNKNOWN_SIGNER.public)
+    path.write_bytes(layout.encode_index(header, backup.parts, UNKNOWN_SIGNER))
 
 
 def sign_with_unknown_key(share: Path, key: RecoveryKey) -> None:
@@ -159,6 +166,7 @@ def drop_first_entry(share: Path, key: RecoveryKey) -> None:
     [
         (truncate_list, InvalidFileError, "damaged"),
         (bump_format_version, InvalidFileError, "newer"),
+        (change_rules, InvalidFileError, "version 7.1.0"),
         (flip_bit, InvalidFileError, "damaged"),
         (delete_part, InvalidFileError, "missing"),
         (sign_with_unknown_key, InvalidFileError, "not made by one of the school's computers"),

@@ -15,6 +15,7 @@ import pytest
 from msgspec import structs
 
 from lms_desktop.config import Provisioning, Seed
+from lms_desktop.node import upgrade
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine.runtime import cancel_and_wait
@@ -26,7 +27,7 @@ from lms_desktop.node.snapshots.producer import SnapshotProducer
 from lms_desktop.node.snapshots.voter_history import VOTER_CHAIN_FILE
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
-from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
+from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine, save_cluster_info
 from lms_desktop.protocol.peers import GetLogEntry, GetSnapshotChunk, GetSnapshotOffer, SnapshotOffer
 from lms_desktop.school.audit.audit import Checkpoint, Purge
 from lms_desktop.school.machines.machines import GuestTokenAdd
@@ -254,6 +255,27 @@ async def test_snapshot_of_another_program_version_is_ignored(lab: SnapshotLab) 
     guest = lab.guest()
     guest.storage.db.execute("CREATE TABLE school_future (id INTEGER PRIMARY KEY)")
     assert not await guest.install()
+
+
+@with_lab
+async def test_voters_updated_at_different_entries_offer_the_same_snapshot(lab: SnapshotLab) -> None:
+    index = await lab.commit(Purge((lab.secret_index,), "Left the school"))
+    await lab.wait_for_snapshots(index)
+    expected = lab.path(2, index).read_bytes()
+    for voter in VOTERS:
+        await lab.commit(PersonRename(lab.school.bob.number, f"Robert {voter}", "bob"))
+        me = lab.running[voter].local_machine
+        await lab.stop(voter)
+        save_cluster_info(me.folder, me.cluster)
+        lab.path(voter, index).write_bytes(b"of the previous schema")
+        with closing(LogStorage.open(me.folder)) as storage:
+            storage.db.execute("DROP INDEX school_enrolments_student")
+        (await upgrade.open_storage(me.folder, INTERVAL, lambda _: None)).close()
+        assert lab.path(voter, index).read_bytes() == expected
+        lab.start_voter(voter)
+    guest = lab.guest()
+    assert await guest.install()
+    lab.assert_catches_up(guest)
 
 
 @with_lab

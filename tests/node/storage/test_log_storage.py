@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.node.errors import DatabaseTooNewError, DiskFullError, NodeError
+from lms_desktop.node.errors import DataVersionError, DiskFullError, NodeError
 from lms_desktop.node.ledger.integrity import first_corrupt_index
 from lms_desktop.node.storage import database
 from lms_desktop.node.storage.compaction import compact, is_compaction_due
@@ -199,7 +199,7 @@ def test_bit_flips_are_detected_or_harmless(tmp_path: Path) -> None:
         path.write_bytes(content)
         try:
             recovered = LogStorage.open(tmp_path, 16)
-        except DatabaseTooNewError:
+        except DataVersionError:
             outcomes["rejected"] += 1
             continue
         if recovered.quarantined_path is not None:
@@ -309,10 +309,10 @@ def test_corruption_found_at_runtime_is_quarantined_on_next_boot(tmp_path: Path)
 
 def test_newer_database_is_rejected_and_unchanged(tmp_path: Path) -> None:
     storage = LogStorage.open(tmp_path)
-    storage.db.execute("UPDATE raft_meta SET format = 99")
+    storage.db.execute("PRAGMA user_version = 99")
     storage.close()
     before = (tmp_path / LEDGER_FILE).read_bytes()
-    with pytest.raises(DatabaseTooNewError, match="99"):
+    with pytest.raises(DataVersionError, match="newer version"):
         LogStorage.open(tmp_path)
     assert (tmp_path / LEDGER_FILE).read_bytes() == before
 

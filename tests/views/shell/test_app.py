@@ -2,9 +2,11 @@
 
 import os
 import socket
+import sqlite3
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -13,11 +15,13 @@ from PySide6.QtWidgets import QFileDialog
 from lms_desktop import i18n
 from lms_desktop.app import EmbeddedNode, SingleInstance
 from lms_desktop.client.node_client import NodeClient
+from lms_desktop.protocol.startup import write_startup_status
 from lms_desktop.system.subprocesses import subprocess_command
 from lms_desktop.views.shell.crash import CrashReporter, create_error_dialog, error_fingerprint
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.signin.signin import PassphraseView
 from lms_desktop.views.signin.welcome import RecoveryKitView, WelcomeView
+from lms_desktop.views.widgets.common import EmptyState
 from lms_desktop.views.widgets.preferences import Preferences
 from tests.views.accessibility import find_label_problems
 from tests.views.runner import Runner, find
@@ -196,6 +200,50 @@ def test_embedded_node_does_not_start_in_service_data_folder(
     run.until(lambda: reasons)
     assert "ask IT to start the" in reasons[0]
     assert not node._process.processId()
+
+
+def test_progress_and_failure_of_the_services_update_are_shown(
+    run: Runner, link: NodeClient, tmp_path: Path, monkeypatch, qtbot
+) -> None:
+    monkeypatch.setattr("lms_desktop.app.service_data_dir", lambda: tmp_path)
+    write_startup_status(tmp_path, "40% done.")
+    window = AppWindow(tmp_path / "user", Preferences(tmp_path / "user"), has_school=True)
+    qtbot.addWidget(window)
+    window.start(link)
+    node = EmbeddedNode(tmp_path, link)
+    reasons: list[str] = []
+    node.failed.connect(reasons.append)
+    node.updating.connect(window.on_node_updating)
+    node.find_or_start()
+    run.until(lambda: window.findChild(EmptyState, "window.updating"))
+    assert window.findChild(EmptyState, "window.updating").message.text() == "40% done."
+    write_startup_status(tmp_path, "Install version 0.1.0 again.", failed=True)
+    run.until(lambda: reasons)
+    node.stop()
+    run(window.shutdown())
+    assert reasons == ["Install version 0.1.0 again."]
+
+
+def test_slow_failure_of_an_update_is_not_retried(run: Runner, link: NodeClient, tmp_path: Path) -> None:
+    with closing(sqlite3.connect(tmp_path / "ledger.db")) as db:
+        db.execute("CREATE TABLE raft_meta (format)")
+    node = EmbeddedNode(tmp_path, link, min_uptime_s=0.0)
+    reasons: list[str] = []
+    node.failed.connect(reasons.append)
+    node.find_or_start()
+    run.until(lambda: reasons)
+    node.stop()
+    assert "before LMS Desktop 0.1.0" in reasons[0]
+
+
+def test_user_folder_of_a_newer_release_is_refused_untouched(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("LMS_DESKTOP_USER_DATA", str(tmp_path))
+    (tmp_path / "version.json").write_text('{"format": 99, "program": "7.1.0"}')
+    script = "from lms_desktop import app; raise SystemExit(app.main(['--attach'], [15]))"
+    result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
+    assert "Install version 7.1.0 or later" in result.stderr
+    assert "Traceback" not in result.stderr
+    assert [path.name for path in tmp_path.iterdir()] == ["version.json"]
 
 
 def test_crashed_embedded_node_is_restarted(

@@ -1,0 +1,213 @@
+"""Brings a data directory up to this release, before the node talks to apps or peers.
+
+Stores that cannot be derived are migrated. Derived tables with another schema are rebuilt from the log, and
+must reach the state digest that they had. Nothing is committed until all of that has succeeded, so a power
+cut, a full disk or a changed rule leaves the data as the previous release wrote it (ADR 0047).
+"""
+
+import asyncio
+import logging
+import shutil
+import sqlite3
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, closing, suppress
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from lms_desktop import __version__
+from lms_desktop.errors import Text, translatable
+from lms_desktop.node.blobs import small_objects
+from lms_desktop.node.consensus.apply_queue import ApplyQueue
+from lms_desktop.node.errors import DataVersionError, DiskFullError, corruption_error
+from lms_desktop.node.latest_values import store as value_store
+from lms_desktop.node.ledger import tables
+from lms_desktop.node.ledger.integrity import first_corrupt_index
+from lms_desktop.node.ledger.ledger import Ledger
+from lms_desktop.node.outbox import outbox_db
+from lms_desktop.node.outbox.hinted_handoff import HANDOFF_DIR
+from lms_desktop.node.snapshots.producer import last_snapshot_point, stage_snapshot
+from lms_desktop.node.storage import database, migrations
+from lms_desktop.node.storage.log_storage import BULK_CACHE_KIB, LEDGER_FILE, LogStorage
+from lms_desktop.node.storage.segment_format import SegmentCorruptError
+from lms_desktop.protocol.consensus import Entry
+from lms_desktop.school.machines.lifecycle import is_rules_version_unsupported
+
+STORES: Final[dict[str, Sequence[str]]] = {
+    LEDGER_FILE: database.MIGRATIONS,
+    outbox_db.FILE_NAME: outbox_db.MIGRATIONS,
+    f"{HANDOFF_DIR}/{outbox_db.FILE_NAME}": outbox_db.MIGRATIONS,
+    "values-*.db": value_store.MIGRATIONS,
+    f"blobs/{small_objects.DATABASE_FILE}": small_objects.MIGRATIONS,
+}
+"""The migrations of each database, by glob pattern. The ledger's version also covers the plain files."""
+_DAMAGED_LOG: Final = translatable(
+    "this computer's copy is damaged or incomplete, and must be repaired first"
+)
+_CHANGED_RULES: Final = translatable("it would change the school's records")
+_log = logging.getLogger(__name__)
+
+
+def check_versions(folder: Path) -> bool:
+    """Return whether a stopped node's data has yet to be updated for this release. Writes nothing.
+
+    Unreadable databases are skipped. They are checked again when they are opened for use.
+
+    Raises:
+        DataVersionError: The data is too new or too old for this release.
+    """
+    is_pending, path = bool(list(_outdated_stores(folder))), folder / LEDGER_FILE
+    with suppress(OSError, sqlite3.Error, UnicodeError), migrations.connect_read_only(path) as db:
+        if _replay_target(db) is not None:
+            if is_rules_version_unsupported(db):
+                raise migrations.too_new_error(db, path)
+            is_pending |= not tables.are_current(db)
+    return is_pending
+
+
+def require_current(folder: Path) -> None:
+    """Raise `DataVersionError` unless this release can query the data without starting a node."""
+    if check_versions(folder):
+        raise DataVersionError(
+            translatable("This computer's data has not been updated for this version yet."),
+            hint=translatable("Start the background service."),
+        )
+
+
+def _outdated_stores(folder: Path) -> Iterator[tuple[Path, Sequence[str]]]:
+    for pattern, scripts in STORES.items():
+        for path in folder.glob(pattern):
+            version = 0
+            with suppress(OSError, sqlite3.Error, UnicodeError), migrations.connect_read_only(path) as db:
+                version = migrations.check_version(db, path, scripts)
+            if 0 < version < len(scripts):
+                yield path, scripts
+
+
+def _replay_target(db: sqlite3.Connection) -> tuple[int, bytes] | None:
+    """Return the applied index and its digest. None for a new ledger, or one that began with a snapshot."""
+    if "ledger_state" not in tables.table_names(db):
+        return None
+    target: tuple[int, bytes] | None = db.execute(
+        "SELECT applied, digest FROM ledger_state WHERE applied AND NOT EXISTS (SELECT 1 FROM raft_snapshot)"
+    ).fetchone()
+    return target
+
+
+async def open_storage(
+    folder: Path, snapshot_interval: int, on_progress: Callable[[int], None]
+) -> LogStorage:
+    """Update a data directory that has passed `check_versions`, and open its log. Cancelling undoes it.
+
+    Args:
+        snapshot_interval: Log entries between snapshots.
+        on_progress: Is given each new percentage of a replay.
+
+    Raises:
+        DataVersionError: A migration failed, or the replay did not reproduce the ledger.
+        DiskFullError: There is not enough space.
+    """
+    try:
+        with ExitStack() as stack, ExitStack() as on_failure:
+            others = []
+            for path, scripts in list(_outdated_stores(folder)):
+                if path.name != LEDGER_FILE:
+                    others.append(stack.enter_context(closing(sqlite3.connect(path))))
+                    _migrate_unless_corrupt(others[-1], path, scripts)
+            storage = LogStorage.open(folder)
+            on_failure.callback(storage.db.close)  # rolls back, unlike `storage.close`
+            if not tables.are_current(storage.db) and (target := _replay_target(storage.db)):
+                await _rebuild(storage, *target, snapshot_interval, on_progress)
+            migrations.record_program(storage.db)
+            storage.commit()
+            for db in others:
+                db.commit()
+            on_failure.pop_all()
+            return storage
+    except (DiskFullError, sqlite3.OperationalError) as error:
+        is_full = isinstance(error, DiskFullError) or error.sqlite_errorcode == sqlite3.SQLITE_FULL
+        if is_full and check_versions(folder):
+            raise _no_space_error(folder) from error
+        raise
+
+
+def _migrate_unless_corrupt(db: sqlite3.Connection, path: Path, scripts: Sequence[str]) -> None:
+    try:
+        db.executescript("PRAGMA synchronous=FULL; PRAGMA secure_delete=ON")
+        migrations.migrate(db, path, scripts)
+    except sqlite3.DatabaseError as error:
+        if not database.is_corruption(error):
+            raise
+        db.rollback()  # Its owner quarantines it and raises an alarm.
+
+
+async def _rebuild(
+    storage: LogStorage,
+    applied: int,
+    digest: bytes,
+    snapshot_interval: int,
+    on_progress: Callable[[int], None],
+) -> None:
+    """Recreate the derived tables up to `applied`, and commit if they have the same digest."""
+    db, path = storage.db, storage.path
+    if shutil.disk_usage(path.parent).free < _space_needed(path.parent):
+        raise DiskFullError("no space for the write-ahead log")
+    _log.info("replaying %d entries for version %s", applied, __version__)
+    (cache_size,) = db.execute("PRAGMA cache_size").fetchone()
+    db.execute(f"PRAGMA cache_size=-{BULK_CACHE_KIB}")
+    try:
+        snapshot_index = last_snapshot_point(db, applied, snapshot_interval)
+        with closing(Ledger(db, storage)) as ledger, ExitStack() as stack:
+            queue, percent = ApplyQueue(partial(_read_entries, storage), ledger.prepare), 0
+            ledger.ends_batch = lambda outcome: outcome.index == snapshot_index
+            while ledger.applied < applied:
+                outcomes = ledger.apply(queue.next_batch(ledger.applied, applied))
+                if not outcomes and not (ledger.blocked_index and ledger.is_scanning_for_purge):
+                    raise migrations.update_failed_error(db, path, _stop_reason(storage, ledger))
+                if outcomes and ledger.applied == snapshot_index:
+                    stack.enter_context(stage_snapshot(storage, ledger))
+                if percent != (percent := 100 * ledger.applied // applied):
+                    on_progress(percent)
+                await asyncio.sleep(0)
+            if ledger.digest != digest:
+                raise migrations.update_failed_error(db, path, _CHANGED_RULES)
+            migrations.record_program(db)
+            storage.commit()
+    except (SegmentCorruptError, sqlite3.DatabaseError) as error:
+        if isinstance(error, sqlite3.DatabaseError) and not database.is_corruption(error):
+            raise
+        raise migrations.update_failed_error(db, path, _DAMAGED_LOG) from error
+    db.execute(f"PRAGMA cache_size={cache_size}")
+    storage.shrink_wal()
+
+
+def _read_entries(storage: LogStorage, lo: int, hi: int, max_bytes: int) -> Sequence[Entry]:
+    entries = storage.entries(lo, hi, max_bytes)
+    if not entries or entries[-1].index != lo + len(entries) - 1:
+        raise corruption_error(f"an entry after {lo - 1} is missing")
+    return entries
+
+
+def _stop_reason(storage: LogStorage, ledger: Ledger) -> Text:
+    index = ledger.applied + 1
+    return (
+        _DAMAGED_LOG if ledger.blocked_index or first_corrupt_index(storage, index, index) else _CHANGED_RULES
+    )
+
+
+def _space_needed(folder: Path) -> int:
+    """The write-ahead log holds a second copy of the tables until the transaction commits."""
+    return (folder / LEDGER_FILE).stat().st_size * 5 // 4
+
+
+def _no_space_error(folder: Path) -> DiskFullError:
+    with migrations.connect_read_only(folder / LEDGER_FILE) as db:
+        return DiskFullError(
+            translatable("There is not enough disk space to update this computer's data"),
+            location=str(folder),
+            hint=translatable(
+                "No data was lost. Free up {size} MB and try again, or use version {version}.",
+                size=_space_needed(folder) // 1_000_000 + 1,
+                version=migrations.read_program(db),
+            ),
+        )

@@ -1,0 +1,226 @@
+"""Opening another release's data either succeeds completely, or names a version and changes nothing."""
+
+import asyncio
+import shutil
+import sqlite3
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from lms_desktop import __version__
+from lms_desktop.cli import admin
+from lms_desktop.client.errors import NodeUnreachableError
+from lms_desktop.client.machines.diagnostics import Health
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.demo.nodes import create_demo_nodes
+from lms_desktop.doctor.checks import run_checks
+from lms_desktop.node import upgrade
+from lms_desktop.node.errors import DataVersionError, DiskFullError
+from lms_desktop.node.ledger.ledger import Ledger
+from lms_desktop.node.storage import database, migrations
+from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.protocol.consensus import HardState
+from lms_desktop.protocol.startup import read_startup_status, write_startup_status
+from lms_desktop.school import rules
+from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.courses.assignments import AssignmentPublish
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.people import PersonRename
+from tests.node.in_process import SeededSchool
+from tests.node.log_builder import dump_tables
+
+PREVIOUS = "0.0.9"
+STATE = HardState(term=7, commit=150)
+FILES = {pattern.replace("*", "0"): scripts for pattern, scripts in upgrade.STORES.items()}
+NEW_TABLE = "CREATE TABLE added AS SELECT zeroblob(4000000)"  # too large for the page cache
+
+
+def execute(path: Path, script: str) -> None:
+    with closing(sqlite3.connect(path)) as db:
+        db.executescript(script)
+
+
+def contents(folder: Path) -> dict[str, bytes]:
+    assert not list(folder.rglob("*.damaged*"))
+    for name in FILES:
+        execute(folder / name, "PRAGMA wal_checkpoint")
+    return {name: (folder / name).read_bytes() for name in FILES}
+
+
+def update(folder: Path, on_progress: Callable[[int], Any] = lambda _: None) -> None:
+    upgrade.check_versions(folder)
+    asyncio.run(upgrade.open_storage(folder, 2000, on_progress)).close()
+
+
+def add_migration(monkeypatch: pytest.MonkeyPatch, script: str = NEW_TABLE) -> None:
+    monkeypatch.setattr(database, "MIGRATIONS", (*database.MIGRATIONS, script))
+    for pattern, scripts in upgrade.STORES.items():
+        monkeypatch.setitem(upgrade.STORES, pattern, (*scripts, NEW_TABLE))
+
+
+@pytest.fixture
+def folder(tmp_path: Path) -> Path:
+    """The data of a previous release, which lacked one index. Its last entry is not committed."""
+    data, school = tmp_path / "A" / "machine", SeededSchool()
+    data.mkdir(parents=True)
+    while len(school.entries) < STATE.commit - 1:
+        school.execute(school.admin, PersonRename(school.bob.number, f"Bob {len(school.entries)}", "bob"))
+    school.execute(school.admin, Purge((30,), "Misspelt"))
+    school.execute(school.admin, PersonRename(school.bob.number, "Uncommitted", "bob"))
+    with closing(LogStorage.open(data)) as storage, closing(Ledger(storage.db, storage)) as ledger:
+        storage.write(STATE, None, school.entries)
+        assert not any(outcome.code for outcome in ledger.apply(school.entries[:-1]))
+        storage.db.execute("DROP INDEX school_enrolments_student")
+    for name, scripts in FILES.items():
+        (data / name).parent.mkdir(exist_ok=True)
+        with closing(sqlite3.connect(data / name)) as db, db:
+            db.execute("PRAGMA journal_mode=WAL")
+            migrations.migrate(db, data / name, scripts)
+            db.execute("UPDATE written_by SET program = ?", (PREVIOUS,))
+    return data
+
+
+def test_update_migrates_every_store_and_reproduces_the_tables(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with migrations.connect_read_only(folder / "ledger.db") as db:
+        before = dump_tables(db)
+    add_migration(monkeypatch)
+    monkeypatch.setattr(database, "STARTUP_CHECK_TIMEOUT_S", -1)
+    percents: list[int] = []
+    assert upgrade.check_versions(folder)
+    update(folder, percents.append)
+    assert percents[0] < percents[-1] == 100
+    assert not upgrade.check_versions(folder)
+    with closing(LogStorage.open(folder)) as storage:
+        assert dump_tables(storage.db) == before
+        assert (storage.hard_state(), storage.last_index) == (STATE, STATE.commit + 1)
+    for name in FILES:
+        execute(folder / name, "SELECT 1 FROM added")
+    monkeypatch.undo()
+    with pytest.raises(DataVersionError, match=f"Install version {__version__} or later"):
+        update(folder)
+
+
+def test_changed_rule_undoes_the_replay_and_all_migrations(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    before, apply_command = contents(folder), rules.apply_command
+
+    def stricter(db: Any, kind: int, body: bytes, context: rules.CommandContext) -> rules.ApplyResult:
+        if kind == AssignmentPublish.KIND:
+            return rules.rejection_result(context, kind, Outcome.INVALID)
+        return apply_command(db, kind, body, context)
+
+    monkeypatch.setattr(rules, "apply_command", stricter)
+    add_migration(monkeypatch)
+    with pytest.raises(DataVersionError, match=f"would change.*Install version {PREVIOUS} again"):
+        update(folder)
+    assert contents(folder) == before
+
+
+@pytest.mark.parametrize(
+    ("script", "error"),
+    [
+        (f"{NEW_TABLE}; DROP TABLE absent", DataVersionError),
+        (f"PRAGMA max_page_count=1; {NEW_TABLE}", DiskFullError),
+        (f"{NEW_TABLE}; PRAGMA max_page_count=1", DiskFullError),
+    ],
+    ids=["bad script", "full during migration", "full during replay"],
+)
+def test_failed_update_changes_nothing(
+    folder: Path, monkeypatch: pytest.MonkeyPatch, script: str, error: type[Exception]
+) -> None:
+    before = contents(folder)
+    add_migration(monkeypatch, script)
+    with pytest.raises(error, match=f"version {PREVIOUS}"):
+        update(folder)
+    assert contents(folder) == before
+
+
+def test_power_cut_leaves_the_old_data_and_the_update_can_be_repeated(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    before, images = contents(folder), list[Path]()
+
+    def cut_power(percent: int) -> None:
+        images.append(folder.with_name(str(percent)))
+        shutil.copytree(folder, images[-1], ignore=shutil.ignore_patterns("*-shm"))
+
+    add_migration(monkeypatch)
+    update(folder, cut_power)
+    assert (images[-1] / "ledger.db-wal").stat().st_size
+    assert contents(images.pop()) == before
+    update(images[0])
+    assert contents(images[0]) == contents(folder)
+
+
+def test_cancelled_update_changes_nothing(folder: Path) -> None:
+    before = contents(folder)
+    with pytest.raises(asyncio.CancelledError):
+        update(folder, lambda _: [task.cancel() for task in asyncio.all_tasks()])
+    assert contents(folder) == before
+
+
+@pytest.mark.parametrize(
+    ("name", "script", "message"),
+    [
+        *((name, "PRAGMA user_version=99", f"version {PREVIOUS} or later") for name in FILES),
+        *(
+            (name, "PRAGMA user_version=0; DROP TABLE written_by", "before LMS Desktop 0.1.0")
+            for name in FILES
+        ),
+        ("ledger.db", "UPDATE school_settings SET rules_version = 99", f"version {PREVIOUS} or later"),
+        ("ledger.db", "UPDATE raft_log SET payload = x'00' WHERE idx = 9", "damaged"),
+        ("ledger.db", "DELETE FROM raft_log WHERE idx = 9", "damaged"),
+    ],
+)
+def test_unusable_data_is_refused_untouched(folder: Path, name: str, script: str, message: str) -> None:
+    execute(folder / name, script)
+    before = contents(folder)
+    with pytest.raises(DataVersionError, match=message):
+        update(folder)
+    assert contents(folder) == before
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("script", ["PRAGMA user_version=99", "UPDATE ledger_state SET digest = head"])
+def test_service_app_doctor_and_admin_commands_name_the_version(
+    folder: Path,
+    tmp_path: Path,
+    script: str,
+    capsys: pytest.CaptureFixture[str],
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    execute(folder / "ledger.db", script)
+    before, advice = contents(folder), f"Install version {PREVIOUS}"
+    with closing(create_demo_nodes(tmp_path, ("A",))[0]) as node:
+        node.start()
+        assert node.process is not None
+        assert node.process.wait() == DataVersionError.exit_status
+        with pytest.raises(NodeUnreachableError, match=advice):
+            asyncio.run(node.link.hello(timeout_s=0.01))
+    assert any(advice in str(finding) for finding in run_checks(folder) if finding.state is Health.FAULT)
+    monkeypatch.setattr(admin, "lower_priority", lambda: None)
+    assert admin.main(["join", "--data", str(folder), "file"]) == 1
+    assert advice in capsys.readouterr().err
+    assert admin.main(["backup", "--data", str(folder), str(tmp_path)]) == 1
+    assert "version" in capsys.readouterr().err
+    assert contents(folder) == before
+    assert not (folder / "machine.key").exists()
+
+
+def test_progress_is_reported_only_while_the_node_lives(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    write_startup_status(folder, "40% done.")
+    assert "40% done." in str(run_checks(folder))
+    with closing(NodeClient(folder)) as link:
+        link.start()
+        with pytest.raises(NodeUnreachableError, match="40% done"):
+            asyncio.run(link.hello(timeout_s=0.01))
+    monkeypatch.setattr("psutil.pid_exists", lambda _: False)
+    assert read_startup_status(folder) is None
