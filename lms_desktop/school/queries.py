@@ -9,10 +9,11 @@ import inspect
 import typing
 from collections.abc import Callable, Mapping, Sequence
 from enum import Enum
-from functools import cache
+from functools import cache, partial
 from sqlite3 import Connection, Cursor
-from typing import Any, Concatenate, NamedTuple, ParamSpec, TypeVar
+from typing import Any, Concatenate, NamedTuple, ParamSpec, TypeVar, overload
 
+from lms_desktop.school.remote import Remote
 from lms_desktop.wire import Record, decode, encode
 
 
@@ -27,6 +28,7 @@ class Query(NamedTuple):
     row: type[Any]
     arguments: tuple[type[Any], ...]
     signature: inspect.Signature
+    remote: Remote | None
 
     def encode_arguments(self, *args: object, **kwargs: object) -> bytes:
         """Encode a call's arguments, without the database, as an array with the defaults filled in."""
@@ -47,13 +49,25 @@ QueryFunction = Callable[Concatenate[Connection, P], list[R]]
 Q = TypeVar("Q", bound=Callable[..., Sequence[Row]])
 
 
-def query(run: Q) -> Q:
-    """Register a function as a query. Its annotations define the argument and row types."""
+@overload
+def query(run: Q, /) -> Q: ...
+@overload
+def query(*, remote: Remote) -> Callable[[Q], Q]: ...
+def query(run: Any = None, /, *, remote: Remote | None = None) -> Any:
+    """Register a function as a query. Its annotations define the argument and row types.
+
+    Args:
+        remote: What a student may see of it through the gateway. By default, nothing.
+    """
+    return partial(_register, remote=remote) if run is None else _register(run, remote)
+
+
+def _register(run: Q, remote: Remote | None) -> Q:
     hints = typing.get_type_hints(run, include_extras=True)
     (row,) = typing.get_args(hints.pop("return"))
     _database, *arguments = hints.values()
     assert run.__name__ not in QUERIES, f"duplicate query {run.__name__}"
-    QUERIES[run.__name__] = Query(run, row, tuple(arguments), inspect.signature(run))
+    QUERIES[run.__name__] = Query(run, row, tuple(arguments), inspect.signature(run), remote)
     return run
 
 

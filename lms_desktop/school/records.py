@@ -4,10 +4,10 @@ A type is a subclass of `RecordContent`. Each `RecordAddress` of a type is a las
 keeps a bounded history. Nodes see a record's type, address, author and padded size, but not its content.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Annotated, ClassVar, NamedTuple
+from typing import Annotated, Any, ClassVar, NamedTuple
 
 import msgspec
 from msgspec import Meta
@@ -42,6 +42,7 @@ from lms_desktop.school.encrypted_items import (
 )
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -142,6 +143,8 @@ class RecordContent(ItemPlaintext):
     """Base class of a record's plaintext. A `RecordBlob` in a field named ``blob`` is stored with it."""
 
     POLICY: ClassVar[RecordPolicy]
+    REMOTE: ClassVar[bool] = False
+    """Students who may read it may also do so through the gateway."""
 
     def __init_subclass__(cls) -> None:
         if "TYPE" in vars(cls):
@@ -611,7 +614,12 @@ LEFT JOIN school_item_recipients g ON g.item = d.item AND g.recipient = nullif(:
 """
 
 
-@query
+def _is_remote_type(arguments: Mapping[str, Any]) -> bool:
+    kind = RECORD_TYPES.get(arguments["record_type"])
+    return kind is not None and kind.REMOTE and not arguments["history"]
+
+
+@query(remote=Remote("reader", allows=_is_remote_type))
 def list_records(  # noqa: PLR0913
     db: Database,
     record_type: str,

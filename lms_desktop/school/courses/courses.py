@@ -17,6 +17,7 @@ from lms_desktop.school.encrypted_items import WrappedKey, WrappedKeyBytes
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL, Role, role_of
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, query
+from lms_desktop.school.remote import Remote
 from lms_desktop.school.revisions import add_first_revision, add_revision, revision_eraser
 from lms_desktop.school.rules import (
     CommandContext,
@@ -712,7 +713,16 @@ ORDER BY r.title, c.course
 """
 
 
-@query
+_OWN_COURSES = Remote(
+    "person",
+    scoped=False,  # Former students keep their grades.
+    where=lambda viewer, row: viewer.exists(
+        "school_enrolments WHERE course = :key AND student = :student", row.course
+    ),
+)
+
+
+@query(remote=_OWN_COURSES)
 def list_courses(db: Database, person: int, former: bool = False) -> list[CourseRow]:
     """Return the courses that a person teaches, assists or takes. Administrators get all courses.
 
@@ -723,7 +733,7 @@ def list_courses(db: Database, person: int, former: bool = False) -> list[Course
     )
 
 
-@query
+@query(remote=_OWN_COURSES)
 def get_course(db: Database, number: int, person: int) -> list[CourseRow]:
     """Return a course by ID with `person`'s role in it, or no rows."""
     return fetch_rows(
@@ -777,7 +787,7 @@ def list_groups(db: Database, course: int) -> list[GroupRow]:
     return fetch_rows(GroupRow, db.execute(_GROUPS, (course,)), assistants)
 
 
-@query
+@query(remote=Remote("student"))
 def get_staff_key(db: Database, course: int, student: int) -> list[StaffKeyRow]:
     """Return the staff public key to which a student's items must be encrypted.
 
@@ -800,7 +810,7 @@ def get_staff_key(db: Database, course: int, student: int) -> list[StaffKeyRow]:
     return fetch_rows(StaffKeyRow, cursor)
 
 
-@query
+@query(remote=Remote("students"))
 def list_staff_keys(
     db: Database,
     course: int,

@@ -12,6 +12,7 @@ from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publis
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.remote import Remote
 from lms_desktop.school.revisions import ReaderRow, add_revision, revision_eraser
 from lms_desktop.school.rules import (
     CommandContext,
@@ -342,7 +343,10 @@ JOIN school_plan p ON p.record = m.material
 """
 
 
-@query
+_PUBLISHED = Remote("person", where=lambda _viewer, row: not row.archived, blank={"readers": 0})
+
+
+@query(remote=_PUBLISHED)
 def list_materials(db: Database, course: int, person: int) -> list[MaterialRow]:
     """Return a course's materials in display order, with `person`'s read status."""
     return fetch_rows(
@@ -354,7 +358,7 @@ def list_materials(db: Database, course: int, person: int) -> list[MaterialRow]:
     )
 
 
-@query
+@query(remote=_PUBLISHED)
 def get_material(db: Database, number: int, person: int) -> list[MaterialRow]:
     """Return a material by ID with `person`'s read status, or no rows."""
     return fetch_rows(
@@ -363,7 +367,7 @@ def get_material(db: Database, number: int, person: int) -> list[MaterialRow]:
     )
 
 
-@query
+@query(remote=Remote("student", blank={"readers": 0}))
 def list_unread_materials(db: Database, student: int) -> list[MaterialRow]:
     """Return the materials whose current revision a student has not read, newest first."""
     where = """

@@ -26,6 +26,7 @@ from lms_desktop.school.encrypted_items import (
 )
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.remote import Remote, Viewer
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
     CommandContext,
@@ -176,7 +177,14 @@ class OverrideRow(EncryptedRow):
     position: int
 
 
-@query
+def _may_be_own(viewer: Viewer, row: OverrideIdRow | OverrideRow) -> bool:
+    """Only trial decryption tells whose it is, so a student gets all those of their published work."""
+    rows = """school_overrides o CROSS JOIN school_assignments a ON a.assignment = o.assignment
+        CROSS JOIN school_enrolments e ON e.course = o.course AND e.student = :student"""
+    return viewer.exists(f"{rows} WHERE o.override = :key", row.override)
+
+
+@query(remote=Remote("person", scoped=False, where=_may_be_own))
 def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
     """Return the IDs of unerased overrides in the courses that a person teaches, takes or took.
 
@@ -198,7 +206,7 @@ def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
     return fetch_rows(OverrideIdRow, cursor)
 
 
-@query
+@query(remote=Remote(scoped=False, where=_may_be_own, blank={"assistants": b""}))
 def list_overrides(db: Database, numbers: Numbers) -> list[OverrideRow]:
     """Return the overrides with the given IDs, in log order."""
     sql = f"""

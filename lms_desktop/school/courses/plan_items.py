@@ -7,6 +7,7 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.queries import Row, query
+from lms_desktop.school.remote import Remote, Viewer
 from lms_desktop.school.schema import Database
 from lms_desktop.wire import decode
 
@@ -86,7 +87,14 @@ class PlanItemRow(Row):
     has_overrides: bool = False
 
 
-@query
+def _is_listed(viewer: Viewer, row: PlanItemRow) -> bool:
+    if row.summary is None:
+        return row.is_section  # A draft section has no title, but still ends the previous one.
+    is_work = row.summary.kind in (ItemKind.ASSIGNMENT, ItemKind.QUIZ)
+    return not row.archived and (not is_work or row.record in viewer.assignments)
+
+
+@query(remote=Remote("person", where=_is_listed, blank={"has_overrides": False}))
 def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]:
     """Return all entries of a course's plan in order."""
     sql = """

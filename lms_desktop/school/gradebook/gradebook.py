@@ -12,6 +12,7 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordRow, RecordSave, Writers
+from lms_desktop.school.remote import Remote, Viewer
 from lms_desktop.school.rules import CommandContext, require
 from lms_desktop.school.schema import Database, Numbers, Points, Title
 from lms_desktop.school.submissions.submission_status import SUBMITTED_SQL
@@ -25,6 +26,7 @@ class CourseScheme(RecordContent):
     """A course's grading scheme. It is public, so that students can compute their own totals."""
 
     TYPE = "grading-scheme"
+    REMOTE = True
     POLICY = RecordPolicy(
         label=N_("Grading scheme"),
         changes=Changes.GRADES,
@@ -44,6 +46,7 @@ class ManualColumn(RecordContent):
     """
 
     TYPE = "manual-column"
+    REMOTE = True
     POLICY = RecordPolicy(
         label=N_("Gradebook column"),
         changes=Changes.GRADES,
@@ -124,7 +127,7 @@ class ReadCountRow(Row):
     read: int
 
 
-@query
+@query(remote=Remote("student"))
 def list_gradebook_students(
     db: Database, course: int, person: int, student: int = 0, former: bool = False
 ) -> list[GradebookStudentRow]:
@@ -142,7 +145,11 @@ def list_gradebook_students(
     return fetch_rows(GradebookStudentRow, db.execute(sql, (course, former, student, person)))
 
 
-@query
+def _is_own_submission(viewer: Viewer, row: SubmissionTimeRow) -> bool:
+    return viewer.exists("school_submissions WHERE submission = :key AND student = :student", row.submission)
+
+
+@query(remote=Remote(where=_is_own_submission))
 def list_submission_times(db: Database, submissions: Numbers) -> list[SubmissionTimeRow]:
     """Return the times for late penalties. Work that staff collected has none."""
     sql = f"""
@@ -152,7 +159,7 @@ def list_submission_times(db: Database, submissions: Numbers) -> list[Submission
     return fetch_rows(SubmissionTimeRow, db.execute(sql))
 
 
-@query
+@query(remote=Remote("students"))
 def list_read_counts(db: Database, course: int, students: Numbers) -> list[ReadCountRow]:
     """Return a row for each of the students who has read any of the course's current materials."""
     sql = f"""
@@ -163,7 +170,7 @@ def list_read_counts(db: Database, course: int, students: Numbers) -> list[ReadC
     return fetch_rows(ReadCountRow, db.execute(sql, (course,)))
 
 
-@query
+@query(remote=Remote("students", where=lambda _viewer, row: row.is_released))
 def list_manual_grades(db: Database, course: int, students: Numbers) -> list[RecordRow]:
     """Return every kept version of these students' manual grades and final overrides, oldest first."""
     sql = f"""

@@ -25,6 +25,7 @@ class AnnotationBatch(RecordContent):
     """
 
     TYPE = "annotations"
+    REMOTE = True
     POLICY = RecordPolicy(
         label=N_("Annotations"),
         changes=Changes.GRADES,

@@ -11,6 +11,7 @@ class AssignmentRubric(RecordContent):
     """An assignment's rubric. Without criteria, it has none."""
 
     TYPE = "rubric"
+    REMOTE = True
     POLICY = RecordPolicy(N_("Rubric"), Changes.GRADES, readers=Readers.EVERYONE, max_slots=1, copied=True)
 
     rubric: Rubric

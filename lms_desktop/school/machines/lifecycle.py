@@ -19,6 +19,7 @@ from lms_desktop.school.machines.machines import (
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import Role, register_person_keys, require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import (
     CommandContext,
     PrincipalKind,
@@ -479,7 +480,7 @@ class EpochRow(Row):
     machine: int
 
 
-@query
+@query(remote=Remote())
 def get_school(db: Database) -> list[SchoolRow]:
     """Return one row with the school's identity and settings."""
     return fetch_rows(
@@ -496,7 +497,7 @@ def list_clock_corrections(db: Database) -> list[ClockCorrectionRow]:
     )
 
 
-@query
+@query(remote=Remote())
 def list_epochs(db: Database) -> list[EpochRow]:
     """Return the school's epochs, oldest first."""
     return fetch_rows(

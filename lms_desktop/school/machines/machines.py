@@ -15,6 +15,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import (
     CommandContext,
     PrincipalKind,
@@ -518,7 +519,18 @@ class TokenRow(Row):
         return self.uses is None
 
 
-@query
+_UNADDRESSED = {
+    "name": "-",
+    "host": "-",
+    "port": 1,
+    "files_port": 1,
+    "curve_public": bytes(32),
+    "hardware": bytes(32),
+    "token": None,
+}
+
+
+@query(remote=Remote(blank=_UNADDRESSED))
 def list_machines(db: Database) -> list[MachineRow]:
     """Return all machines but former guests. Removed ones are included, to verify their receipts."""
     return fetch_rows(
@@ -530,7 +542,7 @@ def list_machines(db: Database) -> list[MachineRow]:
     )
 
 
-@query
+@query(remote=Remote(blank={"name": "-"}))
 def list_machine_identities(db: Database, former_guests: Numbers) -> list[MachineIdentityRow]:
     """Return the machines of `list_machines`, and any former guests among the given IDs."""
     sql = f"""

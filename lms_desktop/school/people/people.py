@@ -7,6 +7,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import (
     CommandContext,
     PrincipalKind,
@@ -584,7 +585,7 @@ def list_keys_by_username(db: Database, username: str) -> list[PersonKeysRow]:
     )
 
 
-@query
+@query(remote=Remote("number", blank={"wrapped": None, "invitation": None}))
 def get_person_keys(db: Database, number: int) -> list[PersonKeysRow]:
     """Return a person's public and wrapped keys by ID, or no rows."""
     return fetch_rows(PersonKeysRow, db.execute(_KEYS + "WHERE p.person = ?", (number,)))
@@ -613,7 +614,7 @@ def active_signing_key(db: Database, number: int, role: Role | None = None) -> b
     return row[0] if row else None
 
 
-@query
+@query(remote=Remote("principal"))
 def list_signing_keys(db: Database, principal: int) -> list[SigningKeyRow]:
     """Return every public signing key that a principal has had, for verifying old receipts."""
     return fetch_rows(

@@ -153,6 +153,7 @@ register_tables("""
 CREATE TABLE IF NOT EXISTS school_sittings (
     assignment INTEGER NOT NULL,
     student INTEGER NOT NULL,
+    admitted INTEGER NOT NULL,
     PRIMARY KEY (assignment, student)
 ) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS school_withdrawn_items (
@@ -190,6 +191,7 @@ CREATE INDEX IF NOT EXISTS school_attempts_assignment ON school_attempts (assign
 CREATE INDEX IF NOT EXISTS school_attempts_student ON school_attempts (student, submission);
 """)
 _RUNNING: Final = "assignment = ? AND student = ? AND submission IS NULL AND ended IS NULL"
+_ADMIT = "INSERT OR REPLACE INTO school_sittings VALUES (?, ?, ?)"
 _CLEAR_REOPENING: Final = (
     "UPDATE school_attempts SET reopened_minutes = NULL WHERE assignment = ? AND student = ?"
 )
@@ -225,7 +227,7 @@ def _require_proctor(
 )
 def _apply_sitting_start(db: Database, command: SittingStart, ctx: CommandContext) -> RuleResult:
     quiz, pairs = _require_proctor(db, command, ctx)
-    db.executemany("INSERT OR IGNORE INTO school_sittings VALUES (?, ?)", pairs)
+    db.executemany(_ADMIT, [(*pair, ctx.timestamp) for pair in pairs])
     return quiz.rule_result((quiz.number, command.students), Changes.QUIZZES, count=len(pairs))
 
 
@@ -300,7 +302,7 @@ def _apply_attempt_grant(db: Database, command: AttemptGrant, ctx: CommandContex
     settings, grant = _require_quiz(db, quiz.number), (quiz.number, command.student, command.number)
     db.execute("INSERT OR REPLACE INTO school_attempt_grants VALUES (?, ?, ?)", grant)
     if settings.exam_mode and command.number:
-        db.execute("INSERT OR IGNORE INTO school_sittings VALUES (?, ?)", grant[:2])
+        db.execute(_ADMIT, (*grant[:2], ctx.timestamp))
     return quiz.rule_result(grant, Changes.QUIZZES, count=int(command.number > 0), person=command.student)
 
 

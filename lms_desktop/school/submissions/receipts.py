@@ -21,6 +21,7 @@ from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import Role, list_signing_keys, role_of
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import (
     CommandContext,
     PrincipalKind,
@@ -472,7 +473,7 @@ def list_claims(db: Database, assignment: int) -> list[ClaimRow]:
     )
 
 
-@query
+@query(remote=Remote("student"))
 def list_student_claims(db: Database, assignment: int, student: int) -> list[ClaimRow]:
     """Return one student's lost-submission claims for an assignment, oldest first."""
     return fetch_rows(

@@ -20,6 +20,7 @@ from lms_desktop.school.courses.overrides import (
 )
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, id_list_sql, query
+from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import register_tables
 from lms_desktop.school.schema import Database, Numbers
 
@@ -283,7 +284,7 @@ def _deadline_fields(row: dict[str, Any]) -> dict[str, Any]:
     return {"due": deadline.due, "reason": deadline.reason, "absences": absences, "timing": timing}
 
 
-@query
+@query(remote=Remote("student"))
 def list_student_statuses(
     db: Database, student: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
@@ -295,7 +296,7 @@ def list_student_statuses(
     return _select_statuses(db, accommodations, _FOR_STUDENTS, where, student)
 
 
-@query
+@query(remote=Remote("student"))
 def get_student_status(
     db: Database, assignment: int, student: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
@@ -324,7 +325,7 @@ def list_assignment_statuses(
     return _select_statuses(db, accommodations, _FOR_STAFF, where, assignment, person)
 
 
-@query
+@query(remote=Remote("students", allows=lambda arguments: arguments["released_only"]))
 def list_gradebook_statuses(
     db: Database, students: Numbers, assignments: Numbers, accommodations: Accommodations, released_only: bool
 ) -> list[SubmissionStatusRow]:
@@ -339,7 +340,7 @@ _TAUGHT = f"""
 """
 
 
-@query
+@query(remote=Remote("student"))
 def list_outstanding_assignments(
     db: Database, student: int, now: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
@@ -352,7 +353,7 @@ def list_outstanding_assignments(
     return sorted(statuses, key=lambda status: status.due)
 
 
-@query
+@query(remote=Remote("student"))
 def list_graded_assignments(
     db: Database, student: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
@@ -476,7 +477,7 @@ GROUP BY e.course, e.student ORDER BY {{order}}
 """
 
 
-@query
+@query(remote=Remote("student"))
 def list_student_progress(
     db: Database, student: int, accommodations: Accommodations = ()
 ) -> list[ProgressRow]:

@@ -31,6 +31,7 @@ from lms_desktop.school.machines.machines import require_known_machine
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import IdFilter, fetch_rows, id_filter_sql, id_list_sql, query
 from lms_desktop.school.quizzes.quizzes import close_attempt, is_quiz, require_attempt
+from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
     CommandContext,
@@ -473,7 +474,7 @@ def _timing_fields(row: dict[str, Any]) -> dict[str, Any]:
     }
 
 
-@query
+@query(remote=Remote("student"))
 def list_submission_versions(
     db: Database, assignment: int, student: int, accommodations: Accommodations = ()
 ) -> list[SubmissionRow]:
@@ -491,13 +492,13 @@ def list_assignment_submissions(
     return _select_submissions(db, accommodations, where, assignment)
 
 
-@query
+@query(remote=Remote())
 def list_submissions_by_id(db: Database, submissions: Numbers) -> list[SubmissionRow]:
     """Return the versions with these IDs, without regard to extensions."""
     return _select_submissions(db, (), f"s.submission IN {id_list_sql(submissions)}")
 
 
-@query
+@query(remote=Remote("student"))
 def list_student_submissions(
     db: Database, student: int, accommodations: Accommodations = ()
 ) -> list[SubmissionRow]:
