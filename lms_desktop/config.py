@@ -16,6 +16,7 @@ from lms_desktop.i18n import _
 APP_NAME = "lms-desktop"
 DEFAULT_PORT = 47400
 DEFAULT_FILES_PORT = 47401
+DEFAULT_GATEWAY_PORT = 47380
 PROVISIONING_FILE = "provision.json"
 """Read from the data folder on first start and deleted after joining, except on guest machines."""
 MAX_PROVISIONING_BYTES = 16 * 1024

@@ -20,6 +20,7 @@ INTEGRATION_PATHS = (
     "documents/test_office.py",
     "documents/test_preview_content.py",
     "e2e/",
+    "gateway/",
     "node/blobs/test_swarm.py",
     "node/consensus/",
     "node/membership/",

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 SUBCOMMANDS = {
     "node": N_("run the background service"),
+    "gateway": N_("serve students at home"),
     "demo": N_("run a demo school on this computer"),
     "tutor": N_("manage the tutor's language models, or try it on a folder"),
     "admin": N_("back up, restore or recover the school"),
@@ -65,6 +66,10 @@ def _dispatch(arguments: list[str]) -> int:
             from lms_desktop.cli import node
 
             return node.main(rest)
+        case ["gateway", *rest]:
+            from lms_desktop.cli import gateway
+
+            return gateway.main(rest)
         case ["demo", *rest]:
             set_language_from_environment()
             from lms_desktop.cli import demo

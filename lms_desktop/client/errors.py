@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from lms_desktop.errors import UserFacingError
+from lms_desktop.errors import Text, UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.wire import WireError
 
@@ -19,7 +19,7 @@ class NodeUnreachableError(ClientError):
 class NodeRequestError(ClientError):
     """The node responded with an error. The protocol reference lists the values of `code`."""
 
-    def __init__(self, code: str, message: str, *, location: str = "", hint: str = "") -> None:
+    def __init__(self, code: str, message: Text, *, location: str = "", hint: str = "") -> None:
         super().__init__(message, location=location, hint=hint)
         self.code = code
 

@@ -76,6 +76,9 @@ class Link(ABC):
             IncompatibleNodeError: The node's protocol version is not supported.
         """
 
+    async def present_permits(self, permits: tuple[tuple[int, int, bytes], ...]) -> None:  # noqa: B027
+        """Prove which work is assigned to the student. Only a gateway needs that; see `PresentPermits`."""
+
     def subscribe(self, subscriber: Subscriber) -> Callable[[], None]:
         """Call `subscriber` on the I/O thread for each event, and return a function that unsubscribes."""
         self._subscribers.append(subscriber)
@@ -137,7 +140,7 @@ class Link(ABC):
 def decode_reply(request: Request[Any], reply: Reply) -> object:
     """Return the decoded response, or the exception that the caller should raise."""
     if reply.error is not None:
-        return NodeRequestError(reply.error.code, str(reply.error.message))
+        return NodeRequestError(reply.error.code, reply.error.message)
     try:
         return decode_response(request, reply.response)
     except WireError as error:

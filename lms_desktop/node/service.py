@@ -9,12 +9,10 @@ import asyncio
 import contextlib
 import logging
 import os
-import signal
 import socket
 import sqlite3
 import sys
-import threading
-from collections.abc import Callable, MutableMapping
+from collections.abc import MutableMapping
 
 from lms_desktop.errors import Text, as_text, encode_line, translatable
 from lms_desktop.node.errors import NodeError
@@ -29,6 +27,7 @@ from lms_desktop.node.node import Node
 from lms_desktop.node.options import NodeOptions
 from lms_desktop.node.recovery.archive import count_unsynced_work
 from lms_desktop.system.logs import NODE_LOG, configure_logging
+from lms_desktop.system.shutdown import on_stop_request
 from lms_desktop.system.subprocesses import drop_privileges
 from lms_desktop.system.zmq_loop import new_selector_loop
 from lms_desktop.wire import InvalidDataError
@@ -82,7 +81,6 @@ def _reset(options: NodeOptions) -> None:
 
 
 async def _serve(options: NodeOptions, notifier: "SystemdNotifier") -> None:
-    loop = asyncio.get_running_loop()
     node = Node(options)
     stop_requested = False
 
@@ -97,25 +95,11 @@ async def _serve(options: NodeOptions, notifier: "SystemdNotifier") -> None:
         if not options.embedded:
             print(message, file=sys.stderr, flush=True)
 
-    for signum in (signal.SIGINT, signal.SIGTERM):
-        with contextlib.suppress(NotImplementedError):  # On Windows, the runner handles Ctrl+C itself.
-            loop.add_signal_handler(signum, stop)
-    if options.embedded:
-        threading.Thread(target=_stop_on_stdin_eof, args=(loop, stop), daemon=True).start()
+    on_stop_request(stop, watch_stdin=options.embedded)
     await node.run(notifier.ready, show_progress)
     while node.lifecycle.state is MachineState.REBUILDING and not stop_requested:
         node = Node(options)
         await node.run(notifier.ready, show_progress)
-
-
-def _stop_on_stdin_eof(loop: asyncio.AbstractEventLoop, stop: Callable[[], None]) -> None:
-    """Stop the node when stdin closes, which happens however the parent app exits."""
-    with contextlib.suppress(OSError, ValueError):
-        # Avoid sys.stdin: its buffer lock is unsafe in a daemon thread at interpreter shutdown.
-        while os.read(0, 4096):
-            pass
-    with contextlib.suppress(RuntimeError):  # The loop has already closed.
-        loop.call_soon_threadsafe(stop)
 
 
 class SystemdNotifier:

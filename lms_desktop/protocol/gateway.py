@@ -19,11 +19,12 @@ from msgspec import Meta
 
 from lms_desktop.protocol.local import Extensible
 from lms_desktop.protocol.rpc import Request
-from lms_desktop.wire import Hash
+from lms_desktop.wire import Count, Hash, Number
 
 PROTOCOLS: Final = (1, 1)
 """The lowest and highest supported versions of this protocol."""
 API_PATH: Final = "/api"
+MAX_PERMITS: Final = 1_000
 
 
 class Refusal(StrEnum):
@@ -49,7 +50,17 @@ class Challenge(Extensible):
 
 
 class SignIn(Request[bytes]):
-    """Answer the challenge with a signed `trust.devices.DeviceProof`. Responds with the device's grant."""
+    """Answer the challenge with a signed `trust.devices.DeviceProof`. Responds with an encoded `GrantRow`."""
 
     protocol: int
     proof: Annotated[bytes, Meta(max_length=1024)]
+
+
+class PresentPermits(Request[None]):
+    """Prove which work for selected students is assigned to the caller. Sent again on each connection.
+
+    Attributes:
+        permits: (override, extended due date or 0, secret), each of which opens that override's commitment.
+    """
+
+    permits: Annotated[tuple[tuple[Number, Count, Hash], ...], Meta(max_length=MAX_PERMITS)]

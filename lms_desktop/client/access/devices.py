@@ -4,6 +4,7 @@ import asyncio
 from pathlib import Path
 from typing import Final
 
+from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.errors import InvalidInputError, SignInError
 from lms_desktop.client.link import Link
 from lms_desktop.client.session import Person, Session, WriteResult
@@ -71,6 +72,7 @@ async def open_device_session(link: Link, device: DeviceKey, grant: GrantRow, us
     """
     session = await unlock_grant(link, device, grant, user_data)
     session.pinned_device = device.public
+    await load_overrides(session)  # Until then, the gateway hides work for selected students.
     return session
 
 

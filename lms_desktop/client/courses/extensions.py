@@ -224,6 +224,8 @@ async def build_override(
     group = await session.decryptor.staff_recipient(course, content.student)
     student = EncryptionKey.generate().public if recipient is None else recipient.public
     assistants = EncryptionKey.generate().public if group.group is None else group.public
+    # A permit without an extension proves to the gateway that the work is assigned.
+    holder = 0 if content.exempt and content.until is None else content.student
 
     def build_command(command_id: CommandRef) -> Override:
         context, key = command_id.context(OVERRIDE, course, assignment), generate_item_key()
@@ -234,7 +236,7 @@ async def build_override(
             ),
             wrap_item_key(key, student, context),
             wrap_item_key(key, assistants, context),
-            permit_commitment(content.secret, content.student, content.until or 0),
+            permit_commitment(content.secret, holder, content.until or 0),
         )
 
     return build_command

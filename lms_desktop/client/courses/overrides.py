@@ -86,7 +86,13 @@ async def load_overrides(session: Session) -> Overrides:
         DecryptedOverride(replace(row, assignment=current_ids[row.override]), content)
         for row, content in decrypted
     ]
-    return Overrides(tuple(history), resolve_effective(history))
+    effective = resolve_effective(history)
+    if session.person.role is Role.STUDENT:
+        assigned = (each for each in effective.values() if not each.content.exempt)
+        await session.link.present_permits(
+            tuple((each.row.override, each.content.until or 0, each.content.secret) for each in assigned)
+        )
+    return Overrides(tuple(history), effective)
 
 
 async def load_accommodations(session: Session) -> Accommodations:

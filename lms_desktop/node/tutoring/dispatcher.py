@@ -155,7 +155,7 @@ class QuestionDispatcher:
                 hint=translatable("Try again in a moment."),
             )
         permit = self._authoriser.authorise(raw)
-        stream = self.streams.open(request.question_id, owner)
+        stream = self.streams.open(request.question_id, owner, request.author)
         self._digests[request.question_id] = digest
         question = OpenQuestion(permit, stream, time.monotonic() + self._timeouts.answer_deadline_s)
         self._questions[request.question_id] = question

@@ -77,17 +77,23 @@ class QuestionRelay:
             WireError: It is malformed.
         """
         request = TutorQuestion.parse(raw)
-        if request.question_id in self.streams:
+        if self._is_duplicate(request):
             return
         machines = (machine,) if machine else self._candidates(request.author)
         machine = await self._send(raw, machines, allow_redirect=not machine)
-        if request.question_id in self.streams:  # a concurrent duplicate
+        if self._is_duplicate(request):  # sent concurrently
             return
-        stream = self.streams.open(request.question_id, self._me)
+        stream = self.streams.open(request.question_id, self._me, request.author)
         self._questions[request.question_id] = RelayedQuestion(
             raw, request.author, machine, stream, time.monotonic() + self._transport.timeouts.relay_deadline_s
         )
         self._restart_poll(machine)
+
+    def _is_duplicate(self, request: TutorQuestion) -> bool:
+        stream = self.streams.get(request.question_id, self._me)
+        if stream is not None and stream.author != request.author:
+            raise PeerError("not_allowed", translatable("Another question already has this ID"))
+        return stream is not None
 
     def cancel(self, question_id: bytes) -> None:
         """Fail a question locally and cancel it on the answering machine."""

@@ -22,7 +22,8 @@ class AnswerStream:
         ended_at: When its terminal update arrived, or None.
     """
 
-    def __init__(self, question_id: bytes, owner: int) -> None:
+    def __init__(self, question_id: bytes, owner: int, author: int) -> None:
+        self.author = author
         self.id = question_id
         self.owner = owner
         self.polled_at = time.monotonic()
@@ -56,9 +57,9 @@ class StreamRegistry:
     def __init__(self) -> None:
         self._streams: dict[bytes, AnswerStream] = {}
 
-    def open(self, question_id: bytes, owner: int) -> AnswerStream:
+    def open(self, question_id: bytes, owner: int, author: int) -> AnswerStream:
         """Create and register a stream."""
-        stream = self._streams[question_id] = AnswerStream(question_id, owner)
+        stream = self._streams[question_id] = AnswerStream(question_id, owner, author)
         return stream
 
     def get(self, question_id: bytes, owner: int) -> AnswerStream | None:

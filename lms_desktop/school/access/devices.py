@@ -16,6 +16,7 @@ from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import Role, SigningKeyRow, end_grants, role_of
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -146,7 +147,8 @@ def _apply_device_renew(db: Database, command: DeviceRenew, ctx: CommandContext)
         "UPDATE school_devices SET expires = coalesce(?, expires), pins = coalesce(?, pins) WHERE public = ?",
         (expires, command.pins, command.public),
     )
-    return RuleResult((command.public, expires), Changes.NOTHING, audited=False)
+    changes = Changes.NOTHING if expires is None else Changes.PEOPLE
+    return RuleResult((command.public, expires), changes, audited=False, student=ctx.author)
 
 
 @rule(DeviceRevoke, 12, N_("{who} tried to remove a device."), N_("{who} removed a device of {person}."))
@@ -200,7 +202,7 @@ def list_devices(db: Database, person: int, now: int) -> list[DeviceRow]:
     return fetch_rows(DeviceRow, db.execute(sql, (person, now)))
 
 
-@query
+@query(remote=Remote("person"))
 def get_device_pins(db: Database, person: int, public: bytes) -> list[PinsRow]:
     """Return the pins of one of a person's devices, or no rows."""
     sql = "SELECT pins FROM school_devices WHERE person = ? AND public = ? AND expires > 0"

@@ -430,13 +430,19 @@ def tutor_disabled_assignments(db: Database, course: int, now: int) -> frozenset
     return frozenset(assignment for (assignment,) in cursor)
 
 
-def published_documents(db: Database, course: int) -> frozenset[int]:
-    """Return the IDs of a course's materials, assignments and headings, without drafts and archived ones."""
+def published_documents(db: Database, course: int, assignment: int) -> frozenset[int]:
+    """Return the IDs of a course's materials, assignments and headings, without drafts and archived ones.
+
+    Nodes cannot tell who was selected, so of the work for selected students only `assignment` is included.
+    """
     sql = """
         SELECT material FROM school_materials WHERE course = :course AND NOT archived
-        UNION ALL SELECT assignment FROM school_assignments WHERE course = :course AND NOT archived
+        UNION ALL SELECT assignment FROM school_assignments JOIN school_revisions USING (revision)
+            WHERE course = :course AND NOT archived AND (NOT selected_only OR assignment = :assignment)
         UNION ALL SELECT section FROM school_sections WHERE course = :course"""
-    return frozenset(document for (document,) in db.execute(sql, {"course": course}))
+    return frozenset(
+        document for (document,) in db.execute(sql, {"course": course, "assignment": assignment})
+    )
 
 
 def embargoed_solutions(db: Database, course: int) -> frozenset[int]:

@@ -1,0 +1,55 @@
+"""`lms-desktop gateway`: serve students at home, behind the school's HTTPS proxy."""
+
+import argparse
+import asyncio
+import logging
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+from lms_desktop import config
+from lms_desktop.errors import UserFacingError
+from lms_desktop.gateway.server import run_gateway
+from lms_desktop.system.logs import RedactingFormatter
+from lms_desktop.system.shutdown import on_stop_request
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run the gateway until it is stopped, and return the exit status."""
+    parser = argparse.ArgumentParser(
+        prog="lms-desktop gateway",
+        description="Serve the students' web page. An administrator must also turn on home access.",
+    )
+    parser.add_argument("--data", type=Path, help="the node's data folder (default: this computer's)")
+    parser.add_argument("--host", default="127.0.0.1", help="address to listen on (default: %(default)s)")
+    parser.add_argument(
+        "--port", type=int, default=config.DEFAULT_GATEWAY_PORT, help="HTTP port (default: %(default)s)"
+    )
+    parser.add_argument("--site", type=Path, required=True, help="serve this folder as the web page")
+    parser.add_argument("--embedded", action="store_true", help="exit when standard input is closed")
+    options = parser.parse_args(arguments)
+    handler = logging.StreamHandler()
+    handler.setFormatter(RedactingFormatter("%(levelname)s %(name)s: %(message)s"))
+    logging.basicConfig(level=logging.INFO, handlers=[handler])
+    try:
+        asyncio.run(_serve(options, options.site))
+    except UserFacingError as error:
+        print(f"lms-desktop gateway: {error}", file=sys.stderr)
+        return 1
+    except (OSError, OverflowError) as error:
+        print(
+            f"lms-desktop gateway: cannot listen on {options.host}:{options.port} ({error}). "
+            "Stop the program that uses this port, or change --host or --port.",
+            file=sys.stderr,
+        )
+        return 1
+    return 0
+
+
+async def _serve(options: argparse.Namespace, site: Path) -> None:
+    stopping = asyncio.Event()
+    on_stop_request(stopping.set, watch_stdin=options.embedded)
+    data = options.data or config.machine_data_dir()
+    async with run_gateway(data, site, host=options.host, port=options.port) as port:
+        print(f"Listening on http://{options.host}:{port}", flush=True)
+        await stopping.wait()

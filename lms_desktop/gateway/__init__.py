@@ -1,0 +1,1 @@
+"""The students' gateway: serves the web page, and relays what is allowed to this machine's node."""

@@ -1,0 +1,304 @@
+"""Everything that a signed-in student may ask. A request without a handler here never reaches the node."""
+
+import asyncio
+import logging
+import time
+from enum import Enum
+from typing import Any, Final
+
+from msgspec import Raw
+from msgspec.structs import replace
+
+import lms_desktop.school.registry  # noqa: F401
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.link import Link
+from lms_desktop.gateway.errors import RefusedError, require
+from lms_desktop.gateway.limits import BoundedDict, GatewayLimits, TokenBucket
+from lms_desktop.protocol import local
+from lms_desktop.protocol.gateway import PresentPermits, Refusal
+from lms_desktop.protocol.rpc import HandlerRegistry, Request, ResponseT
+from lms_desktop.protocol.tutor import AnswerUpdate
+from lms_desktop.school.access.devices import DeviceRevoke
+from lms_desktop.school.access.gateway import (
+    BlobUseRow,
+    Permits,
+    RemoteRow,
+    authorise_query,
+    list_visible_blob_uses,
+    run_remote_query,
+)
+from lms_desktop.school.courses.announcements import AnnouncementSeen
+from lms_desktop.school.courses.assignments import AssignmentSeen, get_assignment
+from lms_desktop.school.courses.courses import get_course
+from lms_desktop.school.courses.materials import MaterialRead
+from lms_desktop.school.discussions.discussions import ThreadCreate
+from lms_desktop.school.grading.grades import GradeSeen
+from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
+from lms_desktop.school.submissions.submissions import Submission, SubmissionWithdraw
+from lms_desktop.school.tutor.tutor import TutorExchange
+from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.manifest import Manifest, manifest_hash
+from lms_desktop.trust.tutor_messages import TutorQuestion
+from lms_desktop.wire import decode, encode
+
+COMMANDS: Final = frozenset(
+    command.KIND
+    for command in (
+        Submission,
+        SubmissionWithdraw,
+        AnnouncementSeen,
+        AssignmentSeen,
+        GradeSeen,
+        MaterialRead,
+        TutorExchange,
+        ThreadCreate,
+        DeviceRevoke,
+    )
+)
+MAX_ARGUMENT_BYTES: Final = 256 << 10
+MIN_UPLOAD_COST: Final = 64 << 10
+COMMAND_UNIT_BYTES: Final = 4 << 10
+
+log = logging.getLogger(__name__)
+
+
+class Lane(Enum):
+    """A class of calls to the node, with how many may run at once (in all, for one student).
+
+    Lanes keep slow calls from delaying others, and leave most of the node's capacity to the lab.
+    """
+
+    QUERY = (2, 1)
+    UPLOAD = (3, 1)
+    DOWNLOAD = (16, 2)
+    TUTOR = (150, 4)
+    OTHER = (64, 4)
+
+
+class Upstream:
+    """The node, as all students share it."""
+
+    def __init__(self, node: Link) -> None:
+        self.node = node
+        self.lanes = {lane: asyncio.Semaphore(lane.value[0]) for lane in Lane}
+
+
+def redact_status(status: local.NodeStatus) -> local.NodeStatus:
+    """Return a status without the fields that name computers or describe their faults."""
+    return replace(status, alarms=(), unsynced=0, quorum_shortfall=None, majority_rollback=None)
+
+
+class StudentRequests:
+    """Authorises and relays one student's requests. All their connections share it, and so its quotas.
+
+    Attributes:
+        handlers: Each is a coroutine function that may raise `RefusedError`, `ClientError` or `WireError`.
+    """
+
+    def __init__(self, student: int, upstream: Upstream, limits: GatewayLimits) -> None:
+        self.student = student
+        self.calls = TokenBucket(limits.calls)
+        self._upstream = upstream
+        self._limits = limits
+        self._lanes = {lane: asyncio.Semaphore(lane.value[1]) for lane in Lane}
+        self._query_ms = TokenBucket(limits.query_ms)
+        self._safety_checks = TokenBucket(limits.safety_checks)
+        self._upload_bytes = TokenBucket(limits.upload_bytes)
+        self._download_bytes = TokenBucket(limits.download_bytes)
+        self._submissions = TokenBucket(limits.submissions)
+        self._commands = TokenBucket(limits.commands)
+        self._permits: Permits = ()
+        self._cursors: BoundedDict[bytes, None] = BoundedDict(8)
+        self._questions: BoundedDict[bytes, None] = BoundedDict(32)
+        self._uploaded_chunks: BoundedDict[bytes, None] = BoundedDict(1_000)
+        self._uploaded_manifests: BoundedDict[bytes, Manifest] = BoundedDict(8)
+        self._manifest_of_chunk: BoundedDict[bytes, bytes] = BoundedDict(2_000)
+        self.handlers = HandlerRegistry()
+        register = self.handlers.register
+        register(local.Hello, self._hello)
+        register(local.Subscribe, self._acknowledge)
+        register(local.GetStatus, self._status)
+        register(local.GetEntry, self._call)
+        register(PresentPermits, self._present_permits)
+        register(local.RunQuery, self._run_query)
+        register(local.FetchRows, self._fetch_rows)
+        register(local.Submit, self._submit)
+        register(local.ListOutbox, self._list_outbox)
+        register(local.GetEnvelope, self._get_envelope)
+        register(local.GetCommandResult, self._call_as_author)
+        register(local.GetReceipt, self._call_as_author)
+        register(local.PutChunk, self._put_chunk)
+        register(local.PutManifest, self._put_manifest)
+        register(local.FetchManifest, self._fetch_manifest)
+        register(local.FetchChunk, self._fetch_chunk)
+        register(local.GetTutorState, self._tutor_state)
+        register(local.AskTutor, self._ask_tutor)
+        register(local.ReadAnswer, self._read_answer)
+        register(local.CancelQuestion, self._cancel_question)
+        register(local.CheckSafety, self._check_safety)
+
+    async def _call(self, request: Request[ResponseT], lane: Lane = Lane.OTHER) -> ResponseT:
+        async with self._lanes[lane], self._upstream.lanes[lane]:
+            return await self._upstream.node.call(request)
+
+    async def _call_as_author(self, request: Request[ResponseT]) -> ResponseT:
+        require(getattr(request, "author", None) == self.student)
+        return await self._call(request)
+
+    async def _acknowledge(self, _request: local.Subscribe) -> None:
+        pass
+
+    async def _hello(self, request: local.Hello) -> local.NodeInfo:
+        return replace(await self._call(request), machine_name="", nonce=b"", remote=True)
+
+    async def _status(self, request: local.GetStatus) -> local.NodeStatus:
+        return redact_status(await self._call(request))
+
+    # --- Queries ---
+
+    async def _present_permits(self, request: PresentPermits) -> None:
+        self._permits = request.permits
+
+    async def _query(
+        self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs
+    ) -> local.RowsPage:
+        """Return a query's first page, and charge the student for the time that it took."""
+        request = local.RunQuery(
+            query.__name__, Raw(QUERIES[query.__name__].encode_arguments(*args, **kwargs))
+        )
+        async with self._lanes[Lane.QUERY]:
+            await self._query_ms.throttle(0)
+            async with self._upstream.lanes[Lane.QUERY]:
+                started = time.monotonic()
+                try:
+                    return await self._upstream.node.call(request)
+                finally:
+                    self._query_ms.charge(1000 * (time.monotonic() - started))
+
+    async def _require_visible(self, query: QueryFunction[..., Any], *arguments: int) -> None:
+        page = await self._query(
+            run_remote_query, self.student, self._permits, query.__name__, encode(arguments)
+        )
+        require(page.decode_rows(RemoteRow))
+
+    async def _run_query(self, request: local.RunQuery) -> local.RowsPage:
+        name, arguments = request.name, bytes(request.arguments)
+        require(len(arguments) <= MAX_ARGUMENT_BYTES)
+        if authorise_query(self.student, name, arguments) is None:
+            log.info("refused %s for person %d", name if name in QUERIES else "a query", self.student)
+            raise RefusedError(Refusal.NOT_ALLOWED)
+        return self._unwrap(await self._query(run_remote_query, self.student, self._permits, name, arguments))
+
+    async def _fetch_rows(self, request: local.FetchRows) -> local.RowsPage | None:
+        page = await self._call(request) if request.cursor in self._cursors else None
+        return page and self._unwrap(page)
+
+    def _unwrap(self, page: local.RowsPage) -> local.RowsPage:
+        if page.cursor is not None:
+            self._cursors[page.cursor] = None
+        return replace(page, rows=Raw(encode([Raw(row.encoded) for row in page.decode_rows(RemoteRow)])))
+
+    # --- Writes ---
+
+    async def _submit(self, request: local.Submit) -> local.OutboxItem:
+        """The node verifies the signature. It answers a retry with the item that it already has."""
+        envelope = Envelope.parse(request.envelope)
+        require(envelope.author == self.student and envelope.kind in COMMANDS)
+        key = envelope.author, envelope.client_session, envelope.seq
+        if await self._call(local.GetEnvelope(*key)) or await self._call(local.GetCommandResult(*key)):
+            return await self._call(request)
+        if envelope.kind == Submission.KIND:
+            await self._check_submission(decode(Submission, envelope.body), request.manifest)
+            quota = self._submissions
+        else:
+            require((await self._call(local.GetStatus())).unsynced < self._limits.backlog, Refusal.BUSY)
+            quota = self._commands
+        cost = 1 + len(request.envelope) // COMMAND_UNIT_BYTES
+        require(quota.take(cost), Refusal.QUOTA)
+        try:
+            return await self._call(request)
+        except NodeRequestError:
+            quota.charge(-cost)
+            raise
+
+    async def _check_submission(self, command: Submission, digest: bytes | None) -> None:
+        """Submitting makes the assignment and the blob readable, so the student must already have both."""
+        require(command.remote and command.manifest == digest)
+        require(command.attempt is None and command.collected_from is None)
+        await self._require_visible(get_assignment, command.assignment)
+        manifest = self._uploaded_manifests.get(command.manifest)
+        if manifest is None or not all(chunk in self._uploaded_chunks for chunk in manifest.hashes):
+            raise NodeRequestError("missing_chunks", "")
+
+    async def _list_outbox(self, request: local.ListOutbox) -> tuple[local.OutboxItem, ...]:
+        return tuple(item for item in await self._call_as_author(request) if item.kind in COMMANDS)
+
+    async def _get_envelope(self, request: local.GetEnvelope) -> bytes | None:
+        raw = await self._call_as_author(request)
+        return raw if raw and Envelope.parse(raw).kind in COMMANDS else None
+
+    # --- Blobs ---
+
+    async def _put_chunk(self, request: local.PutChunk) -> None:
+        """Sending a chunk again is free. The node's disk reserve is left to the lab."""
+        cost = 0 if request.digest in self._uploaded_chunks else max(len(request.data), MIN_UPLOAD_COST)
+        require(self._upload_bytes.take(cost), Refusal.QUOTA)
+        await self._call(replace(request, essential=False), Lane.UPLOAD)
+        self._uploaded_chunks[request.digest] = None
+
+    async def _put_manifest(self, request: local.PutManifest) -> tuple[bytes, ...]:
+        """Chunks that others uploaded count as missing, so knowing a hash reveals and grants nothing."""
+        manifest = Manifest.decode(request.manifest)
+        require(self._upload_bytes.take(MIN_UPLOAD_COST), Refusal.QUOTA)
+        missing = set(await self._call(request, Lane.UPLOAD))
+        self._uploaded_manifests[manifest_hash(request.manifest)] = manifest
+        return tuple(
+            chunk for chunk in manifest.hashes if chunk in missing or chunk not in self._uploaded_chunks
+        )
+
+    async def _require_blob(self, manifest: bytes) -> None:
+        page = await self._query(list_visible_blob_uses, self.student, self._permits, manifest)
+        require(page.decode_rows(BlobUseRow))
+
+    async def _fetch_manifest(self, request: local.FetchManifest) -> bytes:
+        await self._require_blob(request.digest)
+        raw = await self._call(request, Lane.DOWNLOAD)
+        for chunk in Manifest.decode(raw).hashes:
+            self._manifest_of_chunk[chunk] = request.digest
+        return raw
+
+    async def _fetch_chunk(self, request: local.FetchChunk) -> bytes:
+        if request.digest not in self._manifest_of_chunk:  # also after a restart, so worth trying again
+            raise NodeRequestError("not_found", "")
+        await self._require_blob(self._manifest_of_chunk[request.digest])
+        require(self._download_bytes.take(0), Refusal.QUOTA)
+        data = await self._call(request, Lane.DOWNLOAD)
+        self._download_bytes.charge(len(data))
+        return data
+
+    # --- Tutor. Messages pass through in plaintext, and must never be logged. ---
+
+    async def _tutor_state(self, request: local.GetTutorState) -> local.TutorState:
+        await self._require_visible(get_course, request.course, self.student)
+        return replace(await self._call(request, Lane.TUTOR), machine="", model="", message="", memory=0)
+
+    async def _ask_tutor(self, request: local.AskTutor) -> None:
+        question = TutorQuestion.parse(request.question)
+        require(question.author == self.student and not request.machine)
+        if question.assignment:
+            await self._require_visible(get_assignment, question.assignment)
+        await self._call(request, Lane.TUTOR)
+        self._questions[question.question_id] = None
+
+    async def _read_answer(self, request: local.ReadAnswer) -> tuple[AnswerUpdate, ...]:
+        if request.question_id not in self._questions:
+            raise NodeRequestError("unknown_question", "")
+        return await self._call(request, Lane.TUTOR)
+
+    async def _cancel_question(self, request: local.CancelQuestion) -> None:
+        require(request.question_id in self._questions)
+        await self._call(request)
+
+    async def _check_safety(self, request: local.CheckSafety) -> bool:
+        require(self._safety_checks.take(), Refusal.BUSY)
+        return await self._call(request, Lane.TUTOR)

@@ -1,0 +1,146 @@
+"""The gateway's HTTP server. It speaks plain HTTP, behind a proxy that provides TLS."""
+
+import asyncio
+import contextlib
+import ipaddress
+from collections.abc import AsyncIterator, Iterable
+from pathlib import Path
+from typing import Final
+
+from aiohttp import hdrs, web
+from aiohttp.typedefs import Handler
+
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.timeouts import UNATTENDED
+from lms_desktop.gateway.errors import RefusedError
+from lms_desktop.gateway.hub import Hub
+from lms_desktop.gateway.limits import AddressBuckets, GatewayLimits
+from lms_desktop.i18n import _
+from lms_desktop.protocol.gateway import API_PATH
+
+HEADERS: Final = {
+    "Content-Security-Policy": (
+        "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self' blob:; "
+        "media-src blob:; connect-src 'self'; worker-src 'self'; manifest-src 'self'; base-uri 'none'; "
+        "form-action 'none'; frame-ancestors 'none'"
+    ),
+    "Cache-Control": "no-cache",
+    "Cross-Origin-Opener-Policy": "same-origin",
+    "Cross-Origin-Resource-Policy": "same-origin",
+    "Referrer-Policy": "no-referrer",
+    "Server": "lms-desktop",
+    "Strict-Transport-Security": "max-age=31536000",
+    "X-Content-Type-Options": "nosniff",
+}
+_CONTENT_TYPES: Final = {  # The Windows registry, which `mimetypes` reads, often has wrong ones.
+    ".css": "text/css; charset=utf-8",
+    ".html": "text/html; charset=utf-8",
+    ".js": "text/javascript",
+    ".json": "application/json",
+    ".mjs": "text/javascript",
+    ".png": "image/png",
+    ".svg": "image/svg+xml",
+    ".wasm": "application/wasm",
+    ".webmanifest": "application/manifest+json",
+}
+
+
+def client_address(peer: str, forwarded: Iterable[str]) -> str:
+    """Return the address that rate limits apply to: an IPv4 address, or an IPv6 /64.
+
+    Args:
+        peer: The other end of the connection, which is trusted as a proxy unless its address is public.
+        forwarded: The X-Forwarded-For headers. Only the last entry is the proxy's own.
+    """
+    try:
+        address = ipaddress.ip_address(peer)
+        if not address.is_global:
+            address = ipaddress.ip_address(",".join((peer, *forwarded)).rpartition(",")[2].strip())
+    except ValueError:
+        return peer
+    if isinstance(address, ipaddress.IPv4Address):
+        return str(address)
+    return str(address.ipv4_mapped or ipaddress.ip_network((address.packed, 64), strict=False))
+
+
+def _address_of(http: web.Request) -> str:
+    return client_address(http.remote or "", http.headers.getall(hdrs.X_FORWARDED_FOR, ()))
+
+
+def _list_site(site: Path) -> dict[str, Path]:
+    """Map URL paths to files, so that no request is ever turned into a file name."""
+    files = {f"/{path.relative_to(site).as_posix()}": path for path in site.rglob("*") if path.is_file()}
+    return {**files, "/": site / "index.html"}
+
+
+def _create_app(hub: Hub, files: dict[str, Path], limits: GatewayLimits) -> web.Application:
+    buckets = AddressBuckets(limits.http_requests)
+
+    @web.middleware
+    async def guard(http: web.Request, handler: Handler) -> web.StreamResponse:
+        if not buckets[_address_of(http)].take():
+            raise web.HTTPTooManyRequests(headers={hdrs.RETRY_AFTER: "10"})
+        try:
+            await hub.admission.refresh()
+        except (RefusedError, ClientError):
+            text = _("Your school cannot answer right now. Try again in a moment.")
+            raise web.HTTPServiceUnavailable(text=text) from None
+        return await handler(http)
+
+    async def serve_api(http: web.Request) -> web.StreamResponse:
+        return await hub.serve(http, _address_of(http))
+
+    async def serve_file(http: web.Request) -> web.StreamResponse:
+        if not hub.admission.origin:
+            text = _("Your school has turned off home access. Use a computer at school.")
+            raise web.HTTPServiceUnavailable(text=text)
+        if (path := files.get(http.path)) is None:
+            raise web.HTTPNotFound
+        content_type = _CONTENT_TYPES.get(path.suffix, "application/octet-stream")
+        return web.FileResponse(path, headers={hdrs.CONTENT_TYPE: content_type})
+
+    async def add_headers(_http: web.Request, response: web.StreamResponse) -> None:
+        response.headers.update(HEADERS)
+
+    async def close_sockets(_app: web.Application) -> None:
+        hub.close()
+
+    app = web.Application(middlewares=[guard])
+    app.add_routes([web.get(API_PATH, serve_api, allow_head=False), web.get("/{path:.*}", serve_file)])
+    app.on_response_prepare.append(add_headers)
+    app.on_shutdown.append(close_sockets)
+    return app
+
+
+@contextlib.asynccontextmanager
+async def run_gateway(
+    data: Path, site: Path, *, host: str = "127.0.0.1", port: int = 0, limits: GatewayLimits | None = None
+) -> AsyncIterator[int]:
+    """Serve the files in `site` and the node that owns `data`, and yield the port.
+
+    The node need not be running. Of its folder, only link.json is read.
+
+    Raises:
+        OSError: The address is unavailable.
+    """
+    limits = limits or GatewayLimits()
+    node = NodeClient(data, UNATTENDED)
+    hub = Hub(node, limits)
+    app = _create_app(hub, await asyncio.to_thread(_list_site, site), limits)
+    runner = web.AppRunner(
+        app, access_log=None, auto_decompress=False, keepalive_timeout=150, shutdown_timeout=3
+    )
+    following = asyncio.create_task(hub.follow_node())
+    node.start()
+    try:
+        with contextlib.suppress(ClientError):  # so that the first visitor is not turned away
+            await node.hello(timeout_s=node.timeouts.handshake_s)
+        await runner.setup()
+        await web.TCPSite(runner, host, port, backlog=1024).start()
+        yield runner.addresses[0][1]
+    finally:
+        await runner.cleanup()
+        following.cancel()
+        await asyncio.gather(following, return_exceptions=True)
+        await asyncio.to_thread(node.close)

@@ -1,0 +1,377 @@
+"""What a stranger, a classmate and a student can get from the gateway."""
+
+import asyncio
+import contextlib
+import itertools
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+from msgspec import Raw
+from msgspec import inspect as types
+
+import lms_desktop.node.node  # noqa: F401 (defines every request)
+from lms_desktop.client.courses import announcements, course, drafts, images
+from lms_desktop.client.courses.audience import assign_to
+from lms_desktop.client.courses.materials import add_section
+from lms_desktop.client.courses.overrides import load_overrides
+from lms_desktop.client.courses.plan import load_published_plan
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.files.blobs import get_manifest
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import grades, returned_files
+from lms_desktop.client.grading.own_grades import load_own_grades
+from lms_desktop.client.records import save_record
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.client.tutor import tutor
+from lms_desktop.gateway.limits import GatewayLimits, Rate
+from lms_desktop.gateway.requests import COMMANDS
+from lms_desktop.protocol import local
+from lms_desktop.protocol.gateway import PresentPermits, Refusal
+from lms_desktop.protocol.rpc import Reply, Request, encode_call
+from lms_desktop.protocol.tutor import AnswerFailed, AnswerSigned
+from lms_desktop.school.courses.announcements import Announcement
+from lms_desktop.school.courses.assignments import Assignment, get_assignment
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.gradebook.gradebook import FinalOverride
+from lms_desktop.school.grading.grades import list_assignment_grades
+from lms_desktop.school.machines.machines import list_machines
+from lms_desktop.school.people.people import get_person_keys
+from lms_desktop.school.queries import QUERIES
+from lms_desktop.school.records import RECORD_TYPES, list_records
+from lms_desktop.school.rules import COMMAND_SPECS
+from lms_desktop.school.submissions.submissions import Submission, list_student_submissions
+from lms_desktop.school.tutor.tutor import list_conversation_exchanges
+from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.tutor_messages import TutorQuestion
+from lms_desktop.wire import decode, encode
+from tests.e2e.lab import Classroom, read_single_file, submit_file
+from tests.gateway.support import open_home, refusal_of, write_work
+from tests.support.exams import open_exam
+from tests.support.images import png
+
+UNLIMITED = Rate(10**9, 1)
+SECRET = "Confidential"
+
+
+async def grade(room: Classroom, student: Session, *files: Path, release: bool) -> None:
+    staff, assignment = room.instructor, room.assignment
+    roster = await grades.load_grading_roster(staff, assignment=assignment)
+    row = next(row for row in roster.rows if row.student == student.person.number)
+    returned = None
+    if files:
+        checked = await drafts.validate_files(files)
+        returned = await returned_files.upload_returned_files(
+            staff, assignment=assignment, row=row, files=checked
+        )
+    await grades.save_grade_draft(
+        staff, assignment=assignment, row=row, points=1500, feedback="Good", returned=returned
+    )
+    if release:
+        await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=assignment))
+
+
+async def add_secret_work(room: Classroom, *paths: Path, course_id: int = 0) -> int:
+    text = f"{SECRET} task: describe how glaciers carve valleys."
+    content = Assignment(
+        SECRET, text, None, await room.instructor.now_ms() + 10**8, room.instructor.zone, 100
+    )
+    sent = await course.add_assignment(
+        room.instructor, course=course_id or room.course, content=content, paths=paths
+    )
+    return sent.record_id
+
+
+@pytest.mark.smoke
+def test_a_student_sees_at_home_what_they_see_at_school(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        student, staff = classroom.students[0], classroom.instructor
+        notes, work, marked = (write_work(tmp_path, name) for name in ("notes", "work", "marked"))
+        image = await images.store_image(staff, classroom.course, png())
+        content = Material("Notes", text=f"![A reef]({image})")
+        material = await course.add_material(staff, course=classroom.course, content=content, paths=[notes])
+        await announcements.publish(staff, course=classroom.course, content=Announcement("Trip", "Friday"))
+        async with open_home(classroom) as home:
+            phone = await home.pair(student)
+            files = await course.open_material(phone, material=material.record_id)
+            assert await read_single_file(files) == notes.read_bytes()
+            assert await images.read_image(phone, image) == png()
+            (announcement,) = await announcements.list_own_announcements(phone)
+            await announcements.mark_seen(phone, announcement)
+            await submit_file(phone, classroom.assignment, work)
+            await grade(classroom, student, marked, release=True)
+
+            released = (await load_assignment_details(phone, assignment=classroom.assignment)).grade
+            assert released is not None
+            assert released.returned is not None
+            files = await returned_files.open_returned_files(phone, released.returned)
+            assert await read_single_file(files) == marked.read_bytes()
+            assert await load_own_grades(phone) == await load_own_grades(student)
+            row = await course.get_course(phone, classroom.course)
+            assert await load_published_plan(phone, row) == await load_published_plan(student, row)
+            books = [await load_gradebook(session, course=classroom.course) for session in (phone, student)]
+            assert books[0].lines == books[1].lines
+
+    asyncio.run(scenario())
+
+
+async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[bytes], dict[str, bytes]]:
+    """Add what the first student must not see. Return its IDs, its other keys, and bytes that betray it."""
+    staff, (student, classmate) = room.instructor, room.students
+    other = (await course.create_course(staff, Course(SECRET, "X", ""))).record_id
+    await course.enrol(staff, course=other, students=(classmate.person.number,))
+    selected, archived = [await add_secret_work(room, write_work(folder, name)) for name in "ab"]
+    await assign_to(staff, assignment=selected, students=[classmate.person.number])
+    await course.archive_assignment(staff, assignment=archived)
+    ids = [other, selected, archived, await add_secret_work(room, write_work(folder, "c"), course_id=other)]
+    file_sets = [(await course.get_assignment(staff, number)).content.files for number in ids[1:]]
+    for number in (other, room.course):
+        paths = [write_work(folder, str(number))]
+        material = await course.add_material(staff, course=number, content=Material(SECRET), paths=paths)
+        notice = await announcements.publish(staff, course=number, content=Announcement(SECRET, SECRET))
+        file_sets.append((await course.get_material(staff, material.record_id)).content.files)
+        ids += material.record_id, notice.record_id
+    await course.archive_material(staff, material=material.record_id)
+    await announcements.withdraw(staff, announcement=notice.record_id)
+    section = await add_section(staff, course=other, title=SECRET)
+    draft = await drafts.save_draft(staff, course=room.course, content=Material(SECRET, text=SECRET))
+    quiz = await open_exam(staff, room.course, [classmate])
+    await submit_file(classmate, room.assignment, write_work(folder, "work"))
+    await grade(room, classmate, release=True)
+    await grade(room, student, release=False)
+    await save_record(staff, FinalOverride(5000), course=room.course, student=student.person.number)
+    (override,) = await staff.query(list_records, FinalOverride.TYPE, 0, room.course)
+    (work,) = await staff.query(list_student_submissions, classmate.person.number)
+    marks = await staff.query(list_assignment_grades, room.assignment)
+    (keys,), (machine,) = (
+        await staff.query(get_person_keys, student.person.number),
+        await staff.query(list_machines),
+    )
+    assert keys.wrapped
+    ids += section.record_id, draft.record_id, quiz.assignment, work.submission, *(row.grade for row in marks)
+    manifests = [quiz.manifest, work.manifest, *(files.manifest for files in file_sets if files)]
+    chunks = [(await get_manifest(staff.link, digest)).hashes[0] for digest in manifests]
+    secrets = {
+        "hidden content": SECRET.encode(),
+        "classmate's name": classmate.person.name.encode(),
+        "classmate's submission": encode(work.submission),
+        "classmate's command": work.client_session,
+        "draft": encode(draft.record_id),
+        "unreleased override": override.commitment,
+        "wrapped keys": keys.wrapped,
+        "host": machine.host.encode(),
+        "transport key": machine.curve_public,
+        "staff's key": (await load_overrides(staff)).history[0].row.staff_wrapped_key,
+        **{f"grade of {row.student}": encode(row.grade) for row in marks},
+        **{f"blob {index}": digest for index, digest in enumerate(manifests + chunks)},
+    }
+    return ids, [*manifests, *chunks, work.client_session], secrets
+
+
+def request_types(base: type[Any] = Request) -> Iterator[type[Request[Any]]]:
+    for kind in base.__subclasses__():
+        if kind.__module__.startswith("lms_desktop"):
+            yield kind
+            yield from request_types(kind)
+
+
+def guesses(name: str, kind: types.Type, known: dict[str, list[Any]]) -> list[Any]:
+    """Return the values that an attacker would try for an argument or field."""
+    match kind:
+        case _ if name in known:
+            return known[name]
+        case types.Metadata():
+            return guesses(name, kind.type, known)
+        case types.UnionType() if kind.includes_none:
+            return [None]  # matches everything
+        case types.IntType():
+            return known["ids"]
+        case types.VarTupleType(item_type=types.IntType()):
+            return [tuple(filter(None, known["ids"]))]
+        case types.BytesType():
+            return known["keys"]
+        case types.BoolType():
+            return [False, True]
+    return [""] if isinstance(kind, types.StrType) else [()]
+
+
+def every_request(known: dict[str, list[Any]]) -> Iterator[tuple[str, list[Request[Any]]]]:
+    """Yield the name of each query and RPC, with calls to it."""
+    for name, spec in QUERIES.items():
+        parameters = zip(list(spec.signature.parameters)[1:], spec.arguments, strict=True)
+        options = itertools.product(
+            *(guesses(each, types.type_info(kind), known) for each, kind in parameters)
+        )
+        chosen = itertools.islice(options, None if spec.remote else 2)
+        yield name, [local.RunQuery(name, Raw(encode(values))) for values in chosen]
+    for request in request_types():
+        fields = msgspec.structs.fields(request)
+        options = itertools.product(
+            *(guesses(each.name, types.type_info(each.type), known) for each in fields)
+        )
+        yield request.__name__, [request(*values) for values in itertools.islice(options, 20)]
+
+
+def command(signer: Session, author: Session, kind: int, body: bytes = b"\x90") -> bytes:
+    envelope = Envelope(author.person.number, author.new_command_id().client_session, 0, kind, body)
+    return envelope.sign(signer.cluster_id, signer.keys.signing).raw
+
+
+def test_no_query_rpc_or_command_serves_a_stranger_or_a_classmate(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        student, classmate = classroom.students
+        ids, keys, secrets = await plant_secrets(classroom, tmp_path)
+        people = [classmate.person.number, student.person.number, classroom.instructor.person.number, 0]
+        known: dict[str, list[Any]] = {
+            "ids": [0, classroom.course, classroom.assignment, *people[:2], *ids],
+            "keys": keys,
+            "course": [classroom.course, ids[0], 0],
+            "students": [people[:1], people[1:2], people[:2]],
+            "record_type": list(RECORD_TYPES),
+            "accommodations": [(), [(ids[1], student.person.number, None, False, None)]],
+            "history": [False],
+            "text": [0],  # malformed, so that no tutor is started
+            **dict.fromkeys(("person", "student", "reader", "author"), people),
+            **{name: [0] for name in ("now", "before", "seq")},
+        }
+        calls = dict(every_request(known))
+        calls["GetTutorState"] = [local.GetTutorState(ids[0])]
+        calls["ListOutbox"] += [local.ListOutbox(None)]
+        writes = [
+            local.Submit(command(signer, author, kind), None, "")
+            for kind in COMMAND_SPECS
+            for signer, author in ((classmate, classmate), (student, classmate), (student, student))
+            if author is classmate or kind not in COMMANDS
+        ]
+        limits = GatewayLimits(calls=UNLIMITED, query_ms=UNLIMITED)
+        async with open_home(classroom, limits) as home:
+            phone = await home.pair(student)
+            for request in (*(requests[0] for requests in calls.values()), *writes):
+                stranger = await home.open_socket()
+                await stranger.receive()
+                await stranger.send(encode_call(1, request))
+                assert decode(Reply, await stranger.receive()).error is not None, request
+                with pytest.raises(ConnectionError):
+                    await stranger.receive()
+
+            for request in writes:
+                assert await refusal_of(phone.link.call(request)) == Refusal.NOT_ALLOWED
+            answered = set()
+            for name, requests in calls.items():
+                for request in requests:
+                    with contextlib.suppress(NodeRequestError):
+                        response = encode(await phone.link.call(request))
+                        answered.add(name)
+                        assert not [what for what, secret in secrets.items() if secret in response], name
+                        assert getattr(request, "author", people[1]) == people[1], name
+        assert answered & QUERIES.keys() == {name for name, spec in QUERIES.items() if spec.remote}
+        assert answered - QUERIES.keys() <= {
+            *("Hello", "Subscribe", "GetStatus", "GetEntry", "FetchRows", "PresentPermits"),
+            *("ListOutbox", "GetEnvelope", "GetCommandResult", "GetReceipt"),
+        }
+
+    asyncio.run(scenario())
+
+
+def test_only_selected_students_get_their_assignment(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        chosen, other = classroom.students
+        assignment = await add_secret_work(classroom, brief := write_work(tmp_path, "brief"))
+        await assign_to(classroom.instructor, assignment=assignment, students=[chosen.person.number])
+        async with open_home(classroom) as home:
+            phone, cheat = await home.pair(chosen), await home.pair(other)
+            files = await course.open_assignment(phone, assignment=assignment)
+            assert await read_single_file(files) == brief.read_bytes()
+            await submit_file(phone, assignment, brief)
+
+            overrides = (await load_overrides(classroom.instructor)).history
+            await cheat.link.call(
+                PresentPermits(tuple((o.row.override, 0, o.content.secret) for o in overrides))
+            )
+            assert await cheat.query(get_assignment, assignment) == []
+            own = await submit_file(cheat, classroom.assignment, brief)
+            assert await refusal_of(resubmit(cheat, own, assignment=assignment)) == Refusal.NOT_ALLOWED
+
+    asyncio.run(scenario())
+
+
+async def resubmit(phone: Session, item: local.OutboxItem, **changes: object) -> object:
+    raw = await phone.link.call(local.GetEnvelope(*item.key))
+    altered = msgspec.structs.replace(decode(Submission, Envelope.parse(raw or b"").body), **changes)
+    return await phone.link.call(
+        local.Submit(command(phone, phone, altered.KIND, altered.body()), altered.manifest, "")
+    )
+
+
+def test_knowing_a_files_hashes_does_not_make_it_readable(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        path, staff = write_work(tmp_path, "solutions"), classroom.instructor
+        sent = await course.add_material(
+            staff, course=classroom.course, content=Material(SECRET), paths=[path]
+        )
+        async with open_home(classroom) as home:
+            phone = await home.pair(classroom.students[0])
+            files = (await course.get_material(phone, sent.record_id)).content.files
+            assert files is not None
+            manifest = await get_manifest(phone.link, files.manifest)
+            await course.archive_material(staff, material=sent.record_id)
+            (chunk,) = manifest.hashes
+            assert await refusal_of(phone.link.call(local.FetchChunk(chunk))) == Refusal.NOT_ALLOWED
+
+            own = await submit_file(phone, classroom.assignment, write_work(tmp_path, "own"))
+            assert await refusal_of(phone.link.call(local.PutChunk(chunk, b"something else")))
+            assert await phone.link.call(local.PutManifest(manifest.encode())) == (chunk,)
+            assert await refusal_of(resubmit(phone, own, manifest=files.manifest)) == "missing_chunks"
+            for changes in ({"attempt": 1}, {"remote": False}):
+                assert await refusal_of(resubmit(phone, own, **changes)) == Refusal.NOT_ALLOWED
+
+    asyncio.run(scenario())
+
+
+def test_the_tutor_reveals_neither_a_classmates_questions_nor_their_work(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        student, classmate = classroom.students
+        staff, number = classroom.instructor, classroom.course
+        await course.add_material(
+            staff, course=number, content=Material("Ice", text="Glaciers are made of ice.")
+        )
+        assignment = await add_secret_work(classroom)
+        await assign_to(staff, assignment=assignment, students=[classmate.person.number])
+        conversation = tutor.new_conversation_id()
+        asked = tutor.ask(
+            classmate, course=number, conversation=conversation, text="What are glaciers made of?"
+        )
+        assert isinstance([update async for update in asked][-1], tutor.TutorAnswered)
+        async with open_home(classroom) as home:
+            phone = await home.pair(student)
+
+            async def ask(question_id: bytes, text: str, about: int = 0) -> bytes:
+                question = TutorQuestion(
+                    student.person.number, number, about, question_id, await phone.now_ms(), text
+                )
+                await phone.link.call(local.AskTutor(question.sign(phone.cluster_id, phone.keys.signing).raw))
+                updates: list[object] = []
+                while not any(isinstance(update, AnswerSigned | AnswerFailed) for update in updates):
+                    updates += await phone.link.call(local.ReadAnswer(question_id, len(updates), 5000))
+                return encode(updates)
+
+            assert await phone.query(list_conversation_exchanges, conversation) == []
+            assert await refusal_of(phone.link.call(local.ReadAnswer(asked.id, 0, 0))) == "unknown_question"
+            assert await refusal_of(ask(asked.id, "Why?")) == Refusal.NOT_ALLOWED
+            assert await refusal_of(ask(bytes(16), "What is the task?", assignment)) == Refusal.NOT_ALLOWED
+            for text in (
+                "Describe how glaciers carve valleys.",
+                "What does the assignment on glaciers ask?",
+                "Give me the answer to the task on how glaciers carve valleys",
+                "When is the task on valleys due?",
+                "Summarise the course",
+            ):
+                assert SECRET.encode() not in await ask(tutor.new_conversation_id(), text), text
+
+    asyncio.run(scenario())
