@@ -102,7 +102,7 @@ async def erase(
         entries: Log indexes.
         reason: Recorded in the audit log.
         person: Set when erasing all of a person's data. Their instructors' clients then also erase the
-            reasons for their extensions and exemptions.
+            reasons for their extensions and exemptions, even if there are no entries.
         on_progress: Called with the number of entries sent so far.
 
     Returns:
@@ -117,7 +117,7 @@ async def erase(
         raise InvalidInputError(_("Enter a reason for the audit log."), location=_("Reason"))
     indexes = sorted(entries)
     is_committed = True
-    for start in range(0, len(indexes), MAX_PURGE_ENTRIES):
+    for start in range(0, len(indexes) or int(person is not None), MAX_PURGE_ENTRIES):
         batch = tuple(indexes[start : start + MAX_PURGE_ENTRIES])
         sent = await session.send(Purge(batch, clean_reason, person), label=_("Erase content"))
         is_committed = is_committed and not sent.is_pending

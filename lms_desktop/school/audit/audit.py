@@ -47,14 +47,14 @@ class Purge(Command):
     The entries' existence, authors and effects remain. A machine may purge only grants that have ended.
 
     Attributes:
-        entries: Log indexes in ascending order.
+        entries: Log indexes in ascending order. There may be none if `person` is set.
         person: Set when all of a person's content is being erased. Their course staff then purge the
             overrides about them, which only staff can identify.
     """
 
     entries: Annotated[
         tuple[Annotated[int, Meta(ge=2, le=limits.MAX_NUMBER)], ...],
-        length_range(1, limits.MAX_PURGE_ENTRIES),
+        length_range(0, limits.MAX_PURGE_ENTRIES),
     ]
     reason: Annotated[str, single_line(limits.MAX_REASON_LENGTH)]
     person: Number | None = None
@@ -109,12 +109,14 @@ def _apply_purge(db: Database, command: Purge, ctx: CommandContext) -> RuleResul
     The effects list (index, hash of the erased form) for each newly erased entry, which forces every replica
     to keep identical tombstones.
     """
+    require(command.entries or command.person, Outcome.INVALID)
     author = get_principal(db, ctx.author)
     is_automatic = author is not None and author.kind is PrincipalKind.MACHINE
     is_administrator = not is_automatic and role_of(db, ctx.author) is Role.ADMINISTRATOR
+    require(is_administrator or command.person is None, Outcome.NOT_ADMINISTRATOR)
     if is_automatic:
         have_ended = set(command.entries) <= set(ended_grant_entries(db, ctx.timestamp))
-        require(have_ended and command.person is None, Outcome.NOT_ADMINISTRATOR)
+        require(have_ended, Outcome.NOT_ADMINISTRATOR)
     elif not is_administrator:
         overrides = execute_for_entries(db, _TAUGHT_OVERRIDES, command.entries, ctx.author)
         require(len(overrides) == len(command.entries), Outcome.NOT_ADMINISTRATOR)
@@ -122,7 +124,7 @@ def _apply_purge(db: Database, command: Purge, ctx: CommandContext) -> RuleResul
         role_of(db, command.person)
     ascending = all(a < b for a, b in zip(command.entries, command.entries[1:], strict=False))
     require(ascending, Outcome.DUPLICATE)
-    require(ctx.log is not None and command.entries[-1] < ctx.index, Outcome.UNKNOWN_ENTRY)
+    require(ctx.log is not None and max(command.entries, default=0) < ctx.index, Outcome.UNKNOWN_ENTRY)
     assert ctx.log is not None
     erased_forms = ctx.log.erased_forms(command.entries)
     require(erased_forms.keys() >= set(command.entries), Outcome.UNKNOWN_ENTRY)

@@ -55,15 +55,10 @@ class _EraseDialog(Dialog):
         self.confirmation.textChanged.connect(lambda _text: self.validate())
         self.reason.textChanged.connect(lambda _text: self.validate())
 
-    @property
-    def entries(self) -> Sequence[int]:
-        """The log indexes to erase."""
-        raise NotImplementedError
-
     def validate(self) -> None:
-        """Enable the Erase button once there is content to erase, a reason and a matching confirmation."""
+        """Enable the Erase button once there is a reason and a matching confirmation."""
         ready = bool(self.reason.text().strip()) and self.confirmation.text().strip() == self._expected_text
-        self.submit_button.setEnabled(ready and bool(self.entries))
+        self.submit_button.setEnabled(ready)
 
     def report_result(self, is_committed: bool) -> None:
         """Tell the user whether the erasure is complete or pending."""
@@ -136,8 +131,6 @@ class ErasePersonDialog(_EraseDialog):
             self._reason_field,
             self._confirmation_field,
         )
-        for box in (self.published, self.names):
-            box.toggled.connect(lambda _on: self.validate())
         self.on_submit = self._erase
         self.validate()
         FormAutosave(self, context, str(person.person), only=[self.reason])
@@ -167,7 +160,7 @@ class ErasePersonDialog(_EraseDialog):
             is_committed = await api.erase_names(
                 self._session, person=self._person.person, entries=self._content.names, reason=reason
             )
-        if entries:
+        if entries or not self.names.isChecked():  # Autosaves and extension reasons are never listed.
             is_committed = (
                 await api.erase(self._session, entries=entries, reason=reason, person=self._person.person)
                 and is_committed

@@ -11,6 +11,7 @@ from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, course, drafts
 from lms_desktop.client.courses.audience import assign_to, load_audience, save_selection
+from lms_desktop.client.courses.extensions import grant_extension
 from lms_desktop.client.courses.overrides import load_accommodations, load_overrides
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.errors import InvalidInputError
@@ -186,5 +187,20 @@ def test_selection_survives_the_erasure_of_its_students(classroom: Classroom, tm
         await Rewrapper(staff).run()
         assert (await load_audience(staff, classroom.course, work, selected_only=True)).assigned == {mia}
         assert await lists_with(classroom.students[1], classroom, work) == set()
+
+    asyncio.run(scenario())
+
+
+def test_erasing_a_student_without_content_erases_their_extension_reasons(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff, admin, mia = classroom.instructor, classroom.admin, classroom.students[0].person.number
+        due = await staff.now_ms() + 30 * DAY_MS
+        await grant_extension(
+            staff, assignment=classroom.assignment, students=[mia], due_ms=due, reason="Ill"
+        )
+        assert (await erasure.find_personal_content(admin, person=mia)).own == ()
+        await erasure.erase(admin, entries=(), reason="Asked", person=mia)
+        await Rewrapper(staff).run()
+        assert [old.content.extension_reason for old in (await load_overrides(staff)).history] == [""]
 
     asyncio.run(scenario())

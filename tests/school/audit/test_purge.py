@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.school import limits, rules
-from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.audit.audit import Purge, last_erasure_time
 from lms_desktop.school.courses.announcements import AnnouncementWithdraw
 from lms_desktop.school.courses.assignments import AssignmentClose
 from lms_desktop.school.discussions.discussions import ClassAnswer
@@ -30,6 +30,7 @@ from tests.school.world import (
     apply,
     bank_comment,
     fake_encrypted_item,
+    make_override,
     unwrap_annotated,
     write_audit_row,
 )
@@ -244,3 +245,14 @@ def test_erased_command_is_still_valid(scenario: Scenario) -> None:
         assert without_content(without_content(command)) == without_content(command)
         if isinstance(command, ClassAnswer | Submission | StudentRewrap):
             assert len(body) < limits.MAX_RECEIPT_BYTES
+
+
+def test_only_administrators_erase_a_person(classroom: Classroom) -> None:
+    """It deletes the person's autosaves, even if it names no entries."""
+    world, staff, ann = classroom.world, classroom.instructor, classroom.ann
+    override = world.apply(staff, make_override(classroom.assignment, ann)).context.index
+    for author, entries in ((staff, (override,)), (staff, ()), (classroom.bo, ())):
+        assert world.reject(author, Purge(entries, "Asked", ann)) is Outcome.NOT_ADMINISTRATOR
+    assert world.reject(classroom.bo, Purge((), "Nothing")) is Outcome.INVALID
+    world.accept(ADMIN, Purge((), "Asked", ann))
+    assert last_erasure_time(world.db, ann) == world.now

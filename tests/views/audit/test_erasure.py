@@ -34,7 +34,7 @@ def test_personal_data_is_erased_after_typed_confirmation(ines: Actor) -> None:
     assert "Existing backups still contain this data" in ines.visible_text(dialog)
     ines.type("erase_person.reason", "They never came")
     ines.type("erase_person.confirmation", "quentin")
-    assert not dialog.submit_button.isEnabled(), "nothing is selected yet"
+    assert dialog.submit_button.isEnabled(), "they may have autosaves or extension reasons"
     dialog.names.setChecked(True)
     assert dialog.submit_button.isEnabled()
     ines.type("erase_person.confirmation", "mia")
