@@ -26,7 +26,7 @@ from lms_desktop.school.workspaces.workspaces import MAX_RESTORED_KEYS, Restored
 from lms_desktop.trust.item_encryption import EncryptionContext, decrypt_item, unwrap_item_key
 from lms_desktop.trust.latest_value import MAX_TTL_S, MAX_VALUE_BYTES, LatestValue
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.wire import InvalidDataError, decode, encode
+from lms_desktop.wire import InvalidDataError, WireError, decode, encode
 
 WORKSPACE_TOPIC: Final = "workspace"
 TYPED_ANSWER_TOPIC: Final = "typed-answer"
@@ -159,7 +159,9 @@ async def read_saved(
                     await _unwrap(session, row.course, value, item), item.ciphertext, context
                 )
                 saved.values.append((received, decode(kind, plaintext, limit=MAX_VALUE_BYTES)))
-            except (InvalidDataError, CannotDecryptError):
+            except (InvalidDataError, CannotDecryptError) as error:
+                if isinstance(error, WireError):
+                    await session.decryptor.require_current_app()
                 saved.unreadable.add(value.author)
     return saved
 
@@ -179,7 +181,9 @@ async def _unwrap(session: Session, course: int, value: LatestValue, item: _Encr
 
 
 async def _load_restored_keys(session: Session, course: int, student: int) -> dict[bytes, bytes]:
-    records = await load_records(session, RestoredKeys, course=course, student=student, history=True)
+    records = await load_records(
+        session, RestoredKeys, course=course, student=student, history=True, skip_locked=True
+    )
     return {commitment: key for record in records for commitment, key in record.content.keys}
 
 

@@ -17,12 +17,13 @@ from typing import Annotated, TypeVar, cast
 import msgspec
 from msgspec import Meta
 
+from lms_desktop import wire
 from lms_desktop.client.errors import CannotDecryptError, ClientError, FileWriteError, InvalidInputError
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
 from lms_desktop.trust.item_encryption import pad, unpad
 from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
-from lms_desktop.wire import InvalidDataError, Record, WireError, decode, encode
+from lms_desktop.wire import InvalidDataError, Number, Record, WireError, decode, encode, required_version
 
 _KEY_TAG = domain_tag("draft-key")
 _NAME_TAG = domain_tag("draft-name")
@@ -59,10 +60,11 @@ class FormDraft(Record):
 
 
 class _Draft(Record):
-    """The plaintext of a draft file."""
+    """The plaintext of a draft file. `version` is the rules version that its content requires."""
 
     name: str
     content: msgspec.Raw
+    version: Number
 
 
 def log_draft_error(error: ClientError) -> None:
@@ -149,7 +151,7 @@ class DraftStore:
         """Return the named draft or None. A damaged one is reported and set aside, so that work can go on.
 
         Raises:
-            FileWriteError: An I/O error occurred. The draft may still be intact.
+            FileWriteError: An I/O error occurred, or the draft needs a newer version. It is kept.
         """
         if name in self._pending:
             return cast(D | None, self._pending[name])
@@ -193,7 +195,7 @@ class _DraftFiles:
         self.problems: list[ClientError] = []
 
     def write(self, name: str, draft: Record | None) -> None:
-        ciphertext = encrypt(self._key, pad(encode((name, draft))), b"")
+        ciphertext = encrypt(self._key, pad(encode((name, draft, required_version(draft)))), b"")
         if len(ciphertext) > MAX_DRAFT_BYTES:
             raise InvalidInputError(
                 _("This draft is too long to save."),
@@ -201,7 +203,7 @@ class _DraftFiles:
             )
         path = self._path(name)
         try:
-            self._read(path)  # never overwrite what cannot be read
+            self._read_supported(path)  # never overwrite what cannot be read
             if draft is None:
                 filesystem.remove(path, missing_ok=True)
             else:
@@ -217,7 +219,7 @@ class _DraftFiles:
     def load(self, name: str, record_type: type[D]) -> D | None:
         path = self._path(name)
         try:
-            if (draft := self._read(path)) is not None:
+            if (draft := self._read_supported(path)) is not None:
                 with contextlib.suppress(WireError):
                     return decode(record_type, bytes(draft.content), limit=MAX_DRAFT_BYTES)
                 self._set_aside(path)
@@ -250,6 +252,13 @@ class _DraftFiles:
     def _path(self, name: str) -> Path:
         digest = keyed_hash(self._key, _NAME_TAG, name.encode()).hex()[:32]
         return self._folder / f"{self._key_id}-{digest}.draft"
+
+    def _read_supported(self, path: Path) -> _Draft | None:
+        draft = self._read(path)
+        if draft is not None and draft.version > wire.RULES_VERSION:
+            hint = _("A newer version saved a draft here. It has been kept.")
+            raise FileWriteError(_("Update LMS Desktop to open this."), hint=hint)
+        return draft
 
     def _read(self, path: Path) -> _Draft | None:
         if not path.exists():

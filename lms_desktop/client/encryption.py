@@ -37,7 +37,9 @@ from lms_desktop.school.courses.overrides import OverrideRow, list_overrides
 from lms_desktop.school.discussions.discussions import Citation
 from lms_desktop.school.encrypted_items import EncryptedItem, EncryptedRow, ItemPlaintext, WrappedKey
 from lms_desktop.school.grading.rewrap import ItemWrappedKey, StaleItemRow
+from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.people.people import get_person_keys
+from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.school.schema import ERASED_CIPHERTEXT, Timestamp
 from lms_desktop.trust import item_encryption
 from lms_desktop.trust.devices import StaffPins
@@ -347,6 +349,16 @@ class Decryptor:
         self._staff_keys: dict[tuple[int, int], EncryptionKey] = {}  # by (course or group, generation)
         self._overrides: dict[int, tuple[OverrideRow, OverrideContent] | None] = {}
 
+    async def require_current_app(self) -> None:
+        """Raise `UpdateRequiredError` if the school's rules are newer than this app.
+
+        Call this before passing over content that does not decode. If it returns, no newer app can have
+        written the content, so it is malformed, and must not let its author block other people's work.
+        """
+        (school,) = await self._link.query(get_school)
+        if school.rules_version > supported_rules_version():
+            raise UpdateRequiredError
+
     async def staff_recipient(self, course: int, student: int = 0) -> Recipient:
         """Return the current staff key of a course, or that of the group that `student` belongs to.
 
@@ -533,9 +545,13 @@ class Decryptor:
                         (row.staff_wrapped_key, await self.course_key(row.course, row.staff_key))
                     )
         contents = await asyncio.to_thread(lambda: list(map(self._try_wrapped_keys, rows, wrapped_keys)))
+        if any(isinstance(content, UpdateRequiredError) for content in contents):
+            await self.require_current_app()
         for row, tried, content in zip(rows, wrapped_keys, contents, strict=True):
             if tried:
-                self._overrides[row.override] = None if content is None else (row, content)
+                self._overrides[row.override] = (
+                    (row, content) if isinstance(content, OverrideContent) else None
+                )
         return [
             cached for override_id in override_ids if (cached := self._overrides.get(override_id)) is not None
         ]
@@ -552,12 +568,16 @@ class Decryptor:
 
     def _try_wrapped_keys(
         self, row: OverrideRow, wrapped_keys: Sequence[tuple[bytes, EncryptionKey]]
-    ) -> OverrideContent | None:
+    ) -> OverrideContent | UpdateRequiredError | None:
         for wrapped_key, key in wrapped_keys:
-            with contextlib.suppress(CannotDecryptError):
+            try:
                 return self._decrypt_content(
                     self._unwrap_item_key(wrapped_key, key, row, OVERRIDE), row, OverrideContent
                 )
+            except UpdateRequiredError as error:
+                return error
+            except CannotDecryptError:
+                continue
         return None
 
     def _unwrap_item_key(self, wrapped_key: bytes, key: EncryptionKey, row: EncryptedRow, kind: str) -> bytes:

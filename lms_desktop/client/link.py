@@ -159,8 +159,10 @@ def busy_error() -> NodeRequestError:
 def _bad_reply_error(request_name: str) -> NodeRequestError:
     return NodeRequestError(
         "bad_reply",
-        _("Unexpected response from the background service ({request}).").format(request=request_name),
-        hint=_("Update LMS Desktop on this computer."),
+        _("Update LMS Desktop to open this."),
+        hint=_("If it has just been updated, close it and open it again ({request}).").format(
+            request=request_name
+        ),
     )
 
 

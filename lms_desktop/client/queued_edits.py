@@ -2,6 +2,7 @@
 
 from typing import TypeVar
 
+from lms_desktop.client.errors import as_update_required
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.wire import Record, decode, encode
 
@@ -24,6 +25,7 @@ async def find_queued_edit(session: Session, name: str, kind: type[C]) -> tuple[
     await session.wait_for_keys()
     if queued := await session.drafts.load(f"queued/{name}", _QueuedEdit):
         if queued.record in await session.uncommitted_ids():
-            return queued.record, decode(kind, queued.content, limit=len(queued.content))
+            with as_update_required():
+                return queued.record, decode(kind, queued.content, limit=len(queued.content))
         await session.drafts.delete(f"queued/{name}")
     return None

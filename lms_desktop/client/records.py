@@ -1,6 +1,7 @@
 """Saves, loads, releases and deletes the declared records of `school.records`."""
 
 import asyncio
+import logging
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -10,7 +11,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.encryption import Decryptor, Recipient, encrypt_item, encryption_context
-from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, UpdateRequiredError
 from lms_desktop.client.files.blobs import Progress, StoredFiles, fetch_blob, upload_files
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.session import CommandRef, Session, WriteResult
@@ -18,6 +19,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school import registry  # noqa: F401  # registers every type of record
 from lms_desktop.school.courses.courses import list_groups, list_key_generations
 from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.records import (
     MAX_RECORDS_PER_COMMAND,
@@ -33,6 +35,7 @@ from lms_desktop.school.records import (
     RecordSave,
     RecordShare,
     SharedKey,
+    Writers,
     blob_file_key,
     get_stable_id,
     list_records,
@@ -44,6 +47,7 @@ from lms_desktop.trust.item_encryption import generate_item_key, wrap_item_key
 MAX_CONTENT_BYTES = 60_000
 
 C = TypeVar("C", bound=RecordContent)
+log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,12 +85,15 @@ async def save_record(  # noqa: PLR0913
     Raises:
         InvalidInputError: The content is too large.
         CannotDecryptError: The student should read it but has never signed in.
+        UpdateRequiredError: The current version has an unknown format.
+        FeatureUnavailableError: The content is newer than the school's rules version.
         CommandRejectedError: The type's policy does not allow it.
     """
     if assignment and not student:
         rows = await session.query(get_stable_id, course, assignment)
         assignment = rows[0].stable_id if rows else assignment
     address, label = RecordAddress(course, assignment, student, slot), record_label(content.TYPE)
+    await _require_known_format(session, type(content), address, [student])
     links = linked_blobs or {}
     edited_at = None if session.person.role is Role.STUDENT else await session.edit_time()
     encrypt = await prepare_save(
@@ -121,6 +128,8 @@ async def save_student_records(
         False if it stopped for lack of a quorum.
     """
     staff, writes = await session.decryptor.staff_recipients(course, list(contents)), []
+    for kind in set(map(type, contents.values())):
+        await _require_known_format(session, kind, RecordAddress(course, assignment, 0, 0), list(contents))
     for student, content in contents.items():
         if _attached_blob(content) is None:
             address, label = RecordAddress(course, assignment, student, 0), record_label(content.TYPE)
@@ -133,6 +142,18 @@ async def save_student_records(
     batch = await send_all(session, writes)
     batch.raise_if_rejected()
     return not batch.pending_count
+
+
+async def _require_known_format(
+    session: Session, kind: type[RecordContent], address: RecordAddress, students: Sequence[int]
+) -> None:
+    """Refuse to replace a newer app's version of the record at `address` of any of `students`."""
+    course, assignment, _student, slot = address
+    only = students[0] if len(students) == 1 else None
+    rows = await session.query(list_records, kind.TYPE, session.person.number, course, assignment, only, slot)
+    for content in await decrypt_records(session, [row for row in rows if row.student in students], kind):
+        if isinstance(content, UpdateRequiredError):
+            raise content
 
 
 async def prepare_save(  # noqa: PLR0913
@@ -200,7 +221,7 @@ async def group_recipients(session: Session, course: int) -> dict[int, Recipient
     return recipients
 
 
-async def load_records(
+async def load_records(  # noqa: PLR0913
     session: Session,
     kind: type[C],
     *,
@@ -209,34 +230,44 @@ async def load_records(
     student: int | None = None,
     slot: int | None = None,
     history: bool = False,
+    skip_locked: bool = False,
 ) -> list[LoadedRecord[C]]:
-    """Return the records that `list_records` selects for the user, skipping any that cannot be decrypted."""
+    """Return the records that `list_records` selects for the user.
+
+    Args:
+        skip_locked: Log and leave out those that the user has no working key for, as after a passphrase reset
+            or a change of group, and malformed ones that a student wrote.
+
+    Raises:
+        UpdateRequiredError: One has an unknown format, even with `skip_locked`.
+        CannotDecryptError: One is damaged, or has not been rewrapped for the user's keys yet.
+    """
     rows = await session.query(
         list_records, kind.TYPE, session.person.number, course, assignment, student, slot, history
     )
-    return [
-        LoadedRecord(row, content)
-        for row, content in zip(rows, await decrypt_records(session, rows, kind), strict=True)
-        if not isinstance(content, CannotDecryptError)
-    ]
+    records = []
+    for row, content in zip(rows, await decrypt_records(session, rows, kind), strict=True):
+        if not isinstance(content, CannotDecryptError):
+            records.append(LoadedRecord(row, content))
+        elif not skip_locked:
+            raise content
+        elif isinstance(content, UpdateRequiredError):
+            if kind.POLICY.writers is not Writers.STUDENT:
+                raise content
+            await session.decryptor.require_current_app()
+    if len(records) < len(rows):
+        log.info("skipped %d %s records that cannot be decrypted", len(rows) - len(records), kind.TYPE)
+    return records
 
 
 async def load_record(
     session: Session, kind: type[C], *, course: int, assignment: int = 0, student: int = 0, slot: int = 0
 ) -> LoadedRecord[C] | None:
-    """Return the newest version of one record that the user may see, or None.
-
-    Raises:
-        CannotDecryptError: It is damaged, or has not been rewrapped for the user's keys yet.
-    """
-    rows = await session.query(
-        list_records, kind.TYPE, session.person.number, course, assignment, student, slot
+    """Return the newest version of one record that the user may see, or None. Raises like `load_records`."""
+    records = await load_records(
+        session, kind, course=course, assignment=assignment, student=student, slot=slot
     )
-    for content in await decrypt_records(session, rows, kind):
-        if isinstance(content, CannotDecryptError):
-            raise content
-        return LoadedRecord(rows[0], content)
-    return None
+    return records[0] if records else None
 
 
 async def decrypt_records(
@@ -264,11 +295,21 @@ def _try_public(decryptor: Decryptor, row: RecordRow, kind: type[C]) -> C | Cann
 async def load_copyable_records(
     session: Session, *, course: int, assignment: int | None = None
 ) -> list[LoadedRecord[RecordContent]]:
-    """Return the records that a copy of a course, or of one assignment, includes."""
+    """Return the records that a copy of a course, or of one assignment, includes.
+
+    Raises like `load_records`, except for locked comments, which the copy's preview counts.
+    """
     records = []
     for kind in RECORD_TYPES.values():
         if kind.POLICY.copied:
-            records += await load_records(session, kind, course=course, assignment=assignment, student=0)
+            records += await load_records(
+                session,
+                kind,
+                course=course,
+                assignment=assignment,
+                student=0,
+                skip_locked=kind is BankComment,
+            )
     return records
 
 
@@ -303,13 +344,15 @@ async def release_records(
 async def release_with_grades(
     session: Session, *, course: int, assignment: int, students: Collection[int]
 ) -> None:
-    """Queue the release of these students' unreleased `Readers.WITH_GRADE` records that are readable."""
+    """Queue the release of these students' unreleased `Readers.WITH_GRADE` records that can be decrypted."""
     for kind in RECORD_TYPES.values():
         if kind.POLICY.readers is Readers.WITH_GRADE:
             rows = await session.query(list_records, kind.TYPE, session.person.number, course, assignment)
             due = [row for row in rows if row.student in students and not row.is_released]
             contents = zip(due, await decrypt_records(session, due, kind), strict=True)
-            readable = [row for row, content in contents if not isinstance(content, CannotDecryptError)]
+            readable = [
+                row for row, content in contents if isinstance(content, RecordContent | UpdateRequiredError)
+            ]
             await release_records(session, readable, wait_s=0)
 
 

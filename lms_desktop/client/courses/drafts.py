@@ -22,6 +22,8 @@ from lms_desktop.client.errors import (
     CommandRejectedError,
     InvalidInputError,
     NodeRequestError,
+    UpdateRequiredError,
+    as_update_required,
 )
 from lms_desktop.client.files.blobs import Progress, copy_blob, plaintext_manifest_hash, upload_files
 from lms_desktop.client.files.preflight import CheckedFile, check_size, inspect_all, raise_if_invalid
@@ -96,11 +98,15 @@ async def list_drafts(session: Session, *, course: int) -> tuple[Draft[Content],
     """Return the course's drafts that the user can decrypt, in the order they were saved."""
     rows = await session.query(school_drafts.list_drafts, course)
     payloads = await session.decryptor.decrypt_all_as_staff(rows, DraftContent)
-    return tuple(
-        Draft(row, decode(_CONTENT_TYPES[payload.kind], payload.content), payload)
-        for row, payload in zip(rows, payloads, strict=True)
-        if not isinstance(payload, CannotDecryptError) and payload.kind in _CONTENT_TYPES
-    )
+    drafts = []
+    for row, payload in zip(rows, payloads, strict=True):
+        if isinstance(payload, DraftContent):
+            with suppress(UpdateRequiredError):
+                drafts.append(Draft(row, decode_content(payload), payload))
+                continue
+        if isinstance(payload, DraftContent | UpdateRequiredError):
+            await session.decryptor.require_current_app()
+    return tuple(drafts)
 
 
 async def is_conflicting(session: Session, *, course: int, draft: int) -> bool:
@@ -392,8 +398,11 @@ async def encrypt_draft(
 
 
 def decode_content(draft: DraftContent) -> Content:
-    """Decode the assignment, material, section or announcement in a decrypted draft."""
-    content: Content = decode(_CONTENT_TYPES[draft.kind], draft.content)
+    """Decode the assignment, material, section or announcement in a draft. Raises `UpdateRequiredError`."""
+    if draft.kind not in _CONTENT_TYPES:
+        raise UpdateRequiredError
+    with as_update_required():
+        content: Content = decode(_CONTENT_TYPES[draft.kind], draft.content)
     return content
 
 

@@ -244,7 +244,7 @@ async def _load_with_drafts(session: Session, course: CourseRow) -> Plan:
     records = {row.record for row in rows if row.record}
     quizzes = {
         quiz.row.slot: quiz
-        for quiz in await load_records(session, QuizDraft, course=course.course)
+        for quiz in await load_records(session, QuizDraft, course=course.course, skip_locked=True)
         if quiz.content.published_as not in records
     }
     erased = set()

@@ -78,7 +78,7 @@ async def load_change_history(session: Session, *, course: int, student: int) ->
     if [line.student for line in book.lines] != [student]:
         return []
     events, since = await _scheme_events(session, course)
-    offers = await load_records(session, OfferClosed, course=course, student=student)
+    offers = await load_records(session, OfferClosed, course=course, student=student, skip_locked=True)
     transferred = {grade for offer in offers for grade in offer.content.grades}
     events += await _column_events(session, course) + await _manual_grade_events(
         session, course, student, transferred

@@ -104,6 +104,7 @@ class AnnotationStore:
                 course=self._course,
                 assignment=self._assignment,
                 student=student,
+                skip_locked=True,
             )
             batches = [
                 _SentBatch(student, record.row.slot, record.row.item, record.content) for record in records

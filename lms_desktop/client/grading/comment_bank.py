@@ -31,7 +31,7 @@ async def list_comments(session: Session, *, course: int) -> tuple[Comment, ...]
     """Return the course's comments in alphabetical order, skipping any that cannot be decrypted."""
     comments = [
         Comment(record.row.item, record.content.text, record.content.points, record.row.author_name)
-        for record in await load_records(session, BankComment, course=course)
+        for record in await load_records(session, BankComment, course=course, skip_locked=True)
     ]
     return tuple(sorted(comments, key=lambda comment: comment.text.casefold()))
 

@@ -465,6 +465,8 @@ async def update_grade_drafts(
             _check_grade(roster.row, row, content)
             last_sent = session.last_writes.get((GRADE, assignment, row.student))
             replaces = last_sent if last_sent in uncommitted else row.grade
+            if row.decryption_error:
+                await session.decryptor.require_current_app()
             writes.append(_draft_write(row, content, replaces, staff[row.student]))
         batch = await send_all(session, writes)
         for (row, content), sent in zip(changed, batch.sent, strict=True):
@@ -725,6 +727,8 @@ async def _validate_grade(
     """Validate a grade, and return the course ID and the staff key to encrypt it to."""
     record = await get_assignment(session, assignment)
     _check_grade(record, row, content)
+    if row.decryption_error:
+        await session.decryptor.require_current_app()
     return record.course, await session.decryptor.staff_recipient(record.course, row.student)
 
 

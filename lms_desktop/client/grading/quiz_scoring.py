@@ -17,6 +17,7 @@ from msgspec import structs
 
 from lms_desktop.assessment.attempt_scores import (
     ResponseMark,
+    ResponseResult,
     ScoredResponse,
     attempt_total,
     counted_attempt,
@@ -223,6 +224,7 @@ class _NewScore(NamedTuple):
     attempts: AttemptScores
     review: bytes
     digest: bytes
+    results: tuple[ResponseResult, ...]
 
 
 class QuizScorer:
@@ -300,7 +302,9 @@ class QuizScorer:
 
     async def _load_marks(self, quiz: QuizRow) -> dict[_MarkAddress, ResponseMark]:
         uncommitted = await self._session.uncommitted_ids()
-        records = await load_records(self._session, QuizMark, course=quiz.course, assignment=quiz.assignment)
+        records = await load_records(
+            self._session, QuizMark, course=quiz.course, assignment=quiz.assignment, skip_locked=True
+        )
         marks = {
             (record.row.student, record.content.item, record.row.slot): record.content.mark
             for record in records
@@ -344,7 +348,9 @@ class QuizScorer:
             await self._commit_forks(
                 quiz, [history for row in rows for history in results.histories[row.student]]
             )
-            reviews = await load_records(session, QuizReview, course=quiz.course, assignment=quiz.assignment)
+            reviews = await load_records(
+                session, QuizReview, course=quiz.course, assignment=quiz.assignment, skip_locked=True
+            )
             digests = {record.row.student: record.content.digest for record in reviews}
             # A colleague may just have returned an attempt. Its review must not get the key back.
             results = replace(results, quiz=await load_quiz(session, quiz.assignment))
@@ -369,6 +375,7 @@ class QuizScorer:
     ) -> bool:
         """Save a new draft even if the total is the same, so that a changed review can be released."""
         session, quiz = self._session, results.quiz
+        await session.require_supported([score.results for score in scores.values()])
         reviews = {
             student: await review_record(session, score.review, score.digest)
             for student, score in scores.items()
@@ -414,6 +421,8 @@ def _next_batch(
         )
         digest = hashlib.sha256(review).digest()
         if digest != digests.get(row.student) or not _has_scores(row, attempts):
-            batch[row.student] = _NewScore(row.submission, attempts, review, digest)
+            batch[row.student] = _NewScore(
+                row.submission, attempts, review, digest, tuple(scored.result for scored in attempt.responses)
+            )
             size += len(review)
     return batch

@@ -48,11 +48,13 @@ class Regrades:
 async def load_regrades(session: Session, *, course: int, assignment: int) -> Regrades:
     """Load an assignment's regrade deadline and requests."""
     windows = await session.query(get_regrade_window, assignment)
-    requests = await load_records(session, RegradeRequest, course=course, assignment=assignment)
+    requests = await load_records(
+        session, RegradeRequest, course=course, assignment=assignment, skip_locked=True
+    )
     replies: dict[tuple[int, int], list[LoadedRecord[RegradeReply]]] = {}
     if requests:
         for reply in await load_records(
-            session, RegradeReply, course=course, assignment=assignment, history=True
+            session, RegradeReply, course=course, assignment=assignment, history=True, skip_locked=True
         ):
             replies.setdefault((reply.row.student, reply.row.slot), []).append(reply)
     threads = (

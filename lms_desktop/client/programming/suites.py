@@ -11,7 +11,7 @@ from lms_desktop.assessment.code_tests import (
     is_safe_path,
 )
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
-from lms_desktop.client.errors import InvalidInputError, as_input_error
+from lms_desktop.client.errors import InvalidInputError, as_input_error, as_update_required
 from lms_desktop.client.grading.grades import GradingRoster
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubrics import check_rubric, save_rubric
@@ -80,7 +80,8 @@ async def load_suite(session: Session, *, course: int, assignment: int) -> CodeT
     if record is None:
         return CodeTestSuite()
     assert isinstance(record.content, VisibleCodeTests | StaffCodeTests)
-    return decode(CodeTestSuite, await read_blob(session, record.content.blob), limit=MAX_SUITE_BYTES)
+    with as_update_required():
+        return decode(CodeTestSuite, await read_blob(session, record.content.blob), limit=MAX_SUITE_BYTES)
 
 
 def fit_rubric(rubric: Rubric, suite: CodeTestSuite, content: Assignment) -> Rubric:

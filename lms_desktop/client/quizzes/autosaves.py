@@ -25,7 +25,7 @@ from lms_desktop.school.schema import Timestamp
 from lms_desktop.trust.item_encryption import pad, unpad
 from lms_desktop.trust.latest_value import MAX_VALUE_BYTES, LatestValue, Slot
 from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt
-from lms_desktop.wire import Count, InvalidDataError, Record, decode, encode
+from lms_desktop.wire import Count, InvalidDataError, Record, WireError, decode, encode
 
 RETENTION_S: Final = 14 * 86_400
 PRACTICE_RETENTION_S: Final = 3_600
@@ -172,6 +172,7 @@ async def read_autosaves(
         assignment=quiz.assignment,
         student=student or None,
         history=True,
+        skip_locked=True,
     ):
         with contextlib.suppress(InvalidDataError):
             checkpoints.append(LatestValue.parse(record.content.autosave))
@@ -180,7 +181,7 @@ async def read_autosaves(
         ReceivedValue(value, 0, witnessed=False) for value in await verified_values(session, checkpoints)
     ]
     saves = defaultdict(list)
-    for received, answers in await asyncio.to_thread(_decrypt_all, values, attempts, AttemptAnswers):
+    for received, answers in await _decrypt_all(session, values, attempts, AttemptAnswers):
         value, age_ms = received.value, received.age_ms if received.witnessed else None
         saves[value.attempt].append(
             SignedAnswers(
@@ -203,7 +204,7 @@ async def read_presence(
     values = await read_values(
         session, AttemptPresence.TOPIC, quiz.assignment, author=_only_student(attempts), thorough=thorough
     )
-    decrypted = await asyncio.to_thread(_decrypt_all, values, attempts, AttemptPresence)
+    decrypted = await _decrypt_all(session, values, attempts, AttemptPresence)
     return {received.value.attempt: (received, presence) for received, presence in decrypted}
 
 
@@ -212,13 +213,22 @@ def _only_student(attempts: Mapping[int, AttemptAccess]) -> int:
     return students.pop() if len(students) == 1 else 0
 
 
-def _decrypt_all(
-    values: Iterable[ReceivedValue], attempts: Mapping[int, AttemptAccess], kind: type[V]
+async def _decrypt_all(
+    session: Session, values: Iterable[ReceivedValue], attempts: Mapping[int, AttemptAccess], kind: type[V]
 ) -> list[tuple[ReceivedValue, V]]:
-    decrypted = []
-    for received in values:
-        access = attempts.get(received.value.attempt)
-        if access is not None and access.student == received.value.author:
-            with contextlib.suppress(InvalidDataError):
-                decrypted.append((received, decrypt_value(received.value, access.key, kind)))
+    decrypted: list[tuple[ReceivedValue, V]] = []
+    errors: list[InvalidDataError] = []
+
+    def decrypt_each() -> None:
+        for received in values:
+            access = attempts.get(received.value.attempt)
+            if access is not None and access.student == received.value.author:
+                try:
+                    decrypted.append((received, decrypt_value(received.value, access.key, kind)))
+                except InvalidDataError as error:
+                    errors.append(error)
+
+    await asyncio.to_thread(decrypt_each)
+    if any(isinstance(error, WireError) for error in errors):
+        await session.decryptor.require_current_app()
     return decrypted

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.prompts import ItemPrompt
 from lms_desktop.assessment.quiz import MAX_QUIZ_BYTES, QuizContent, QuizKey, QuizSettings
-from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, as_update_required
 from lms_desktop.client.files.blobs import StoredFiles, get_manifest, hash_mismatch_error, upload_files
 from lms_desktop.client.records import load_record, prepare_save, read_blob, save_record, upload_blob
 from lms_desktop.client.session import CommandRef, Session, WriteResult
@@ -120,7 +120,8 @@ async def load_student_paper(session: Session, quiz: QuizRow) -> QuizPaper:
         plaintext = unpad(decrypt(content_key, b"".join(chunks), _CONTENT_TAG))
         if quiz.settings.practice:
             return _paper_with_answers(plaintext, content_key, quiz.settings)
-        content = decode(QuizContent, plaintext, limit=MAX_QUIZ_BYTES)
+        with as_update_required():
+            content = decode(QuizContent, plaintext, limit=MAX_QUIZ_BYTES)
         return QuizPaper(replace(content, settings=quiz.settings), content_key, None)
 
     try:
@@ -169,5 +170,6 @@ async def _released_key(session: Session, quiz: QuizRow) -> bytes:
 
 
 def _paper_with_answers(encoded: bytes, content_key: bytes, settings: QuizSettings) -> QuizPaper:
-    key = replace(decode(QuizKey, encoded, limit=MAX_QUIZ_BYTES), settings=settings)
+    with as_update_required():
+        key = replace(decode(QuizKey, encoded, limit=MAX_QUIZ_BYTES), settings=settings)
     return QuizPaper(key.content(), content_key, key)

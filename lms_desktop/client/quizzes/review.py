@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.attempt_scores import ResponseMark, ResponseResult, ScoredResponse, score_response
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import MAX_QUESTIONS, MAX_QUIZ_BYTES, QuizKey
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.errors import InvalidInputError, as_update_required
 from lms_desktop.client.files.blobs import hash_mismatch_error
 from lms_desktop.client.quizzes.publishing import load_student_paper
 from lms_desktop.client.quizzes.submitting import read_submitted_answers
@@ -86,7 +86,8 @@ async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
     paper, stored = await load_student_paper(session, quiz), record.content
     try:
         data = unpad(await read_blob(session, stored.blob)) if stored.blob else stored.inline
-        content = await asyncio.to_thread(lambda: decode(_ReviewContent, data, limit=MAX_QUIZ_BYTES))
+        with as_update_required():
+            content = await asyncio.to_thread(lambda: decode(_ReviewContent, data, limit=MAX_QUIZ_BYTES))
     except InvalidDataError as error:
         raise hash_mismatch_error() from error
     results = {

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.prompts import Response, ResponseFile
 from lms_desktop.client.courses.drafts import validate_files
 from lms_desktop.client.encryption import SUBMISSION, SubmissionContent
-from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
+from lms_desktop.client.errors import CannotDecryptError, NodeRequestError, as_update_required
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles, hash_mismatch_error
 from lms_desktop.client.files.preflight import check_count, check_size
 from lms_desktop.client.latest_values import verified_values
@@ -183,7 +183,8 @@ async def read_submitted_answers(session: Session, submission: SubmissionRow) ->
     raw = await stored.read(stored.files[0])
     try:
         key, value = raw[:KEY_BYTES], LatestValue.parse(raw[KEY_BYTES:])
-        answers = decrypt_value(value, key, AttemptAnswers)
+        with as_update_required():
+            answers = decrypt_value(value, key, AttemptAnswers)
     except InvalidDataError as error:
         raise hash_mismatch_error() from error
     is_for_attempt = (value.author, value.attempt) == (submission.student, submission.attempt)

@@ -54,7 +54,7 @@ async def cluster_time(session: Session) -> int:
 
 async def load_extra_time(session: Session, course: int, student: int | None = None) -> dict[int, int]:
     """Return the extra time, in per cent, of the students who have any and whom the user may see."""
-    records = await load_records(session, ExtraTime, course=course, student=student)
+    records = await load_records(session, ExtraTime, course=course, student=student, skip_locked=True)
     return {record.row.student: record.content.percent for record in records if record.content.percent}
 
 
@@ -69,7 +69,8 @@ async def set_extra_time(session: Session, course: int, percents: Mapping[int, i
     """
     if not all(0 <= percent <= MAX_EXTRA_PERCENT for percent in percents.values()):
         raise InvalidInputError(_("Enter a percentage from 0 to {limit}.").format(limit=MAX_EXTRA_PERCENT))
-    merged = {**await load_extra_time(session, course), **percents}
+    current = await load_records(session, ExtraTime, course=course)
+    merged = {record.row.student: record.content.percent for record in current} | dict(percents)
     members = [row for row in await session.query(list_members, course) if not row.staff]
     for row in members:
         if percents.get(row.person) and row.encryption is None:

@@ -217,7 +217,9 @@ async def load_released_grade(session: Session, status: SubmissionStatusRow) -> 
 
 async def load_released_annotations(session: Session, *, course: int, assignment: int) -> list[Annotation]:
     """Return the annotations on all of the student's versions, skipping any that await a rewrap."""
-    records = await load_records(session, AnnotationBatch, course=course, assignment=assignment)
+    records = await load_records(
+        session, AnnotationBatch, course=course, assignment=assignment, skip_locked=True
+    )
     return list(merge_batches({record.row.slot: record.content for record in records}))
 
 

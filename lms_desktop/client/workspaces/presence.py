@@ -121,7 +121,12 @@ async def _read_hands(session: Session, row: AssignmentRow, student: int = 0) ->
     if not values:
         return {}
     records = await load_records(
-        session, LoweredHand, course=row.course, assignment=row.assignment, student=student or None
+        session,
+        LoweredHand,
+        course=row.course,
+        assignment=row.assignment,
+        student=student or None,
+        skip_locked=True,
     )
     lowered = {(record.row.student, record.content.request) for record in records}
     return {

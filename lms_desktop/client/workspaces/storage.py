@@ -8,7 +8,12 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from lms_desktop.client.autosaves import unreadable_work_text
-from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    NodeRequestError,
+    UpdateRequiredError,
+    as_update_required,
+)
 from lms_desktop.client.files.blobs import StoredFiles, fetch_blob, hash_mismatch_error
 from lms_desktop.client.records import decrypt_records, read_blob, save_record, upload_blob
 from lms_desktop.client.session import Session
@@ -17,7 +22,7 @@ from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.records import RecordRow, blob_file_key, list_records
 from lms_desktop.school.workspaces.workspaces import Dot, WorkspaceCheckpoint
 from lms_desktop.trust.latest_value import MAX_VALUE_BYTES
-from lms_desktop.wire import WireError, decode, encode
+from lms_desktop.wire import decode, encode
 
 UNAVAILABLE: Final = (NodeRequestError, CannotDecryptError)
 """What reading a blob raises if no reachable computer has an intact copy."""
@@ -83,6 +88,8 @@ async def list_checkpoints(
 ) -> tuple[list[WorkspaceCheckpoint], bool]:
     """Return a student's readable checkpoints, newest first, and whether there are unreadable ones."""
     contents = await decrypt_records(session, await _list_rows(session, row, student), WorkspaceCheckpoint)
+    if any(isinstance(content, UpdateRequiredError) for content in contents):
+        await session.decryptor.require_current_app()
     readable = [content for content in contents if isinstance(content, WorkspaceCheckpoint)]
     readable.sort(key=lambda content: (-content.time, -content.dot[1]))
     return readable, len(readable) < len(contents)
@@ -91,7 +98,7 @@ async def list_checkpoints(
 async def read_checkpoint(session: Session, checkpoint: WorkspaceCheckpoint) -> WorkspaceState:
     """Fetch a checkpoint's file list. Raises one of `UNAVAILABLE`."""
     if checkpoint.blob.size <= MAX_VALUE_BYTES:
-        with contextlib.suppress(WireError):
+        with as_update_required():
             return decode(WorkspaceState, await read_blob(session, checkpoint.blob), limit=MAX_VALUE_BYTES)
     raise hash_mismatch_error()
 

@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtWidgets import QProgressBar, QStackedLayout, QWidget
 
-from lms_desktop.client.errors import ClientError, SignedOutError
+from lms_desktop.client.errors import ClientError, SignedOutError, UpdateRequiredError
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.session import Session
@@ -230,8 +230,9 @@ class Page(QWidget):
             return
         except ClientError as error:
             self._loading_timer.stop()
-            if self._loaded:
+            if self._loaded and not isinstance(error, UpdateRequiredError):  # Outdated totals must not stay.
                 raise
+            self._stack.setCurrentIndex(0)
             message = describe_error(error)
             retry = button(_("&Try again"), "page.retry", on_click=self.refresh)
             self._show_placeholder(EmptyState("alert", message.text, message.hint, retry))

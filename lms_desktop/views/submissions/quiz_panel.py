@@ -64,7 +64,12 @@ class QuizPanel(Card):
         rows = await session.query(list_attempts, quiz.assignment, student)
         extra = (await load_extra_time(session, quiz.course, student)).get(student, 0)
         reviews = await load_records(
-            session, QuizReview, course=quiz.course, assignment=quiz.assignment, student=student
+            session,
+            QuizReview,
+            course=quiz.course,
+            assignment=quiz.assignment,
+            student=student,
+            skip_locked=True,
         )
         open_attempts = {row.attempt for row in rows if row.submission is None}
         settings, obstacle = quiz.settings, ""

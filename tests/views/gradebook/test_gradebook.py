@@ -10,6 +10,7 @@ from PySide6.QtTest import QTest
 
 from lms_desktop.cli import verify
 from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.scheme import store_scheme
 from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.gradebook.book import GradebookLine
 from lms_desktop.client.gradebook.loading import load_gradebook
@@ -19,6 +20,7 @@ from lms_desktop.demo.school import submit_file
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.e2e.lab import sign_in
+from tests.upgrade.test_unreadable import newer_app
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 
@@ -226,3 +228,11 @@ def test_final_override_reaches_the_signed_report(omar, tmp_path: Path, capsys) 
     arguments = [str(report), "--data", str(omar.school.nodes[0].data)]
     assert omar.run(asyncio.to_thread(verify.main, arguments)) == verify.EXIT_VALID
     assert "90% (A)" in capsys.readouterr().out
+
+
+def test_open_gradebook_hides_totals_and_exports_when_the_scheme_needs_an_update(omar: Actor) -> None:
+    book, export = omar.page.table.rows.book, omar.find("gradebook.export")
+    with newer_app():
+        omar.run(store_scheme(omar.window.session, book.course.course, book.scheme, book.scheme_record))
+    omar.wait_for_text("Update LMS Desktop to open this")
+    assert (omar.page.table.isVisible(), export.isVisible()) == (False, False)

@@ -10,13 +10,13 @@ from typing import Final, NamedTuple
 
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import MAX_BANK_ITEMS
-from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidInputError
+from lms_desktop.client.errors import ClientError, InvalidInputError, as_update_required
 from lms_desktop.client.records import delete_records, load_records, read_blob, save_record, upload_blob
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.school.quizzes.bank import MAX_INLINE_BYTES, BankBatch, BankRevision, BankRevisions
 from lms_desktop.school.records import RecordRow
-from lms_desktop.wire import WireError, decode, encode
+from lms_desktop.wire import decode, encode
 
 MAX_BANK_BYTES: Final = 200_000_000
 """Of all current questions with their images, which the app holds in memory."""
@@ -90,12 +90,8 @@ class ItemBank:
 
     async def _read(self, batch: BankBatch) -> BankRevisions:
         data = await read_blob(self.session, batch.blob) if batch.blob else batch.inline
-        try:
+        with as_update_required():
             revisions: BankRevisions = decode(BankRevisions, data, limit=2 * MAX_BANK_BYTES)
-        except WireError as error:
-            raise CannotDecryptError(
-                _("Some questions cannot be read."), hint=_("Update the app, or contact an administrator.")
-            ) from error
         return revisions
 
     def _merge(

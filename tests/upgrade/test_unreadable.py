@@ -1,0 +1,147 @@
+"""Content from a newer version is reported and kept. It never counts as missing."""
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import AbstractContextManager
+from pathlib import Path
+from typing import Annotated
+from unittest.mock import patch
+
+import pytest
+from msgspec.structs import astuple
+
+from lms_desktop import wire
+from lms_desktop.assessment.grading_scheme import GradingScheme
+from lms_desktop.assessment.rubrics import Rubric
+from lms_desktop.client import encryption
+from lms_desktop.client.courses.extensions import grant_extension
+from lms_desktop.client.drafts import DraftStore, TextDraft
+from lms_desktop.client.errors import FileWriteError, UpdateRequiredError
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import grades
+from lms_desktop.client.quizzes.timing import load_extra_time
+from lms_desktop.client.records import (
+    load_copyable_records,
+    load_records,
+    save_record,
+    save_student_records,
+    upload_blob,
+)
+from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
+from lms_desktop.school.grading.rubrics import AssignmentRubric
+from lms_desktop.school.quizzes.quiz_records import ExtraTime
+from lms_desktop.school.records import RecordContent
+from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
+from lms_desktop.wire import Since
+from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom
+from tests.support.templates import Templates
+
+pytestmark = pytest.mark.integration
+
+
+@pytest.fixture
+def room(templates: Templates) -> Iterator[Classroom]:
+    with copy_classroom(templates, ONE_NODE) as copy:
+        yield copy
+
+
+def newer_app() -> AbstractContextManager[object]:
+    """Append an unknown field to everything that is encrypted."""
+    return patch.object(encryption, "encode", lambda content: wire.encode((*astuple(content), 5)))
+
+
+def older_app() -> AbstractContextManager[object]:
+    """Put this process one rules version behind the school."""
+    return patch.object(wire, "RULES_VERSION", wire.RULES_VERSION - 1)
+
+
+@pytest.mark.parametrize(
+    "content", [CourseScheme(GradingScheme()), ManualColumn("Oral", 100), AssignmentRubric(Rubric())]
+)
+def test_newer_settings_give_no_totals_and_are_not_replaced(room: Classroom, content: RecordContent) -> None:
+    async def save() -> None:
+        assignment = room.assignment if isinstance(content, AssignmentRubric) else 0
+        slot = 7 if isinstance(content, ManualColumn) else 0
+        await save_record(room.instructor, content, course=room.course, assignment=assignment, slot=slot)
+
+    async def scenario() -> None:
+        with newer_app():
+            await save()
+        for load in (load_gradebook, load_copyable_records):
+            with pytest.raises(UpdateRequiredError, match="Update LMS Desktop to open this"):
+                await load(room.instructor, course=room.course)
+        with pytest.raises(UpdateRequiredError):
+            await save()
+
+    asyncio.run(scenario())
+
+
+def test_newer_accommodations_are_not_ignored(room: Classroom) -> None:
+    async def scenario() -> None:
+        staff, mia = room.instructor, room.students[0]
+        extra = {student.person.number: ExtraTime(25) for student in room.students}
+        with newer_app():
+            await save_student_records(staff, extra, course=room.course, assignment=0)
+            due = await mia.now_ms() + 30 * 86_400_000
+            await grant_extension(
+                staff, assignment=room.assignment, students=list(extra), due_ms=due, reason=""
+            )
+        with pytest.raises(UpdateRequiredError):
+            await load_extra_time(staff, room.course)
+        with pytest.raises(UpdateRequiredError):
+            await save_student_records(staff, extra, course=room.course, assignment=0)
+        with older_app(), pytest.raises(UpdateRequiredError):
+            await load_gradebook(mia, course=room.course)
+
+    asyncio.run(scenario())
+
+
+def test_newer_grade_is_not_replaced(room: Classroom) -> None:
+    async def grade() -> None:
+        row = (await grades.load_grading_roster(room.instructor, assignment=room.assignment)).rows[0]
+        await grades.save_grade_draft(
+            room.instructor, assignment=room.assignment, row=row, points=1, feedback=""
+        )
+
+    async def scenario() -> None:
+        with newer_app():
+            await grade()
+        with older_app(), pytest.raises(UpdateRequiredError):
+            await grade()
+
+    asyncio.run(scenario())
+
+
+def test_student_cannot_block_current_apps_with_a_malformed_record(room: Classroom) -> None:
+    async def scenario() -> None:
+        mia, course = room.students[0], room.course
+        content = WorkspaceCheckpoint((1, 1), 1, 1, 1, await upload_blob(mia, b"list"))
+        with newer_app():
+            await save_record(
+                mia, content, course=course, assignment=room.assignment, student=mia.person.number
+            )
+        assert await load_records(room.instructor, WorkspaceCheckpoint, course=course, skip_locked=True) == []
+        with older_app(), pytest.raises(UpdateRequiredError):
+            await load_records(room.instructor, WorkspaceCheckpoint, course=course, skip_locked=True)
+
+    asyncio.run(scenario())
+
+
+def test_newer_local_draft_survives_a_downgrade(tmp_path: Path) -> None:
+    class StyledDraft(TextDraft):
+        style: Annotated[str, Since(wire.RULES_VERSION + 1)] = ""
+
+    async def scenario() -> None:
+        drafts = DraftStore(tmp_path, bytes(32))
+        await drafts.save("plain", StyledDraft("Essay"))
+        await drafts.save("bold", StyledDraft("Essay", "bold"))
+        assert await drafts.load("plain", TextDraft) == TextDraft("Essay")
+        with pytest.raises(FileWriteError, match="Update LMS Desktop"):
+            await drafts.save("bold", TextDraft(""))
+        with pytest.raises(FileWriteError, match="Update LMS Desktop"):
+            await drafts.load("bold", TextDraft)
+        await drafts.delete("bold")
+        with patch.object(wire, "RULES_VERSION", wire.RULES_VERSION + 1):
+            assert await drafts.load("bold", StyledDraft) == StyledDraft("Essay", "bold")
+
+    asyncio.run(scenario())
