@@ -1,4 +1,4 @@
-"""Generates the golden test vectors. `python -m tests.trust.vectors` rewrites `vectors.json`.
+"""Generates the golden test vectors. `python -m tests.trust.vectors` adds new ones to `vectors.json`.
 
 Run it only for a deliberate format change that no deployed school depends on, and review the diff.
 """
@@ -177,4 +177,5 @@ if __name__ == "__main__":
             (deterministic_vectors() | plaintext_vectors() | randomised_vectors()).items()
         )
     }
+    vectors |= json.loads(VECTORS_PATH.read_bytes())  # A released vector never changes.
     VECTORS_PATH.write_text(json.dumps(vectors, indent=1) + "\n", encoding="ascii")

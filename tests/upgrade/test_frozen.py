@@ -1,0 +1,108 @@
+"""Released formats and rules change only by versioned additions. CONTRIBUTING.md has the recipes."""
+
+import json
+from enum import IntEnum
+from pathlib import Path
+from typing import Annotated, Any
+
+import pytest
+from msgspec import Meta, defstruct
+
+from lms_desktop import wire
+from lms_desktop.school import limits
+from lms_desktop.school.schema import Erasable
+from lms_desktop.wire import Record, Since, values_since
+from tests.upgrade.formats import Description, Fact, describe_formats, incompatibilities
+from tests.upgrade.freeze import FORMATS_FILE, FROZEN, RULES_FILE, changed_formats, freeze, frozen_releases
+from tests.upgrade.rule_traces import changed_rule, load_trace
+
+each_release = pytest.mark.parametrize("release", frozen_releases(), ids=lambda path: path.name)
+
+
+@each_release
+def test_formats_have_only_versioned_additions(release: Path) -> None:
+    problems = changed_formats(release, describe_formats())
+    assert not problems, "\n".join(problems)
+
+
+@pytest.mark.integration
+@each_release
+def test_rules_keep_their_outcomes_and_effects(release: Path) -> None:
+    assert not changed_rule(load_trace(release / RULES_FILE))
+
+
+@each_release
+def test_trace_accepts_and_rejects_every_command(release: Path) -> None:
+    facts = json.loads((release / FORMATS_FILE).read_bytes())["facts"]
+    kinds = {int(name.split()[1]) for name in facts if name.startswith("command ")}
+    seen = {(step.kind, not result.outcome) for step, result in load_trace(release / RULES_FILE)}
+    assert {(kind, accepted) for kind in kinds for accepted in (True, False)} - seen == set()
+
+
+def test_release_cannot_be_frozen_again() -> None:
+    assert FROZEN / "0.1.0" in frozen_releases()
+    with pytest.raises(SystemExit, match="already frozen"):
+        freeze(FROZEN / "0.1.0")
+
+
+@pytest.mark.integration
+def test_incompatible_build_cannot_be_frozen(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(limits, "MAX_DRAFTS", limits.MAX_DRAFTS + 1)
+    with pytest.raises(SystemExit, match="MAX_DRAFTS"):
+        freeze(tmp_path / "9.0.0")
+    assert not any(tmp_path.iterdir())
+
+
+def record(name: str, *fields: Any, since: int = 1, tag: str | None = None) -> Any:
+    return defstruct(name, fields, bases=(Record,), module=__name__, namespace={"SINCE": since}, tag=tag)
+
+
+def colours(names: str) -> Any:
+    enum: Any = IntEnum
+    return enum("Colour", names, module=__name__)
+
+
+CIRCLE = record("Circle", tag="circle")
+FIELDS = {
+    "shape": (CIRCLE,),
+    "colour": (colours("RED GREEN"),),
+    "size": (Annotated[int, Meta(le=9)], 0),
+    "note": (Annotated[str, Erasable("")], ""),
+}
+
+
+def describe(fields: dict[str, Any]) -> dict[str, Fact]:
+    description = Description()
+    description.add_record(record("Drawing", *((name, *rest) for name, rest in fields.items() if rest)))
+    return description.facts
+
+
+@pytest.mark.parametrize(
+    ("change", "is_compatible"),
+    [
+        ({"width": (Annotated[int, Since(2)], 0)}, True),
+        ({"pen": (Annotated[record("Pen", ("width", int)) | None, Since(2)], None)}, True),
+        ({"colour": (values_since(BLUE=2)(colours("RED GREEN BLUE")),)}, True),
+        ({"shape": (CIRCLE | record("Square", ("side", int), tag="square", since=2),)}, True),
+        ({"width": (int, 0)}, False),
+        ({"width": (Annotated[int, Since(1)], 0)}, False),
+        ({"width": (Annotated[int, Since(3)], 0)}, False),
+        ({"note": None}, False),
+        ({"note": (str, "")}, False),
+        ({"note": (Annotated[str, Erasable(""), Since(2)], "")}, False),
+        ({"size": (Annotated[int, Meta(le=10)], 0)}, False),
+        ({"size": (Annotated[int, Meta(le=9)], 1)}, False),
+        ({"size": (Annotated[int, Meta(le=9)] | None, 0)}, False),
+        ({"colour": (colours("RED GREEN BLUE"),)}, False),
+        ({"colour": (colours("GREEN RED"),)}, False),
+        ({"shape": (record("Circle", tag="round"),)}, False),
+        ({"shape": (record("Circle", ("radius", int, 0), tag="circle"),)}, False),
+        ({"shape": (CIRCLE | record("Square", tag="square"),)}, False),
+    ],
+)
+def test_only_versioned_additions_are_compatible(
+    change: dict[str, Any], is_compatible: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(wire, "RULES_VERSION", 2)
+    released = {name: fact.text for name, fact in describe(FIELDS).items()}
+    assert (incompatibilities(released, 1, describe(FIELDS | change)) == []) == is_compatible

@@ -1,0 +1,92 @@
+"""Each of these faults, applied to a copy of the source, must fail the test that is named beside it."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+FORMATS = "upgrade/test_frozen.py::test_formats_have_only_versioned_additions"
+RULES = "upgrade/test_frozen.py::test_rules_keep_their_outcomes_and_effects"
+LATENESS = "school/deadlines.py", "client/gradebook/test_gradebook.py"
+MATCHING = "assessment/types/matching.py", "assessment/test_attempt_scores.py"
+WRITERS = "school/records.py", "school/test_records.py"
+FOLDER = "client/workspaces/folder.py", "client/workspaces/test_workspace_files.py"
+REPLICAS = "node/latest_values/replicator.py", "node/latest_values/test_durability.py"
+RESTORE = (
+    "client/workspaces/workspace.py",
+    "e2e/workspaces/test_workspaces.py::test_restoring_keeps_the_current_version_although_no_checkpoint_is_due",
+)
+ASSIGNMENTS = "school/courses/assignments.py"
+NEW_RECORD = 'class Note(RecordContent):\n TYPE = "note"\n POLICY = RecordPolicy("Note", Changes.GRADES)\n'
+
+FAULTS = {
+    "late day starts early": (*LATENESS, "(submitted - end_of_minute(due))", "(submitted - due)"),
+    "deadline passes late": (*LATENESS, "now >= end_of_minute(due)", "now > end_of_minute(due)"),
+    "one pair earns all": (*MATCHING, "min(parts) if", "max(parts) if"),
+    "no partial credit": (*MATCHING, "if self.all_or_nothing", "if True"),
+    "assistant marks any group": (*WRITERS, "elif address.student:", "elif False:"),
+    "assistant shares any group": (
+        *WRITERS,
+        "require_staff_for_student(db, command.course,",
+        "(db, command.course,",
+    ),
+    "assistant acts as instructor": (*WRITERS, "if policy.writers is Writers.INSTRUCTORS:", "if False:"),
+    "sync deletes an edit": (*FOLDER, " and working_copies.file_sha256(path) == entry.sha256", ""),
+    "sync overwrites an edit": (*FOLDER, "filesystem.replace(path, copy)", "pass"),
+    "restore loses the current version": (*RESTORE, "await self.sync(checkpoint=True)", "pass"),
+    "restore saves no checkpoint": (*RESTORE, "await self.sync(checkpoint=True)", "await self.sync()"),
+    "guests are durable": (*REPLICAS, "len(holders & self._persistent)", "len(holders)"),
+    "one copy is durable": (*REPLICAS, "self._persistent) >= required", "self._persistent) >= 1"),
+    "new record type": ("school/grading/rubrics.py", FORMATS, "class Assign", NEW_RECORD + "class Assign"),
+    "new enum value": (ASSIGNMENTS, FORMATS, "TEXT = 1\n", "TEXT = 1\n    LINK = 2\n"),
+    "new encrypted field": (
+        "assessment/grading_scheme.py",
+        FORMATS,
+        "def penalty(",
+        "grace: Count = 0\n    def penalty(",
+    ),
+    "changed policy": ("school/grading/rubrics.py", FORMATS, "max_slots=1", "max_slots=2"),
+    "changed domain tag": ("client/drafts.py", FORMATS, '"draft-key"', '"drafts-key"'),
+    "new query argument": (
+        "school/records.py",
+        FORMATS,
+        "other_course: int = 0",
+        "other_course: int = 0, n: int = 0",
+    ),
+    "new request": ("protocol/gateway.py", FORMATS, "\nclass ", "\nclass Knock(Request[None]): ...\nclass "),
+    "changed effects": (ASSIGNMENTS, RULES, "assignment, command.content.due),", "assignment),"),
+    "stricter rule": (
+        ASSIGNMENTS,
+        RULES,
+        "quiz = command.quiz\n",
+        "quiz = command.quiz; require(command.content.due > ctx.timestamp, Outcome.INVALID)\n",
+    ),
+    "changed helper": ("school/records.py", RULES, "slots < policy.max_slots", "slots <= policy.max_slots"),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.real_subprocesses
+@pytest.mark.parametrize(("module", "test", "old", "new"), FAULTS.values(), ids=list(FAULTS))
+def test_fault_is_detected(tmp_path: Path, module: str, test: str, old: str, new: str) -> None:
+    for folder in ("lms_desktop", "tests", "resources", "packaging"):
+        shutil.copytree(ROOT / folder, tmp_path / folder)
+    shutil.copy(ROOT / "pyproject.toml", tmp_path)
+    path = tmp_path / "lms_desktop" / module
+    source = path.read_text("utf-8")
+    assert old in source
+    path.write_text(source.replace(old, new, 1), "utf-8")
+    result = subprocess.run(
+        [sys.executable, "-m", "pytest", "-xq", "--tb=line", f"tests/{test}"],
+        cwd=tmp_path,
+        env={**os.environ, "PYTHONPATH": str(tmp_path)},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    print(result.stdout)
+    assert "1 failed" in result.stdout
