@@ -128,6 +128,7 @@ def test_assistant_cannot_change_or_release_what_instructors_write(classroom: Cl
         assert world.reject(assistant, command) is Outcome.NOT_STAFF
         world.accept(classroom.instructor, command)
     assert world.reject(assistant, replace(override, type=ManualGrade.TYPE)) is Outcome.INVALID
+    world.accept(assistant, replace(override, type=ManualGrade.TYPE, slot=7))
 
 
 def test_only_the_courses_graders_write_their_shared_records(classroom: Classroom) -> None:
