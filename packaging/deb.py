@@ -25,6 +25,8 @@ NAME = "lms-desktop"
 FILES = ROOT / "packaging" / "debian"
 INSTALLED = {
     "lms-desktop.service": "usr/lib/systemd/system/lms-desktop.service",
+    "lms-desktop-gateway.service": "usr/lib/systemd/system/lms-desktop-gateway.service",
+    "../../resources/Caddyfile": "usr/share/lms-desktop/Caddyfile",
     "lms-desktop.desktop": "usr/share/applications/lms-desktop.desktop",
     "../../resources/icons/lms-desktop.svg": "usr/share/icons/hicolor/scalable/apps/lms-desktop.svg",
     "polkit.rules": "usr/share/polkit-1/rules.d/lms-desktop.rules",

@@ -43,7 +43,11 @@ SERVICE = """\
 <ServiceInstall Id="service" Name="lms-desktop" DisplayName="LMS Desktop" Type="ownProcess" Start="auto"
   ErrorControl="normal" Account="NT SERVICE\\lms-desktop" Arguments="service"
   Description="Syncs the school's data with the other computers in the lab."/>
-<ServiceControl Id="control" Name="lms-desktop" Start="install" Stop="both" Remove="uninstall" Wait="yes"/>"""
+<ServiceControl Id="control" Name="lms-desktop" Start="install" Stop="both" Remove="uninstall" Wait="yes"/>
+<ServiceInstall Id="gateway" Name="lms-desktop-gateway" DisplayName="LMS Desktop gateway" Type="ownProcess"
+  Start="demand" ErrorControl="normal" Account="NT SERVICE\\lms-desktop-gateway" Arguments="service gateway"
+  Description="Serves students at home, behind the school's HTTPS proxy."/>
+<ServiceControl Id="gatewayControl" Name="lms-desktop-gateway" Stop="both" Remove="uninstall" Wait="yes"/>"""
 
 DEFERRED, ROLLBACK, PROPERTY = 3073, 3329, 51
 """Custom action types: a deferred or rollback DLL call as SYSTEM, and a property assignment.
@@ -52,7 +56,7 @@ See https://learn.microsoft.com/windows/win32/msi/summary-list-of-all-custom-act
 """
 INSTALL = (
     'setup install --provision="[PROVISION]" --installer="[OriginalDatabase]" --options="[NODE_OPTIONS]"'
-    ' --scope="[FIREWALL_SCOPE]"'
+    ' --scope="[FIREWALL_SCOPE]" --gateway="[GATEWAY_OPTIONS]"'
 )
 STEPS = (
     ("CleanUp", DEFERRED, 1950, 'REMOVE="ALL" AND NOT UPGRADINGPRODUCTCODE', "setup remove --purge=[PURGE]"),
@@ -81,7 +85,7 @@ def build(bundle: Path, target: Path, version: str, date: int) -> Path:
         )
     copy_modules(target)
     set_shortcut_app_id(target)
-    secure = "OLDER;NEWER;PROVISION;NODE_OPTIONS;FIREWALL_SCOPE;PURGE"
+    secure = "OLDER;NEWER;PROVISION;NODE_OPTIONS;GATEWAY_OPTIONS;FIREWALL_SCOPE;PURGE"
     execute_sql(
         target, f"UPDATE `Property` SET `Value` = '{secure}' WHERE `Property` = 'SecureCustomProperties'"
     )

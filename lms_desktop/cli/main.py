@@ -166,11 +166,11 @@ def _dispatch_internal(arguments: list[str]) -> int | None:
             from lms_desktop.trust import kdf_subprocess
 
             return kdf_subprocess.main()
-        case ["service"] if os.name == "nt":  # run by the Service Control Manager
+        case ["service", *rest] if os.name == "nt":  # run by the Service Control Manager
             _import_asyncio_without_ssl()
             from lms_desktop.cli import windows_service
 
-            return windows_service.main()
+            return windows_service.main(rest)
         case ["setup", *rest] if os.name == "nt":  # MSI custom action
             from lms_desktop.cli import windows_setup
 

@@ -3,6 +3,8 @@
 The Service Control Manager (SCM) runs `lms-desktop service` at boot under a virtual account. If the node
 exits, the service fails and is restarted, unless the exit status shows a usage or configuration error. Extra
 node arguments come from the registry value NODE_OPTIONS.
+
+`lms-desktop service gateway` does the same for the gateway, with its own account and GATEWAY_OPTIONS.
 """
 
 import argparse
@@ -26,6 +28,8 @@ from lms_desktop.system.windows.acl import SERVICE_NAME
 
 REGISTRY_KEY = r"Software\LMS Desktop"
 OPTIONS_VALUE = "NODE_OPTIONS"
+GATEWAY_OPTIONS_VALUE = "GATEWAY_OPTIONS"
+GATEWAY_SERVICE_NAME = f"{SERVICE_NAME}-gateway"
 FIREWALL_SCOPE_VALUE = "FIREWALL_SCOPE"
 STOP_TIMEOUT_S = 15
 """Time allowed for a graceful shutdown. Matches the systemd unit."""
@@ -36,10 +40,10 @@ NO_RESTART_STATUSES = (2, 78)
 """Usage error and EX_CONFIG, which a restart would not fix."""
 
 
-def main() -> int:
+def main(arguments: list[str]) -> int:
     """Run the service until the SCM stops it."""
     servicemanager.Initialize()
-    servicemanager.PrepareToHostSingle(NodeService)
+    servicemanager.PrepareToHostSingle(GatewayService if arguments == ["gateway"] else NodeService)
     servicemanager.StartServiceCtrlDispatcher()
     return 0
 
@@ -75,10 +79,28 @@ def _split_options(options: str) -> list[str]:
     return shlex.split(options.replace("\\", "/"))
 
 
-def enable_restart_on_failure() -> None:
-    """Configure the SCM to restart the service after a crash or a reported failure."""
+def _open_service(name: str) -> Any:
     manager = win32service.OpenSCManager(None, None, win32service.SC_MANAGER_CONNECT)
-    handle = win32service.OpenService(manager, SERVICE_NAME, win32service.SERVICE_ALL_ACCESS)
+    return win32service.OpenService(manager, name, win32service.SERVICE_ALL_ACCESS)
+
+
+def set_gateway_enabled(enabled: bool) -> None:
+    """Start the gateway now and at every boot, or only on demand. A failure is logged."""
+    same = win32service.SERVICE_NO_CHANGE
+    start = win32service.SERVICE_AUTO_START if enabled else win32service.SERVICE_DEMAND_START
+    try:
+        handle = _open_service(GATEWAY_SERVICE_NAME)
+        win32service.ChangeServiceConfig(handle, same, start, same, None, None, False, None, None, None, None)
+        enable_restart_on_failure(GATEWAY_SERVICE_NAME)
+        if enabled:
+            win32service.StartService(handle, None)
+    except pywintypes.error as error:
+        event_log.report(f"Could not configure the gateway's service ({error.strerror}).", failed=True)
+
+
+def enable_restart_on_failure(name: str = SERVICE_NAME) -> None:
+    """Configure the SCM to restart the service after a crash or a reported failure."""
+    handle = _open_service(name)
     restarts = [(win32service.SC_ACTION_RESTART, RESTART_DELAY_MS)] * 3
     actions = {"ResetPeriod": FAILURE_RESET_S, "RebootMsg": "", "Command": "", "Actions": restarts}
     for kind, value in (
@@ -97,11 +119,15 @@ class NodeService(win32serviceutil.ServiceFramework):
 
     _svc_name_ = SERVICE_NAME
     _svc_display_name_ = "LMS Desktop"
+    _command = "node"
+    _options_value = OPTIONS_VALUE
 
     def __init__(self, arguments: Any) -> None:
         super().__init__(arguments)
-        self._node = subprocess.Popen(
-            subprocess_command("node", "--embedded", *_split_options(read_setting(OPTIONS_VALUE))),
+        self._process = subprocess.Popen(
+            subprocess_command(
+                self._command, "--embedded", *_split_options(read_setting(self._options_value))
+            ),
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.PIPE,
@@ -123,21 +149,30 @@ class NodeService(win32serviceutil.ServiceFramework):
         """Stop the node gracefully, killing it after a timeout."""
         self.ReportServiceStatus(win32service.SERVICE_STOP_PENDING, waitHint=STOP_TIMEOUT_S * 1000)
         self._stopping = True
-        self._node.stdin.close()  # type: ignore[union-attr]
+        self._process.stdin.close()  # type: ignore[union-attr]
         try:
-            self._node.wait(STOP_TIMEOUT_S)
+            self._process.wait(STOP_TIMEOUT_S)
         except subprocess.TimeoutExpired:
-            self._node.kill()
+            self._process.kill()
 
     def SvcDoRun(self) -> None:  # noqa: N802
         """Block until the node exits."""
-        event_log.report("The node has started.")
-        last_line = deque(self._node.stderr or (), maxlen=1)
-        status = self._node.wait()
+        event_log.report(f"The {self._command} has started.")
+        last_line = deque(self._process.stderr or (), maxlen=1)
+        status = self._process.wait()
         if self._stopping:
-            event_log.report("The node has stopped normally.")
+            event_log.report(f"The {self._command} has stopped normally.")
             return
         reason = decode_line("".join(last_line).strip())
-        event_log.report(f"The node exited with status {status}. {reason}", failed=True)
+        event_log.report(f"The {self._command} exited with status {status}. {reason}", failed=True)
         if status not in NO_RESTART_STATUSES:
             raise SystemExit(status or 1)  # reported to the SCM as a failure
+
+
+class GatewayService(NodeService):
+    """Runs the gateway in the same way."""
+
+    _svc_name_ = GATEWAY_SERVICE_NAME
+    _svc_display_name_ = "LMS Desktop gateway"
+    _command = "gateway"
+    _options_value = GATEWAY_OPTIONS_VALUE

@@ -1,6 +1,7 @@
 """`lms-desktop setup`: custom actions that the Windows installer runs as SYSTEM (`packaging/msi.py`).
 
     lms-desktop setup install [--provision FILE] [--installer FILE] [--options OPTIONS] [--scope NETWORKS]
+                              [--gateway OPTIONS]
     lms-desktop setup remove [--purge 1]
 
 Both are idempotent and log each step to the Application event log. On failure the installer shows the last
@@ -46,11 +47,13 @@ def main(arguments: Sequence[str]) -> int:
     install.add_argument("--installer", default="")
     install.add_argument("--options", default="")
     install.add_argument("--scope", default="")
+    install.add_argument("--gateway", default="")
     subparsers.add_parser("remove").add_argument("--purge", default="")
     options = parser.parse_args(arguments)
     try:
         if options.command == "install":
             _install(options.provision, options.installer, options.options, options.scope)
+            _set_up_gateway(options.gateway)
         else:
             _remove(purge=bool(options.purge))
     except (SetupError, ConfigError, OSError) as error:
@@ -100,6 +103,14 @@ def _install(provision: str, installer: str, options: str, scope: str) -> None:
     event_log.report("LMS Desktop is installed. Its service starts at boot and restarts after a failure.")
 
 
+def _set_up_gateway(options: str) -> None:
+    """Any options enable the gateway's service. They survive upgrades, until they are set to "off"."""
+    name = windows_service.GATEWAY_OPTIONS_VALUE
+    options = "" if options.lower() == "off" else options or windows_service.read_setting(name)
+    windows_service.write_setting(name, options)
+    windows_service.set_gateway_enabled(bool(options))
+
+
 def _read_adjacent_provisioning(installer: Path, data: Path) -> bytes:
     """Return the provisioning file next to the MSI on a first installation, otherwise empty bytes.
 
@@ -116,6 +127,7 @@ def _remove(*, purge: bool) -> None:
         remove_folder(service_data_dir(), ignore_errors=False)
         windows_service.write_setting(windows_service.OPTIONS_VALUE, "")
         windows_service.write_setting(windows_service.FIREWALL_SCOPE_VALUE, "")
+        windows_service.write_setting(windows_service.GATEWAY_OPTIONS_VALUE, "")
     event_log.report(
         "LMS Desktop was uninstalled" + (" and its data was deleted." if purge else "; its data was kept.")
     )

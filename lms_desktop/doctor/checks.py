@@ -11,6 +11,7 @@ from lms_desktop.client.machines.diagnostics import Finding, Health
 from lms_desktop.client.node_client import NodeClient, read_address
 from lms_desktop.config import DEFAULT_FILES_PORT, DEFAULT_PORT
 from lms_desktop.doctor import node_checks
+from lms_desktop.doctor.gateway_checks import check_gateway
 from lms_desktop.doctor.local_checks import (
     check_data_folder,
     check_ledger,
@@ -56,6 +57,7 @@ async def _run_checks(data_dir: Path, name: str) -> list[Finding]:
             *(await node_checks.check_dropped_messages(link)),
             *(await node_checks.check_backup(link)),
             *(await node_checks.check_tutor(link) if snapshot.machines else []),
+            *(await check_gateway(link, snapshot) if snapshot.machines else []),
         ]
     except ClientError:  # stale link.json, or a hung node
         return _run_offline_checks(data_dir, name)

@@ -15,6 +15,7 @@ from lms_desktop.protocol.local import Event, Subscribe
 from lms_desktop.protocol.rpc import Call, encode_reply
 from lms_desktop.wire import WireError, decode
 
+CONTROL_FRAME_INTERVAL_S: Final = 0.1
 BYTES_PER_CALL: Final = 256 << 10
 """A longer message counts as several calls."""
 
@@ -25,7 +26,10 @@ async def receive_call(socket: web.WebSocketResponse, limit: int = MAX_FRAME_BYT
     Raises:
         ConnectionError: The socket has closed, or the message is not a call.
     """
-    message = await socket.receive()
+    while (message := await socket.receive()).type in (WSMsgType.PING, WSMsgType.PONG):
+        if message.type is WSMsgType.PING:
+            await socket.pong(message.data)
+        await asyncio.sleep(CONTROL_FRAME_INTERVAL_S)
     if message.type is WSMsgType.BINARY:
         with contextlib.suppress(WireError):
             return decode(Call, message.data, limit=limit)

@@ -18,7 +18,7 @@ _MESSAGES = {
     ),
     Refusal.BUSY: translatable("Your school cannot answer right now. Try again in a moment."),
 }
-_FAILED = translatable("Your school could not complete this request. Try again later.")
+FAILED = translatable("Your school could not complete this request. Try again later.")
 _EXPLAINED_CODES = {
     "not_allowed",
     "stale",
@@ -53,7 +53,7 @@ def error_reply(number: int, error: Exception) -> bytes:
         case RefusedError():
             refusal = error.refusal
         case NodeRequestError():
-            message = error.message_text if error.code in _EXPLAINED_CODES else _FAILED
+            message = error.message_text if error.code in _EXPLAINED_CODES else FAILED
             return encode_error_reply(number, error.code, message)
         case ClientError():
             refusal = Refusal.BUSY
@@ -61,5 +61,5 @@ def error_reply(number: int, error: Exception) -> bytes:
             refusal = Refusal.NOT_ALLOWED
         case _:
             log.error("request failed", exc_info=error)
-            return encode_error_reply(number, "failed", _FAILED)
+            return encode_error_reply(number, "failed", FAILED)
     return encode_error_reply(number, refusal, _MESSAGES[refusal])

@@ -63,7 +63,9 @@ class Hub:
 
     async def serve(self, http: web.Request, address: str) -> web.WebSocketResponse:
         """Upgrade a request from `address` to a WebSocket, and serve it until it ends."""
-        socket = web.WebSocketResponse(max_msg_size=MAX_FRAME_BYTES, heartbeat=HEARTBEAT_S, compress=False)
+        socket = web.WebSocketResponse(
+            max_msg_size=MAX_FRAME_BYTES, heartbeat=HEARTBEAT_S, autoping=False, compress=False
+        )
         if (transport := http.transport) is None or transport.is_closing():
             raise web.HTTPBadRequest
         await socket.prepare(http)

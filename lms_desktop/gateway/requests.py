@@ -1,8 +1,10 @@
 """Everything that a signed-in student may ask. A request without a handler here never reaches the node."""
 
 import asyncio
+import contextlib
 import logging
 import time
+from collections.abc import Iterator
 from enum import Enum
 from typing import Any, Final
 
@@ -12,12 +14,12 @@ from msgspec.structs import replace
 import lms_desktop.school.registry  # noqa: F401
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.link import Link
-from lms_desktop.gateway.errors import RefusedError, require
+from lms_desktop.gateway.errors import FAILED, RefusedError, require
 from lms_desktop.gateway.limits import BoundedDict, GatewayLimits, TokenBucket
 from lms_desktop.protocol import local
 from lms_desktop.protocol.gateway import PresentPermits, Refusal
 from lms_desktop.protocol.rpc import HandlerRegistry, Request, ResponseT
-from lms_desktop.protocol.tutor import AnswerUpdate
+from lms_desktop.protocol.tutor import AnswerFailed, AnswerUpdate
 from lms_desktop.school.access.devices import DeviceRevoke
 from lms_desktop.school.access.gateway import (
     BlobUseRow,
@@ -86,6 +88,17 @@ class Upstream:
 def redact_status(status: local.NodeStatus) -> local.NodeStatus:
     """Return a status without the fields that name computers or describe their faults."""
     return replace(status, alarms=(), unsynced=0, quorum_shortfall=None, majority_rollback=None)
+
+
+@contextlib.contextmanager
+def _spending(quota: TokenBucket, cost: int) -> Iterator[None]:
+    """Refund what the node rejects, so that retries while its disk is full do not use up a quota."""
+    require(quota.take(cost), Refusal.QUOTA)
+    try:
+        yield
+    except NodeRequestError:
+        quota.charge(-cost)
+        raise
 
 
 class StudentRequests:
@@ -213,13 +226,8 @@ class StudentRequests:
         else:
             require((await self._call(local.GetStatus())).unsynced < self._limits.backlog, Refusal.BUSY)
             quota = self._commands
-        cost = 1 + len(request.envelope) // COMMAND_UNIT_BYTES
-        require(quota.take(cost), Refusal.QUOTA)
-        try:
+        with _spending(quota, 1 + len(request.envelope) // COMMAND_UNIT_BYTES):
             return await self._call(request)
-        except NodeRequestError:
-            quota.charge(-cost)
-            raise
 
     async def _check_submission(self, command: Submission, digest: bytes | None) -> None:
         """Submitting makes the assignment and the blob readable, so the student must already have both."""
@@ -242,15 +250,15 @@ class StudentRequests:
     async def _put_chunk(self, request: local.PutChunk) -> None:
         """Sending a chunk again is free. The node's disk reserve is left to the lab."""
         cost = 0 if request.digest in self._uploaded_chunks else max(len(request.data), MIN_UPLOAD_COST)
-        require(self._upload_bytes.take(cost), Refusal.QUOTA)
-        await self._call(replace(request, essential=False), Lane.UPLOAD)
+        with _spending(self._upload_bytes, cost):
+            await self._call(replace(request, essential=False), Lane.UPLOAD)
         self._uploaded_chunks[request.digest] = None
 
     async def _put_manifest(self, request: local.PutManifest) -> tuple[bytes, ...]:
         """Chunks that others uploaded count as missing, so knowing a hash reveals and grants nothing."""
         manifest = Manifest.decode(request.manifest)
-        require(self._upload_bytes.take(MIN_UPLOAD_COST), Refusal.QUOTA)
-        missing = set(await self._call(request, Lane.UPLOAD))
+        with _spending(self._upload_bytes, MIN_UPLOAD_COST):
+            missing = set(await self._call(request, Lane.UPLOAD))
         self._uploaded_manifests[manifest_hash(request.manifest)] = manifest
         return tuple(
             chunk for chunk in manifest.hashes if chunk in missing or chunk not in self._uploaded_chunks
@@ -293,7 +301,12 @@ class StudentRequests:
     async def _read_answer(self, request: local.ReadAnswer) -> tuple[AnswerUpdate, ...]:
         if request.question_id not in self._questions:
             raise NodeRequestError("unknown_question", "")
-        return await self._call(request, Lane.TUTOR)
+        return tuple(
+            replace(update, message=FAILED)  # It quotes a peer's error.
+            if isinstance(update, AnswerFailed) and update.code == "interrupted"
+            else update
+            for update in await self._call(request, Lane.TUTOR)
+        )
 
     async def _cancel_question(self, request: local.CancelQuestion) -> None:
         require(request.question_id in self._questions)

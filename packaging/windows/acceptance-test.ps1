@@ -103,6 +103,9 @@ Test-That 'port is open' { Wait-Until { Test-Port 47400 } 60 }
 Test-That 'service account' { (Get-CimInstance Win32_Service -Filter "Name='$Service'").StartName } {
     param($actual) $actual -eq "NT SERVICE\$Service"
 }
+Test-That 'gateway account' { (Get-CimInstance Win32_Service -Filter "Name='$Service-gateway'").StartName } {
+    param($actual) $actual -eq "NT SERVICE\$Service-gateway"
+}
 Test-That 'failure actions' { sc.exe qfailure $Service } { param($actual) "$actual" -match 'RESTART' }
 Test-That 'a killed node restarts' {
     $before = Get-CimInstance Win32_Process -Filter "Name='lms-desktop.exe' AND CommandLine LIKE '% node %'"

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import random
+import ssl
 import subprocess
 from collections.abc import AsyncIterator, Awaitable
 from dataclasses import dataclass, field
@@ -65,12 +66,15 @@ class GatewayProcess:
     def url(self) -> str:
         return f"http://127.0.0.1:{self.port}"
 
+    @property
+    def command(self) -> list[str]:
+        return subprocess_command("gateway", *self._options, "--port", str(self.port))
+
     def start(self) -> None:
         """Start it and wait until it listens."""
-        command = subprocess_command("gateway", *self._options, "--port", str(self.port))
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(
-                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log
+                self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log
             )
         assert self.process.stdout is not None
         line = self.process.stdout.readline()
@@ -134,10 +138,12 @@ async def enable_gateway(admin: Session, url: str) -> None:
 
 
 @contextlib.asynccontextmanager
-async def connect_home(admin: Session, url: str, folder: Path) -> AsyncIterator[Home]:
+async def connect_home(
+    admin: Session, url: str, folder: Path, tls: ssl.SSLContext | bool = True
+) -> AsyncIterator[Home]:
     """Enable the gateway that runs at `url`, and close all devices afterwards."""
     await enable_gateway(admin, url)
-    async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as http:
+    async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0, ssl=tls)) as http:
         home = Home(admin, url, http, folder)
         try:
             yield home

@@ -107,8 +107,8 @@ def test_a_student_sees_at_home_what_they_see_at_school(classroom: Classroom, tm
 
             released = (await load_assignment_details(phone, assignment=classroom.assignment)).grade
             assert released is not None
-            assert released.returned is not None
-            files = await returned_files.open_returned_files(phone, released.returned)
+            assert released.content.returned is not None
+            files = await returned_files.open_returned_files(phone, released.content.returned)
             assert await read_single_file(files) == marked.read_bytes()
             assert await load_own_grades(phone) == await load_own_grades(student)
             row = await course.get_course(phone, classroom.course)

@@ -24,6 +24,7 @@ from lms_desktop import __version__
 from lms_desktop.client.files.pdf_conversion import convert_to_pdf
 from lms_desktop.config import Provisioning
 from tests.packaging import tutor_sample
+from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
 from tests.packaging.video_sample import assert_plays_video
 from tests.support.programs import EXPECTED_REPORT, write_class
@@ -107,6 +108,16 @@ def test_doctor_runs_without_a_node(bundle: Path, tmp_path: Path) -> None:
     assert status in (0, 1)
     assert output
     assert "Traceback" not in output
+
+
+def test_gateway_waits_for_its_node_and_stops_on_sigterm(bundle: Path, tmp_path: Path) -> None:
+    with start(bundle, tmp_path, "gateway", "--data", str(tmp_path), "--port", "0") as gateway:
+        try:
+            assert gateway.stdout is not None
+            assert_gateway_answers(int(gateway.stdout.readline().rpartition(":")[2]))
+        finally:
+            gateway.terminate()
+    assert gateway.returncode == 0
 
 
 def test_scenario_passes_without_python_installed(bundle: Path, tmp_path: Path) -> None:
@@ -355,12 +366,27 @@ def test_install_upgrade_remove_and_purge(root: OverlayRoot) -> None:
     assert root.run("stat", "-c", "%U:%G %a", f"/{DATA}") == "lms-desktop:lms-desktop 755\n"
     assert root.run("dpkg", "--verify", "lms-desktop") == ""
     assert root.run("env", "-i", "/usr/bin/lms-desktop", "--version") == f"LMS Desktop {__version__}\n"
+    unit = "usr/lib/systemd/system/lms-desktop-gateway.service"
+    enabled = "etc/systemd/system/multi-user.target.wants/lms-desktop-gateway.service"
+    assert {unit, "usr/share/lms-desktop/Caddyfile"} <= installed
+    assert enabled not in installed
+    root.run("ln", "-s", f"/{unit}", f"/{enabled}")
+    assert "Listening" in root.run(
+        "runuser",
+        "-u",
+        "nobody",
+        "--",
+        "sh",
+        "-c",
+        "/usr/bin/lms-desktop gateway --port 0 --embedded </dev/null",
+    )
     key = serve(root)
     root.run("sh", "-c", "echo 'NODE_OPTIONS=\"--name lab2-pc07\"' >/etc/default/lms-desktop")
 
     install(root, "2.deb")
     assert root.run("dpkg-query", "-W", "-f", "${Version}", "lms-desktop") == f"{__version__}-2"
     assert "lab2-pc07" in root.run("cat", "/etc/default/lms-desktop")
+    assert enabled in root.changes()
     assert serve(root) == key, "the upgrade changed the machine's keys"
 
     root.run("dpkg", "--remove", "lms-desktop")

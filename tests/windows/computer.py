@@ -23,6 +23,7 @@ SERVICES = r"HKLM\SYSTEM\CurrentControlSet\Services"
 KEYS = (
     r"HKLM\Software\LMS Desktop",
     rf"{SERVICES}\lms-desktop",
+    rf"{SERVICES}\lms-desktop-gateway",
     rf"{SERVICES}\EventLog\Application\LMS Desktop",
 )
 MSIEXEC_TIMEOUT_S = 120

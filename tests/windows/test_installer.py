@@ -28,10 +28,11 @@ from lms_desktop.school.courses.assignments import get_assignment
 from tests.e2e.gui.driver import x_server
 from tests.e2e.lab import COURSE, Classroom, create_classroom
 from tests.packaging import tutor_sample
+from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.video_sample import assert_plays_video
 from tests.support.polling import eventually
 from tests.support.programs import EXPECTED_REPORT, write_class
-from tests.windows.computer import ROOT, Computer, Screen, windows_path
+from tests.windows.computer import ROOT, SERVICES, Computer, Screen, windows_path
 
 Installers = tuple[Path, Path]
 
@@ -181,6 +182,28 @@ def test_port_in_use_aborts_the_installation(
     assert status == INSTALL_FAILURE
     assert f"Port {ports[1]} is in use by another program. Close that program" in log
     assert is_uninstalled(computer)
+
+
+def test_gateway_service_is_off_until_enabled_and_survives_an_upgrade(
+    installers: Installers, computer: Computer, options: str
+) -> None:
+    def install(installer: Path, properties: str) -> str:
+        status, log = computer.msiexec(f"/i {windows_path(installer)} {properties}")
+        assert status == 0, log
+        return computer.run("reg", "query", rf"{SERVICES}\lms-desktop-gateway", "/v", "Start").stdout.split()[
+            -1
+        ]
+
+    (port,) = reserve_ports(1)
+    automatic, on_demand = "0x2", "0x3"
+    assert install(installers[0], options) == on_demand
+    assert install(installers[0], f'REINSTALL=ALL REINSTALLMODE=amus GATEWAY_OPTIONS="--port {port}"') == automatic
+    assert_gateway_answers(port)
+    assert install(installers[1], "") == automatic
+    assert_gateway_answers(port)
+    assert computer.msiexec(f"/x {windows_path(installers[1])} PURGE=1")[0] == 0
+    assert is_uninstalled(computer)
+    release_ports(port)
 
 
 def test_unwritable_data_folder_aborts_the_installation(
