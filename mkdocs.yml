@@ -26,6 +26,7 @@ nav:
       - guides/administrator.md
       - guides/install-debian.md
       - guides/install-windows.md
+      - guides/gateway.md
       - guides/windows-checklist.md
   - Design:
       - architecture.md

@@ -197,7 +197,10 @@ def test_gateway_service_is_off_until_enabled_and_survives_an_upgrade(
     (port,) = reserve_ports(1)
     automatic, on_demand = "0x2", "0x3"
     assert install(installers[0], options) == on_demand
-    assert install(installers[0], f'REINSTALL=ALL REINSTALLMODE=amus GATEWAY_OPTIONS="--port {port}"') == automatic
+    assert (
+        install(installers[0], f'REINSTALL=ALL REINSTALLMODE=amus GATEWAY_OPTIONS="--port {port}"')
+        == automatic
+    )
     assert_gateway_answers(port)
     assert install(installers[1], "") == automatic
     assert_gateway_answers(port)
