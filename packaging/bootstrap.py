@@ -2,6 +2,7 @@
 
     python3 packaging/bootstrap.py demo [ARGS]         start a school on this computer
     python3 packaging/bootstrap.py demo --model gpt2   also generate answers (or smollm2, smollm3)
+    python3 packaging/bootstrap.py demo --web          also serve the students' web page
     python3 packaging/bootstrap.py test [ARGS]         run lint, type checks and the quick test tier
     python3 packaging/bootstrap.py test --integration  run the other process, cluster and UI tests
     python3 packaging/bootstrap.py test --all          run both, plus campaigns, installers, Wine and LLMs
@@ -45,8 +46,8 @@ TORCH_CPU_WHEELS = "https://download.pytorch.org/whl/cpu/torch/"
 PROGRAM = ("python", "-P", "-m", "lms_desktop")
 MEGABYTE = 1_000_000
 # Approximate sizes by extra; "" is the application. On Linux, PyPI's torch includes CUDA.
-DOWNLOAD_MB = {"": 400, "dev": 30, "tutor": 35, "gpu": 3_000, "served": 10}
-DISK_MB = {"": 2_200, "dev": 200, "tutor": 150, "gpu": 6_000, "served": 50}
+DOWNLOAD_MB = {"": 400, "dev": 80, "tutor": 35, "gpu": 3_000, "served": 10}
+DISK_MB = {"": 2_200, "dev": 400, "tutor": 150, "gpu": 6_000, "served": 50}
 PACKAGING_TOOLS = {
     "binutils": "/usr/bin/objdump",
     "gcc-mingw-w64-x86-64-win32": "/usr/bin/x86_64-w64-mingw32-gcc",
@@ -55,7 +56,10 @@ PACKAGING_TOOLS = {
     "osslsigncode": "/usr/bin/osslsigncode",
     "wixl": "/usr/bin/wixl",
 }
+INTEGRATION_PACKAGES = {"chromium": "/usr/bin/chromium", "caddy": "/usr/bin/caddy"}
+"""The browser and HTTPS proxy that the web page is tested with."""
 FULL_TIER_PACKAGES = {
+    **INTEGRATION_PACKAGES,
     # Real windows on a virtual display
     "xvfb": "/usr/bin/Xvfb",
     "xdotool": "/usr/bin/xdotool",
@@ -149,7 +153,7 @@ def check_folder(root: Path, needed: int, free: int) -> None:
         raise SetupError(f"{root} has {space}. Free some space and run this again.")
 
 
-def missing_system_packages(*, full_tier: bool) -> list[str]:
+def missing_system_packages(tier: str) -> list[str]:
     """Return the missing Debian packages. Always empty on platforms other than Linux."""
     from lms_desktop.system import qt_libraries
 
@@ -158,10 +162,10 @@ def missing_system_packages(*, full_tier: bool) -> list[str]:
         python = f"python3.{sys.version_info.minor}"
         if importlib.util.find_spec("ensurepip") is None:
             packages.append(f"{python}-venv")
-        if full_tier:
-            packages += [name for name, file in FULL_TIER_PACKAGES.items() if not Path(file).exists()]
-            if sys.base_prefix == "/usr" and not ctypes.util.find_library(python):  # for PyInstaller
-                packages.append(f"lib{python}")
+        tools = {"integration": INTEGRATION_PACKAGES, "all": FULL_TIER_PACKAGES}.get(tier, {})
+        packages += [name for name, file in tools.items() if not (Path(file).exists() or shutil.which(name))]
+        if tier == "all" and sys.base_prefix == "/usr" and not ctypes.util.find_library(python):
+            packages.append(f"lib{python}")  # for PyInstaller
     return packages
 
 
@@ -190,6 +194,9 @@ def install_system_packages(packages: list[str], *, as_root: bool) -> None:
         raise SetupError(
             f"apt failed. Fix the error above and try again, or run this as root:{manual_command}"
         )
+    if "caddy" in packages and shutil.which("systemctl"):  # its package starts a web server on port 80
+        for action in ("stop", "disable"):
+            subprocess.run([*prefix, "systemctl", action, "caddy.service"], capture_output=True)
 
 
 def fingerprint() -> str:
@@ -345,12 +352,12 @@ class Progress:
             print(text, flush=True)
 
 
-def set_up(extras: frozenset[str], *, full_tier: bool = False) -> None:
+def set_up(extras: frozenset[str], tier: str = "quick") -> None:
     """Install missing system packages, then the project and `extras` into `.venv`. Raises SetupError."""
     check_python(sys.version_info[:2], sys.executable, shutil.which)
     sys.path.append(str(ROOT))  # for the project's list of system libraries
-    if packages := missing_system_packages(full_tier=full_tier):
-        purpose = "Qt and the full test tier" if full_tier else "its Qt user interface"
+    if packages := missing_system_packages(tier):
+        purpose = "its Qt user interface" if tier == "quick" else "Qt and these tests"
         print(f"LMS Desktop needs these system packages for {purpose}: {' '.join(packages)}", flush=True)
         install_system_packages(packages, as_root=os.geteuid() == 0)
     present = installed_extras() if venv_python().exists() else None
@@ -383,7 +390,7 @@ def demo(arguments: list[str]) -> int:
 
 def test(arguments: list[str], tier: str) -> int:
     """Run every check of a tier, even after one has failed. Then list the other tiers and the failures."""
-    set_up(frozenset({"dev", "gpu", "served"} if tier == "all" else {"dev"}), full_tier=tier == "all")
+    set_up(frozenset({"dev", "gpu", "served"} if tier == "all" else {"dev"}), tier)
     require_encoder()
     if tier == "all":
         print("The full tier also downloads Wine, Windows wheels and a language model (about 1 GB) once.")

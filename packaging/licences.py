@@ -20,6 +20,8 @@ from pathlib import Path
 import contents
 from packaging.utils import canonicalize_name
 
+from lms_desktop.gateway.assets import ASSETS, WebAsset
+from lms_desktop.gateway.site import prepare_site
 from lms_desktop.tutor.model_catalog import SEARCH_MODELS, PinnedModel
 
 FOLDER = "licences"
@@ -36,6 +38,7 @@ Qt for Python and Qt are used under the LGPL 3, as shared libraries in `_interna
 them by your own builds of the same version. Their source is at https://download.qt.io/official_releases/.
 So is FFmpeg (LGPL 2.1 or later), in the same folder: https://ffmpeg.org/download.html.
 So are libheif and libde265, in `_internal/pi_heif.libs`: https://github.com/strukturag/.
+The web page uses Pyodide under the MPL 2.0. Its source is at https://github.com/pyodide/pyodide.
 ziamath includes the font STIX Two Math, under the SIL Open Font License 1.1: https://www.stixfonts.org/.
 
 """
@@ -70,6 +73,7 @@ def gather(bundle: Path, work: Path) -> None:
         *map(_model, SEARCH_MODELS),
         _TESSERACT,
         _SANDBOX,
+        *(web_asset(asset) for asset in ASSETS if not asset.wheel_url),  # wheels are also installed natively
         *map(distribution, installed),
         *_system(work),
     ]
@@ -114,6 +118,14 @@ def _model(model: PinnedModel) -> Component:
     return Component(
         name, model.revision[:12], "Apache-2.0", (contents.ROOT / "LICENSE",), f"huggingface/{owner}"
     )
+
+
+def web_asset(asset: WebAsset) -> Component:
+    """Describe an npm package of the students' web page."""
+    texts = [prepare_site() / path for path in asset.files.values() if path.startswith("licences/")]
+    if "MPL-2.0" in asset.licence:  # Pyodide's package omits it
+        texts.append(Path("/usr/share/common-licenses/MPL-2.0"))
+    return Component(asset.name, asset.version, asset.licence, tuple(filter(Path.is_file, texts)), "npm")
 
 
 def distribution(installed: importlib.metadata.Distribution) -> Component:

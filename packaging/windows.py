@@ -27,6 +27,8 @@ from packaging.utils import canonicalize_name
 from wine import Wine, windows_path
 
 from lms_desktop import __version__
+from lms_desktop.gateway.assets import ASSETS
+from lms_desktop.gateway.site import WEB_FOLDER, prepare_site
 from lms_desktop.sandbox.image import image_path
 from lms_desktop.tutor.model_catalog import SEARCH_MODELS_FOLDER
 
@@ -151,7 +153,7 @@ def prepare(python_dir: Path | None) -> Path:
     """Return a cached folder with Python for Windows and the pinned wheels, creating it if necessary."""
     sandbox = image_path().parent
     fingerprint = hashlib.sha256(
-        f"{EMBEDDED} {python_dir} {sandbox.name}".encode() + WHEELS.read_bytes()
+        f"{EMBEDDED} {python_dir} {sandbox.name} {ASSETS}".encode() + WHEELS.read_bytes()
     ).hexdigest()
     marker = PYTHON / "made-of"
     if marker.exists() and marker.read_text("ascii") == fingerprint:
@@ -170,6 +172,9 @@ def prepare(python_dir: Path | None) -> Path:
     checked = ("--require-hashes", "-r", str(WHEELS))
     pip("install", *platform_options(version), "--no-compile", "--target", str(PACKAGES), *checked)
     shutil.copytree(SEARCH_MODELS_FOLDER, PYTHON / SEARCH_MODELS_FOLDER.relative_to(sys.prefix))
+    shutil.copytree(
+        prepare_site().with_name("downloads"), PYTHON / WEB_FOLDER.relative_to(sys.prefix) / "downloads"
+    )
     # Windows compiles the same snapshot as Linux, so that both agree on string hashes and the order of sets.
     run(sys.executable, "-m", "lms_desktop", "autograde", "--prepare")
     shutil.copytree(

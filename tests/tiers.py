@@ -41,6 +41,7 @@ INTEGRATION_PATHS = (
     "tutor/test_standalone.py",
     "tutor/test_worker.py",
     "views/",
+    "web/",
 )
 """Prefixes of the test files that mostly run processes, clusters, models or windows."""
 

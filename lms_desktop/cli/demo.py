@@ -57,25 +57,33 @@ def main(arguments: Sequence[str], run_gui: GuiRunner = _run_gui) -> int:
     try:
         with _data_folder(options.keep) as folder, contextlib.ExitStack() as stack:
             headless = _is_headless(options)
+            is_scenario = headless and not options.web
             content = None
             if options.materials is not None and is_export(options.materials):
                 scratch = stack.enter_context(tempfile.TemporaryDirectory(prefix="lms-course-"))
                 content = exported_course(options.materials, options.question, Path(scratch))
             elif options.materials is not None:
                 content = folder_course(options.materials, options.question, exclude=options.output)
-            elif headless or options.question:
+            elif is_scenario or options.question:
                 content = sample_course(options.question)
-            school = stack.enter_context(contextlib.closing(_create_school(folder, content, headless)))
+            school = stack.enter_context(contextlib.closing(_create_school(folder, content, is_scenario)))
             if options.download_encoder:
                 if not has_encoder():
                     notice = _("Downloading the tutor's models ({size:.0f} MB) while the school starts.")
                     report(notice.format(size=sum(model.size for model in SEARCH_MODELS) / 1e6))
                 stack.enter_context(school.encoder_download.in_background())
-            elif not (headless or has_encoder()):
+            elif not (is_scenario or has_encoder()):
                 report(encoder_advice())
             if options.model:
                 asyncio.run(school.encoder_download.wait(report))
                 _share_model(school, _prepare_model(options.model))
+            if options.web:
+                from lms_desktop.demo import web
+
+                url = stack.enter_context(web.start_gateway(school))
+                if headless:
+                    asyncio.run(web.serve_without_windows(school, url))
+                school.after_seed = lambda: web.enable_home_access(school, url)
             if not headless:
                 school.nodes[0].start()  # starts up while Qt is being imported
                 return run_gui(school)
@@ -130,8 +138,8 @@ def _is_headless(options: argparse.Namespace) -> bool:
     return True
 
 
-def _create_school(folder: Path, content: DemoCourse | None, headless: bool) -> DemoSchool:
-    if headless:
+def _create_school(folder: Path, content: DemoCourse | None, is_scenario: bool) -> DemoSchool:
+    if is_scenario:
         return DemoSchool(folder)
     return (
         DemoSchool(folder, timeouts=INTERACTIVE) if content is None else SingleCourseSchool(folder, content)
@@ -225,6 +233,9 @@ def _build_parser() -> argparse.ArgumentParser:
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--headless", action="store_true", help=_("run the scenario even with a display"))
     mode.add_argument("--windowed", action="store_true", help=_("open the app; never run the scenario"))
+    parser.add_argument(
+        "--web", action="store_true", help=_("serve the students' web page and print a pairing link")
+    )
     parser.add_argument(
         "--materials",
         type=Path,

@@ -8,8 +8,10 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from lms_desktop import config
+from lms_desktop.client.access.settings import parse_origin
 from lms_desktop.errors import UserFacingError
 from lms_desktop.gateway.server import run_gateway
+from lms_desktop.gateway.site import content_security_policy, export_site, prepare_site
 from lms_desktop.system.logs import RedactingFormatter
 from lms_desktop.system.shutdown import on_stop_request
 
@@ -25,14 +27,23 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument(
         "--port", type=int, default=config.DEFAULT_GATEWAY_PORT, help="HTTP port (default: %(default)s)"
     )
-    parser.add_argument("--site", type=Path, required=True, help="serve this folder as the web page")
+    parser.add_argument("--site", type=Path, help="serve this folder instead of the built-in web page")
+    parser.add_argument(
+        "--export-site",
+        nargs=2,
+        metavar=("FOLDER", "GATEWAY_URL"),
+        help="write the web page for a separate static host, and exit",
+    )
     parser.add_argument("--embedded", action="store_true", help="exit when standard input is closed")
     options = parser.parse_args(arguments)
     handler = logging.StreamHandler()
     handler.setFormatter(RedactingFormatter("%(levelname)s %(name)s: %(message)s"))
     logging.basicConfig(level=logging.INFO, handlers=[handler])
     try:
-        asyncio.run(_serve(options, options.site))
+        if options.export_site:
+            _export(*options.export_site)
+        else:
+            asyncio.run(_serve(options, options.site or prepare_site()))
     except UserFacingError as error:
         print(f"lms-desktop gateway: {error}", file=sys.stderr)
         return 1
@@ -44,6 +55,14 @@ def main(arguments: Sequence[str]) -> int:
         )
         return 1
     return 0
+
+
+def _export(folder: str, address: str) -> None:
+    origin = parse_origin(address, "GATEWAY_URL")
+    export_site(Path(folder), origin)
+    print(f"Serve {folder} over HTTPS with these headers, and export it again after each update:")
+    print(f"Content-Security-Policy: {content_security_policy(origin)}; frame-ancestors 'none'")
+    print("Cache-Control: no-cache")
 
 
 async def _serve(options: argparse.Namespace, site: Path) -> None:

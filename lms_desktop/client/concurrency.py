@@ -1,6 +1,7 @@
-"""Run coroutines with limited concurrency."""
+"""Helpers for asyncio."""
 
 import asyncio
+import contextlib
 from collections.abc import Awaitable, Callable, Iterable
 from typing import TypeVar
 
@@ -21,3 +22,10 @@ async def run_concurrently(items: Iterable[T], action: Callable[[T], Awaitable[N
                 group.create_task(run(item))
     except ExceptionGroup as errors:
         raise errors.exceptions[0] from errors
+
+
+async def sleep_unless(event: asyncio.Event, seconds: float) -> None:
+    """Sleep, but wake once `event` is set. Unlike `wait_for` in Python 3.11, never loses a cancellation."""
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            await event.wait()

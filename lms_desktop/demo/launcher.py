@@ -236,6 +236,8 @@ class DemoLauncherWindow(QWidget):
 
     async def _seed(self) -> None:
         await self.school.seed(self._on_seed_progress)
+        if self.school.after_seed is not None:
+            await self.school.after_seed()
         self._finish_seeding(_(INTRODUCTION))
 
     def _on_seed_progress(self, step: str) -> None:

@@ -3,7 +3,7 @@
 import asyncio
 import json
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -84,6 +84,8 @@ class DemoSchool:
         )
         self.people: list[DemoPerson] = []
         self.encoder_download = EncoderDownload()
+        self.after_seed: Callable[[], Awaitable[object]] | None = None
+        """The launcher awaits this once the school is populated."""
         self.with_quizzes = True
         """Whether `seed` publishes a quiz with results, an exam and an autograded Python assignment."""
         self.index_timeout_s = 60.0

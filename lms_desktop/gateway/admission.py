@@ -70,14 +70,14 @@ class Admission:
             RefusedError: The device may not be connected now.
         """
         require(self.origin, Refusal.DISABLED)
-        device, now = self._devices.get(public), self._now_ms()
+        device, now = self._devices.get(public), self.now_ms()
         if device is None or device.expires <= now:
             is_behind = self.status is None or self.status.catch_up_percent is not None
             raise RefusedError(Refusal.BUSY if is_behind else Refusal.NOT_PAIRED)
         require(self._exam_ends.get(device.person, 0) <= now, Refusal.EXAM)
         return device.person
 
-    def _now_ms(self) -> int:
+    def now_ms(self) -> int:
         return int(time.time() * 1000) + (self.status.ahead_ms if self.status else 0)
 
     async def _load(self, stale: int) -> None:
@@ -94,5 +94,5 @@ class Admission:
             self.enrolments = {(row.student, row.course) for row in await node.query(list_active_enrolments)}
         if stale & _EXAMS:
             self._exam_ends = {
-                row.student: row.until for row in await node.query(list_examinees, self._now_ms())
+                row.student: row.until for row in await node.query(list_examinees, self.now_ms())
             }

@@ -109,7 +109,9 @@ class Hub:
         self, socket: web.WebSocketResponse, address: str
     ) -> tuple[bytes, StudentRequests] | None:
         """Answer the first call, and return the device's key and its student if it has signed in."""
-        challenge = Challenge(*PROTOCOLS, self.admission.cluster_id, random_bytes(32))
+        challenge = Challenge(
+            *PROTOCOLS, self.admission.cluster_id, random_bytes(32), self.admission.now_ms()
+        )
         await socket.send_bytes(encode(challenge))
         call = await receive_call(socket, MAX_HANDSHAKE_BYTES)
         try:

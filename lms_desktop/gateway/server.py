@@ -16,15 +16,12 @@ from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.gateway.errors import RefusedError
 from lms_desktop.gateway.hub import Hub
 from lms_desktop.gateway.limits import AddressBuckets, GatewayLimits
+from lms_desktop.gateway.site import content_security_policy
 from lms_desktop.i18n import _
 from lms_desktop.protocol.gateway import API_PATH
 
 HEADERS: Final = {
-    "Content-Security-Policy": (
-        "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self' blob:; "
-        "media-src blob:; connect-src 'self'; worker-src 'self'; manifest-src 'self'; base-uri 'none'; "
-        "form-action 'none'; frame-ancestors 'none'"
-    ),
+    "Content-Security-Policy": f"{content_security_policy()}; frame-ancestors 'none'",
     "Cache-Control": "no-cache",
     "Cross-Origin-Opener-Policy": "same-origin",
     "Cross-Origin-Resource-Policy": "same-origin",

@@ -41,12 +41,13 @@ class Refusal(StrEnum):
 
 
 class Challenge(Extensible):
-    """The gateway's first message, and all that a stranger learns."""
+    """The gateway's first message, and all that a stranger learns. `time_ms` is cluster time."""
 
     lowest: int
     highest: int
     cluster_id: Hash
     nonce: Hash
+    time_ms: int
 
 
 class SignIn(Request[bytes]):

@@ -13,8 +13,7 @@ CryptoError = JsException
 
 
 def _bind(name: str) -> Callable[..., bytes]:
-    function = getattr(js.sodium, name)
-    return lambda *arguments: function(*map(to_js, arguments)).to_bytes()
+    return lambda *arguments: getattr(js.sodium, name)(*map(to_js, arguments)).to_bytes()
 
 
 crypto_sign = _bind("crypto_sign")

@@ -18,6 +18,7 @@ from PyInstaller.utils.hooks import collect_submodules, copy_metadata
 
 sys.path.insert(0, str(contents.ROOT))
 from lms_desktop import __version__ as version
+from lms_desktop.gateway.site import WEB_FOLDER, prepare_site
 from lms_desktop.sandbox.image import image_path
 from lms_desktop.tutor.model_catalog import SEARCH_MODELS_FOLDER  # under `sys.prefix`, also when frozen
 
@@ -25,6 +26,8 @@ os.environ["ORT_DISABLE_TELEMETRY"] = "1"  # PyInstaller imports the packages th
 
 
 def is_supported_here(module):
+    if module.startswith(("lms_desktop.web", "lms_desktop.trust.sodium_js")):  # they run in the browser
+        return False
     return sys.platform == "win32" or not module.startswith(("lms_desktop.system.windows", "lms_desktop.cli.windows_"))
 
 
@@ -34,6 +37,7 @@ analysis = Analysis(
     datas=[
         *contents.resources(),
         (str(SEARCH_MODELS_FOLDER), str(SEARCH_MODELS_FOLDER.relative_to(sys.prefix))),
+        (str(prepare_site()), str(WEB_FOLDER.relative_to(sys.prefix) / "site")),
         *copy_metadata("httpx2"),  # both read their own version on import
         *copy_metadata("httpcore2"),
     ],

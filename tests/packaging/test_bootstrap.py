@@ -211,6 +211,16 @@ def test_apt_runs_directly_as_root_and_otherwise_through_sudo(
     assert "libegl1" in install
 
 
+def test_caddy_is_stopped_only_if_set_up_installed_it(bootstrap: ModuleType, tools: Path) -> None:
+    calls = tools / "calls"
+    (tools / "systemctl").write_text(f'#!/bin/sh\necho "$@" >> "{calls}"\n', "utf-8")
+    (tools / "systemctl").chmod(0o755)
+    bootstrap.install_system_packages(["chromium"], as_root=True)
+    assert not calls.exists()
+    bootstrap.install_system_packages(["chromium", "caddy"], as_root=True)
+    assert calls.read_text("utf-8").splitlines() == ["stop caddy.service", "disable caddy.service"]
+
+
 @pytest.mark.parametrize("tool", ["apt-get", "sudo"])
 @pytest.mark.parametrize("problem", ["missing", "failing"])
 def test_the_command_is_printed_when_packages_cannot_be_installed(

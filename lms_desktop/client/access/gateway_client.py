@@ -9,11 +9,15 @@ import asyncio
 import contextlib
 import logging
 import random
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from itertools import count
 from typing import Any, Final, Protocol, cast
 
+from msgspec.structs import replace
+
 from lms_desktop.client.access.pairing import claim_pairing
+from lms_desktop.client.concurrency import sleep_unless
 from lms_desktop.client.errors import (
     ClientError,
     IncompatibleNodeError,
@@ -31,7 +35,7 @@ from lms_desktop.client.link import (
 from lms_desktop.client.timeouts import REMOTE, ClientTimeouts
 from lms_desktop.i18n import _
 from lms_desktop.protocol.gateway import MAX_PERMITS, PROTOCOLS, Challenge, PresentPermits, Refusal, SignIn
-from lms_desktop.protocol.local import ALL_CHANGE_FLAGS, Changed, FetchChunk, PutChunk, Subscribe
+from lms_desktop.protocol.local import ALL_CHANGE_FLAGS, Changed, FetchChunk, NodeStatus, PutChunk, Subscribe
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, Reply, Request, ResponseT, encode_call
 from lms_desktop.school.access.devices import GrantRow
 from lms_desktop.trust.devices import DeviceKey, DeviceProof
@@ -69,9 +73,11 @@ async def open_connection(
         IncompatibleNodeError: The gateway's protocol version is not supported.
     """
     try:
-        socket = await asyncio.wait_for(open_socket(), timeout_s)
+        async with asyncio.timeout(timeout_s):
+            socket = await open_socket()
         try:
-            challenge = decode(Challenge, await asyncio.wait_for(socket.receive(), timeout_s))
+            async with asyncio.timeout(timeout_s):
+                challenge = decode(Challenge, await socket.receive())
             if not versions_overlap(PROTOCOLS, (challenge.lowest, challenge.highest)):
                 raise IncompatibleNodeError(
                     _("This page is out of date."), hint=_("Reload it. If that fails, contact IT support.")
@@ -148,6 +154,7 @@ class GatewayClient(Link):
         self._device = device
         self._grant: GrantRow | None = None
         self._permits = PresentPermits(())
+        self._ahead_ms = 0
         self._control, self._files = _Channel(), _Channel()
         self._chunk_lock = asyncio.Lock()  # so that a chunk's timeout excludes the wait for earlier ones
         self._call_ids = count(_FIRST_CALL_ID)
@@ -191,7 +198,10 @@ class GatewayClient(Link):
     async def call(self, request: Request[ResponseT], *, timeout_s: float | None = None) -> ResponseT:
         timeout_s = self.timeouts.call_s if timeout_s is None else timeout_s
         if type(request) not in (PutChunk, FetchChunk):
-            return _unwrap(request, await self._exchange(self._control, request, timeout_s))
+            response = _unwrap(request, await self._exchange(self._control, request, timeout_s))
+            if isinstance(response, NodeStatus):  # the clock to correct is this device's, not the node's
+                return cast(ResponseT, replace(response, ahead_ms=self._ahead_ms))
+            return response
         async with self._chunk_lock:
             return _unwrap(request, await self._exchange(self._files, request, timeout_s))
 
@@ -248,13 +258,12 @@ class GatewayClient(Link):
             channel.wake.clear()
             delay_s = MIN_RECONNECT_S if channel.received > received else min(2 * delay_s, MAX_RECONNECT_S)
             await asyncio.sleep(MIN_RECONNECT_S)
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(random.uniform(0, delay_s)):
-                    await channel.wake.wait()
+            await sleep_unless(channel.wake, random.uniform(0, delay_s))
 
     async def _serve(self, channel: _Channel) -> None:
         """Sign in, resend pending calls and deliver replies. Ends only by raising."""
         async with open_connection(self._open_socket, self.timeouts.handshake_s) as (socket, challenge):
+            self._ahead_ms = round((challenge.time_ms / 1000 - time.time()) / 60) * 60_000
             proof = DeviceProof(self._device.public, challenge.nonce, self._origin)
             signed = proof.sign(challenge.cluster_id, self._device.signing)
             request = SignIn(min(PROTOCOLS[1], challenge.highest), signed.raw)

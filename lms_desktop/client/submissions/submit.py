@@ -332,12 +332,7 @@ async def submit_files(
         NodeUnreachableError: The local node is not responding.
         NodeRequestError: The local node cannot store the submission.
     """
-    if len(note) > MAX_COMMENT_CHARS:
-        raise InvalidInputError(
-            _("The comment is longer than {limit} characters.").format(limit=MAX_COMMENT_CHARS),
-            location="note",
-            hint=_("Shorten it and try again."),
-        )
+    check_comment(note)
     record_task = asyncio.create_task(_record_upload(session, assignment, prepared, note))
     try:
         upload = await asyncio.shield(record_task)
@@ -351,6 +346,16 @@ async def submit_files(
         raise
 
 
+def check_comment(note: str) -> None:
+    """Raise `InvalidInputError` if a student's comment is too long."""
+    if len(note) > MAX_COMMENT_CHARS:
+        raise InvalidInputError(
+            _("The comment is longer than {limit} characters.").format(limit=MAX_COMMENT_CHARS),
+            location="note",
+            hint=_("Shorten it and try again."),
+        )
+
+
 async def list_pending_uploads(session: Session) -> tuple[PendingUpload, ...]:
     """Return interrupted submissions that have not reached the outbox, for resuming at sign-in.
 
@@ -361,7 +366,7 @@ async def list_pending_uploads(session: Session) -> tuple[PendingUpload, ...]:
     saved = {item.client_session for item in await session.outbox()} if drafts else set()
     uploads = []
     for name, upload in drafts.items():
-        if upload.client_session in saved or await _has_submitted_since(
+        if upload.client_session in saved or await has_submitted_since(
             session, upload.assignment, upload.queued_ms
         ):
             await session.drafts.delete(name)
@@ -411,7 +416,7 @@ async def list_rejected_submissions(session: Session) -> tuple[OutboxItem, ...]:
     for item in await session.outbox():
         if item.state is ItemState.REJECTED and item.kind == Submission.KIND:
             assignment = await get_outbox_assignment(session, item)
-            if assignment is not None and not await _has_submitted_since(session, assignment, item.queued_ms):
+            if assignment is not None and not await has_submitted_since(session, assignment, item.queued_ms):
                 rejected.append(item)
     return tuple(rejected)
 
@@ -611,7 +616,8 @@ async def _last_version(session: Session, assignment: int) -> SubmissionRow | No
     return next((row for row in rows if not row.conflicting), None)
 
 
-async def _has_submitted_since(session: Session, assignment: int, queued_ms: int) -> bool:
+async def has_submitted_since(session: Session, assignment: int, queued_ms: int) -> bool:
+    """Return whether the ledger has a version that the student queued at or after this cluster time."""
     rows = await session.query(list_submission_versions, assignment, session.person.number, ())
     return any(row.queued_at >= queued_ms for row in rows)
 

@@ -1,0 +1,292 @@
+"""The state that all screens share: the pairing, the connection, drafts and unsent work."""
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, Literal
+
+from lms_desktop.client.access.devices import open_device_session, revoke_device
+from lms_desktop.client.access.gateway_client import GatewayClient, OpenSocket, is_outage, pair_device
+from lms_desktop.client.concurrency import sleep_unless
+from lms_desktop.client.errors import ClientError, InvalidInputError, NodeRequestError, SignInError
+from lms_desktop.client.link import ConnectionChanged, Event
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.protocol.gateway import Refusal
+from lms_desktop.protocol.local import Changed, ItemChanged
+from lms_desktop.trust.devices import DeviceKey
+from lms_desktop.web.storage import DeviceStorage
+from lms_desktop.web.uploads import UploadQueue
+from lms_desktop.wire import Hash, Record, WireError, decode, encode
+
+REFRESH_INTERVAL_S: Final = 60.0
+"""Between checks of the connection, and of what other tabs have done."""
+CHANGE_DELAY_S: Final = 0.2
+"""Changes within this time are announced together."""
+_DEVICE_KEY: Final = "device"
+
+log = logging.getLogger(__name__)
+
+
+class PairedDevice(Record):
+    """This browser's secret. `owner` is the prefix of its student's keys in storage, once it is known."""
+
+    secret: Hash
+    owner: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class DeviceStatus:
+    """The state of the connection, with an explanation. If online, `message` says why a link was ignored."""
+
+    state: Literal["connecting", "online", "offline", "unpaired", "refused"]
+    message: str = ""
+    hint: str = ""
+
+
+class App:
+    """One tab's connection to the school. It does nothing until `run` is called.
+
+    Args:
+        origin: The gateway's origin.
+        folder: For temporary files.
+        on_event: Receives each event's name and detail: "status" with a `DeviceStatus`, "paired", "changed",
+            "uploads", and those that screens emit.
+    """
+
+    def __init__(
+        self,
+        open_socket: OpenSocket,
+        origin: str,
+        storage: DeviceStorage,
+        folder: Path,
+        on_event: Callable[[str, object], None],
+    ) -> None:
+        self.status = DeviceStatus("connecting")
+        self.uploads = UploadQueue(storage, folder, self._owner, self.session, self.emit)
+        self._open_socket = open_socket
+        self._origin = origin
+        self._storage = storage
+        self._folder = folder
+        self._on_event = on_event
+        self._secret = b""
+        self._link: GatewayClient | None = None
+        self._session: Session | None = None
+        self._problem: ClientError | None = None
+        self._pairing_link = ""
+        self._pairing_error: ClientError | None = None
+        self._lock = asyncio.Lock()
+        self._wake, self._attempted = asyncio.Event(), asyncio.Event()
+        self._change_timer: asyncio.TimerHandle | None = None
+
+    async def run(self) -> None:
+        """Stay connected and send unsent work, until cancelled."""
+        sending = asyncio.create_task(self.uploads.run())
+        try:
+            while True:
+                self._wake.clear()
+                await self._refresh()
+                await sleep_unless(self._wake, REFRESH_INTERVAL_S)
+        finally:
+            sending.cancel()
+            await asyncio.wait([sending])
+            await self._disconnect()
+
+    def wake(self, pairing_link: str = "") -> None:
+        """Check the connection now. A pairing link is used as soon as the school can be reached."""
+        self._pairing_link = pairing_link or self._pairing_link
+        self._wake.set()
+        self.uploads.wake()
+
+    def emit(self, name: str, detail: object = None) -> None:
+        """Send an event to the page."""
+        self._on_event(name, detail)
+
+    async def session(self) -> Session:
+        """Return the student's session, or raise the `ClientError` that `status` describes."""
+        await self._attempted.wait()
+        if self._problem is None and self._session is not None:
+            return self._session
+        self._wake.set()
+        raise (self._problem or _unpaired_error()).with_traceback(None)
+
+    async def pair(self, link: str) -> None:
+        """Pair with a link or a bare code. Raises `ClientError`, also if a working pairing exists."""
+        self._pairing_link = link or " "
+        await self._refresh()
+        if error := self._pairing_error or self._problem:
+            raise error
+
+    async def forget(self) -> None:
+        """Delete the secret and the student's drafts and unsent work. If online, also revoke the device."""
+        async with self._lock:
+            device = await self._read_device()
+            self.uploads.stop_sending()
+            owned = await self._storage.names(device.owner) if device.owner else []
+            await self._storage.write(dict.fromkeys([_DEVICE_KEY, *owned]))
+            if self._session is not None and self._problem is None:
+                with contextlib.suppress(ClientError):  # the gateway hangs up once this commits
+                    await revoke_device(self._session, DeviceKey(device.secret).public)
+            self._pairing_error = None
+        await self._refresh()
+
+    async def load_draft(self, name: str) -> str:
+        """Return the text saved under `name`, or ""."""
+        return (await self._storage.read(f"{await self._owner()}draft/{name}") or b"").decode()
+
+    async def save_draft(self, name: str, text: str) -> None:
+        """Save text on the device, even offline. Empty text deletes the draft. Raises `FileWriteError`."""
+        await self._storage.write(
+            {f"{await self._owner()}draft/{name}": text.encode(errors="replace") or None}
+        )
+
+    async def _owner(self) -> str:
+        """Prefer this tab's student, since another tab may have paired the browser with somebody else."""
+        if self._session is None:
+            with contextlib.suppress(SignInError):
+                if owner := (await self._read_device()).owner:
+                    return owner
+        return _owner_of(self._session or await self.session())
+
+    async def _read_device(self) -> PairedDevice:
+        if (stored := await self._storage.read(_DEVICE_KEY)) is None:
+            raise _unpaired_error()
+        try:
+            return decode(PairedDevice, stored)
+        except WireError as error:
+            raise _unpaired_error(_("This device can no longer open your account.")) from error
+
+    async def _refresh(self) -> None:
+        async with self._lock:
+            try:
+                await (self._pair() if self._pairing_link else self._connect())
+            except ClientError as error:
+                self._set_problem(error)
+            except Exception:
+                log.exception("connecting failed")
+                self._set_problem(unexpected_error())
+            else:
+                self._set_problem(None)
+            self._attempted.set()
+
+    async def _pair(self) -> None:
+        """Use the pairing link, unless the device is paired: anyone can send a link to their own account."""
+        self._pairing_error = None
+        try:
+            session = await self._connect()
+        except ClientError as error:
+            if not _is_unpaired(error):
+                raise
+        else:
+            self._pairing_link = ""
+            self._pairing_error = InvalidInputError(
+                _("This device is already paired with {name}.").format(name=session.person.name),
+                hint=_("To use another account, remove this device first."),
+            )
+            return
+        try:
+            code = self._pairing_link.rpartition("#pair=")[2].strip()
+            device = await pair_device(self._open_socket, code)
+        except ClientError as error:
+            if is_outage(error) or getattr(error, "code", None) == "no_quorum":
+                raise
+            self._pairing_link = ""
+            self._pairing_error = SignInError(error.message, hint=error.hint)
+            raise self._pairing_error from error
+        self._pairing_link = ""
+        await self._storage.write({_DEVICE_KEY: encode(PairedDevice(device.secret))})
+        self.emit("paired")
+        await self._connect()
+
+    async def _connect(self) -> Session:
+        try:
+            stored = await self._read_device()
+        except SignInError:
+            await self._disconnect()
+            raise
+        device = DeviceKey(stored.secret)
+        if self._link is None or stored.secret != self._secret:
+            await self._disconnect()
+            self._secret, self._link = stored.secret, GatewayClient(self._open_socket, self._origin, device)
+            self._link.subscribe(self._on_link_event)
+        grant = await self._link.connect()
+        if self._session is None:
+            self._session = await open_device_session(self._link, device, grant, self._folder)
+        else:
+            await self._session.refresh_settings()
+        if not stored.owner:
+            paired = PairedDevice(stored.secret, _owner_of(self._session))
+            await self._storage.write({_DEVICE_KEY: encode(paired)})
+        return self._session
+
+    async def _disconnect(self) -> None:
+        link, session, self._link, self._session = self._link, self._session, None, None
+        if session is not None:
+            session.sign_out()
+            self._set_problem(_unpaired_error())
+        if link is not None:
+            await link.close()
+
+    def _on_link_event(self, event: Event) -> None:
+        match event:
+            case ConnectionChanged(connected=True) if self._problem is not None:
+                self._wake.set()
+            case ConnectionChanged(connected=False) if self._link is not None and not self._pairing_link:
+                self._set_problem(self._link.problem)
+            case ItemChanged():
+                self.uploads.wake()
+                self._announce_change()
+            case Changed() if self._problem is None:
+                self._announce_change()
+
+    def _announce_change(self) -> None:
+        def announce() -> None:
+            self._change_timer = None
+            self.emit("changed")
+
+        if self._change_timer is None:
+            self._change_timer = asyncio.get_running_loop().call_later(CHANGE_DELAY_S, announce)
+
+    def _set_problem(self, problem: ClientError | None) -> None:
+        notice = self._pairing_error
+        if problem is None:
+            is_ignored = isinstance(notice, InvalidInputError)
+            status = DeviceStatus("online", *((notice.message, notice.hint) if notice and is_ignored else ()))
+            if self._problem is not None:
+                self._announce_change()
+                self.uploads.wake(is_reconnection=True)
+        elif _is_unpaired(problem):
+            problem = notice if isinstance(notice, SignInError) else problem
+            status = DeviceStatus("unpaired", problem.message, problem.hint)
+        else:
+            status = DeviceStatus(
+                "offline" if is_outage(problem) else "refused", problem.message, problem.hint
+            )
+        self._problem = problem
+        if status != self.status:
+            self.status = status
+            self.emit("status", status)
+
+
+def unexpected_error() -> ClientError:
+    """Build the error that stands in for a bug."""
+    return ClientError(_("Something went wrong."), hint=_("Reload the page. Your unsent work is kept."))
+
+
+def _owner_of(session: Session) -> str:
+    return f"{session.cluster_id.hex()}-{session.person.number}/"
+
+
+def _is_unpaired(error: ClientError) -> bool:
+    is_refused = isinstance(error, NodeRequestError) and error.code == Refusal.NOT_PAIRED
+    return is_refused or isinstance(error, SignInError)
+
+
+def _unpaired_error(message: str = "") -> SignInError:
+    return SignInError(
+        message or _("This browser is not paired, or its data has been cleared."),
+        hint=_("Sign in on a school computer and pair it again."),
+    )

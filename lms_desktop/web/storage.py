@@ -1,0 +1,26 @@
+"""What a device keeps between visits.
+
+    device                       `app.PairedDevice`
+    OWNER/draft/NAME             typed text, in UTF-8
+    OWNER/upload/ID              `uploads.StoredUpload`
+    OWNER/file/ID/INDEX          the contents of its files
+    OWNER/arrival/ASSIGNMENT/..  `trust.receipts.ArrivalReceipt`
+
+OWNER names the school and the student, so that unsent work survives pairing again and is never submitted as
+somebody else's. Nothing is encrypted, since the key would be stored beside it.
+"""
+
+from collections.abc import Mapping
+from typing import Protocol
+
+
+class DeviceStorage(Protocol):
+    """A key-value store that other tabs may change at any time. Every method raises `FileWriteError`."""
+
+    async def read(self, key: str) -> bytes | None: ...
+
+    async def names(self, prefix: str) -> list[str]:
+        """Return the sorted keys that start with `prefix`."""
+
+    async def write(self, changes: Mapping[str, bytes | None]) -> None:
+        """Apply the changes atomically and durably. None deletes a key."""

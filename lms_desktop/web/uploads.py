@@ -1,0 +1,410 @@
+"""Work that is kept on the device until the school has it.
+
+An upload's command ID is stored before anything is sent, and every attempt uses it. The ledger applies an ID
+once, so neither a retry nor a second tab can submit twice. The files are deleted only when the submission has
+committed and been replicated. Until then it is sent again if the gateway's computer loses it.
+"""
+
+import asyncio
+import contextlib
+import logging
+import tempfile
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from enum import IntEnum
+from pathlib import Path
+from typing import Annotated, Final
+
+from msgspec import Meta
+from msgspec.structs import replace
+
+from lms_desktop.client.concurrency import sleep_unless
+from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
+from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.client.files.placement import FilePlacement
+from lms_desktop.client.files.preflight import check_count, check_size
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.receipts import load_arrival_receipt
+from lms_desktop.client.submissions.submit import (
+    PendingUpload,
+    PreparedSubmission,
+    SubmissionProgress,
+    check_comment,
+    has_submitted_since,
+    prepare_submission,
+    resume_upload,
+)
+from lms_desktop.i18n import _
+from lms_desktop.protocol.local import GetCommandResult, ItemState, OutboxItem
+from lms_desktop.school import limits
+from lms_desktop.school.outcomes import outcome_message
+from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, ClientSessionId
+from lms_desktop.trust.primitives import random_bytes
+from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, ArrivalReceipt
+from lms_desktop.web.storage import DeviceStorage
+from lms_desktop.wire import Count, Record, WireError, decode, encode
+
+MIN_RETRY_S: Final = 2.0
+MAX_RETRY_S: Final = 300.0
+MAX_ARRIVALS: Final = 100
+"""The arrival receipts kept for each assignment."""
+
+log = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class ChosenFile:
+    """A file, photo or typed answer."""
+
+    name: str
+    data: bytes
+
+
+class UploadStage(IntEnum):
+    """How far an upload has come."""
+
+    HELD = 0
+    """The student has not pressed Submit."""
+    QUEUED = 1
+    DELIVERED = 2
+    """It is in the outbox of the gateway's node."""
+    FAILED = 3
+    """It is sent again only if the student asks."""
+
+
+class StoredUpload(Record):
+    """An upload without the contents of its files. `queued_ms` is Unix time by the device's clock."""
+
+    assignment: Count
+    title: str
+    note: str
+    names: Annotated[tuple[str, ...], Meta(max_length=MAX_SUBMISSION_FILES)]
+    client_session: ClientSessionId
+    queued_ms: Count
+    stage: UploadStage
+    error: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class UploadStatus:
+    """Work that is not submitted.
+
+    Attributes:
+        held: It is only a selection of files.
+        failed: It is not retried automatically.
+        done: Bytes sent out of `total`, while `sending`.
+        error: Why the last attempt failed, or "".
+    """
+
+    id: str
+    assignment: int
+    title: str
+    note: str
+    names: tuple[str, ...]
+    held: bool
+    failed: bool
+    sending: bool
+    done: int
+    total: int
+    error: str
+
+
+@dataclass(slots=True)
+class _Delivery:
+    """This tab's attempts at one upload. `due` is in monotonic seconds."""
+
+    task: asyncio.Task[None] | None = None
+    progress: tuple[int, int] | None = None
+    error: str = ""
+    delay_s: float = MIN_RETRY_S
+    due: float = 0.0
+
+
+class UploadQueue:
+    """The student's unsent work. Only `prepare` needs a connection. Methods raise `ClientError`."""
+
+    def __init__(
+        self,
+        storage: DeviceStorage,
+        folder: Path,
+        owner: Callable[[], Awaitable[str]],
+        session: Callable[[], Awaitable[Session]],
+        emit: Callable[[str], None],
+    ) -> None:
+        self._storage = storage
+        self._folder = folder
+        self._owner = owner
+        self._session = session
+        self._emit = emit
+        self._deliveries: dict[str, _Delivery] = {}
+        self._wake = asyncio.Event()
+        self._add_lock = asyncio.Lock()
+
+    async def add(
+        self, assignment: int, title: str, files: Sequence[ChosenFile], note: str = "", *, hold: bool = False
+    ) -> str:
+        """Store work durably, in place of the assignment's earlier unsent work, and return its ID.
+
+        Args:
+            hold: Do not send it, and replace only other held work.
+        """
+
+        check_count(len(files), MAX_SUBMISSION_FILES)
+        check_size(sum(len(file.data) for file in files), limits.MAX_SUBMISSION_BYTES)
+        check_comment(note)
+        names = tuple(portable_paths([file.name.replace("/", "_") for file in files]))
+        stage = UploadStage.HELD if hold else UploadStage.QUEUED
+        upload = StoredUpload(assignment, title, note, names, _new_client_session(), _now_ms(), stage)
+        owner, upload_id = await self._owner(), random_bytes(8).hex()
+        changes: dict[str, bytes | None] = {f"{owner}upload/{upload_id}": encode(upload)}
+        changes |= {f"{owner}file/{upload_id}/{index}": file.data for index, file in enumerate(files)}
+        replaced = {UploadStage.HELD} if hold else set(UploadStage) - {UploadStage.DELIVERED}
+        async with self._add_lock:
+            for old_id, old in (await self._load_all()).items():
+                if old.assignment == assignment and old.stage in replaced:
+                    self._cancel(old_id)
+                    changes |= await self._deletions(old_id)
+            await self._storage.write(changes)
+        self._emit("uploads")
+        self.wake()
+        return upload_id
+
+    async def files(self, upload_id: str) -> list[ChosenFile]:
+        """Return an upload's files."""
+        owner, files = await self._owner(), []
+        for index, name in enumerate((await self._require(upload_id)).names):
+            if (data := await self._storage.read(f"{owner}file/{upload_id}/{index}")) is None:
+                raise _missing_error()
+            files.append(ChosenFile(name, data))
+        return files
+
+    async def prepare(self, upload_id: str) -> PreparedSubmission:
+        """Check an upload against its assignment, as `prepare_submission` does. The paths no longer exist."""
+        async with self._prepared(await self._session(), upload_id) as prepared:
+            return prepared
+
+    async def retry(self, upload_id: str) -> None:
+        """Send an upload now, even one that is held or has failed."""
+        upload = await self._require(upload_id)
+        if upload.names and upload.stage in (UploadStage.HELD, UploadStage.FAILED):
+            await self._update(upload_id, stage=UploadStage.QUEUED, queued_ms=_now_ms(), error="")
+        self.wake(is_reconnection=True)
+
+    async def discard(self, upload_id: str) -> None:
+        """Stop sending an upload and delete it. If it has just arrived, it stays submitted."""
+        self._cancel(upload_id)
+        await self._delete(upload_id)
+
+    async def arrivals(self, assignment: int) -> list[ArrivalReceipt]:
+        """Return the gateway's proofs of when this device's work arrived, oldest first."""
+        keys = await self._storage.names(f"{await self._owner()}arrival/{assignment}/")
+        return [ArrivalReceipt.parse(raw) for key in keys if (raw := await self._storage.read(key))]
+
+    async def list(self) -> list[UploadStatus]:
+        """Return the work that the school does not have, oldest first."""
+        return [
+            _describe(upload_id, upload, self._deliveries.get(upload_id, _Delivery()))
+            for upload_id, upload in (await self._load_all()).items()
+            if upload.stage is not UploadStage.DELIVERED
+        ]
+
+    def wake(self, *, is_reconnection: bool = False) -> None:
+        """Look at the uploads again. After a reconnection, do not wait for their next retry."""
+        if is_reconnection:
+            for delivery in self._deliveries.values():
+                delivery.due = 0.0
+        self._wake.set()
+
+    def stop_sending(self) -> None:
+        """Abandon the attempt that is in progress."""
+        for upload_id in self._deliveries:
+            self._cancel(upload_id)
+
+    async def run(self) -> None:
+        """Send uploads one at a time, and retry with exponential backoff, until cancelled."""
+        try:
+            while True:
+                self._wake.clear()
+                wait_s = MAX_RETRY_S
+                with contextlib.suppress(ClientError):  # `App.status` shows it
+                    await self._deliver_all()
+                    retries = [
+                        each.due - time.monotonic() for each in self._deliveries.values() if each.error
+                    ]
+                    wait_s = min(retries, default=wait_s)
+                await sleep_unless(self._wake, max(wait_s, MIN_RETRY_S))
+        finally:
+            self.stop_sending()
+
+    async def _deliver_all(self) -> None:
+        self._deliveries = {
+            upload_id: self._deliveries.get(upload_id, _Delivery())
+            for upload_id, upload in (await self._load_all()).items()
+            if upload.stage in (UploadStage.QUEUED, UploadStage.DELIVERED)
+        }
+        for upload_id, delivery in self._deliveries.items():
+            if delivery.due <= time.monotonic():
+                delivery.task = asyncio.create_task(self._attempt(await self._session(), upload_id, delivery))
+                await asyncio.wait([delivery.task])
+
+    async def _attempt(self, session: Session, upload_id: str, delivery: _Delivery) -> None:
+        delivery.error = ""
+        try:
+            try:
+                await self._deliver(session, upload_id, delivery)
+            except (InvalidFileError, InvalidInputError) as error:
+                await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
+        except Exception as error:
+            is_expected = isinstance(error, ClientError)
+            log.warning("an upload failed: %s", error, exc_info=not is_expected)
+            delivery.error = str(error) if is_expected else _("Something went wrong.")
+            delivery.due = time.monotonic() + delivery.delay_s
+            delivery.delay_s = min(2 * delivery.delay_s, MAX_RETRY_S)
+        finally:
+            delivery.progress = None
+            self._emit("uploads")
+
+    async def _deliver(self, session: Session, upload_id: str, delivery: _Delivery) -> None:
+        upload = await self._require(upload_id)
+        if upload.stage is UploadStage.FAILED:  # in another tab
+            return
+        key = session.person.number, upload.client_session, 0
+        item = next((item for item in await session.outbox() if item.key == key), None)
+        if item is None and (result := await session.link.call(GetCommandResult(*key))) is not None:
+            await self._settle(upload_id, result.code)
+            return
+        if item is None:
+            await self._update(upload_id, stage=UploadStage.QUEUED)
+            item = await self._send(session, upload_id, upload, delivery)
+        await self._keep_arrival(session, upload, item)
+        if item.finished or item.state in (ItemState.DURABLE, ItemState.REJECTED, ItemState.DROPPED):
+            await self._settle(upload_id, item.code or 0)
+        else:
+            await self._update(upload_id, stage=UploadStage.DELIVERED)
+
+    async def _send(
+        self, session: Session, upload_id: str, upload: StoredUpload, delivery: _Delivery
+    ) -> OutboxItem:
+
+        def report(progress: SubmissionProgress) -> None:
+            delivery.progress = progress.done, progress.total
+            self._emit("uploads")
+
+        # Only the upload's age is taken from the device, whose clock may be wrong.
+        queued_ms = max(0, await session.now_ms() - max(0, _now_ms() - upload.queued_ms))
+        if await has_submitted_since(session, upload.assignment, queued_ms):
+            raise InvalidInputError(
+                _("You have submitted a newer version since."), hint=_("Try again only to replace it.")
+            )
+        async with self._prepared(session, upload_id) as prepared:
+            if prepared.rejected:
+                raise prepared.rejected[0]
+            delivery.progress = 0, prepared.size
+            self._emit("uploads")
+            pending = PendingUpload(
+                upload.assignment, upload.title, upload.note, prepared.files, upload.client_session, queued_ms
+            )
+            return await resume_upload(session, upload=pending, on_progress=report)
+
+    @contextlib.asynccontextmanager
+    async def _prepared(self, session: Session, upload_id: str) -> AsyncIterator[PreparedSubmission]:
+
+        upload = await self._require(upload_id)
+        with tempfile.TemporaryDirectory(dir=self._folder) as folder:
+            for file in await self.files(upload_id):
+                await asyncio.to_thread(Path(folder, file.name).write_bytes, file.data)
+            placements = {Path(folder, name): FilePlacement(name) for name in upload.names}
+            yield await prepare_submission(
+                session, assignment=upload.assignment, paths=tuple(placements), placements=placements
+            )
+
+    async def _keep_arrival(self, session: Session, upload: StoredUpload, item: OutboxItem) -> None:
+
+        prefix = f"{await self._owner()}arrival/{upload.assignment}/"
+        key, kept = f"{prefix}{item.queued_ms:016}", await self._storage.names(prefix)
+        if key not in kept and (receipt := await load_arrival_receipt(session, item=item)) is not None:
+            await self._storage.write({**dict.fromkeys(kept[: 1 - MAX_ARRIVALS]), key: encode(receipt)})
+
+    async def _settle(self, upload_id: str, code: int) -> None:
+        """Apply the ledger's outcome. A rejection has used up the command ID."""
+        if code:
+            error, client_session = outcome_message(code), _new_client_session()
+            await self._update(
+                upload_id, stage=UploadStage.FAILED, error=error, client_session=client_session
+            )
+        else:
+            await self._delete(upload_id)
+
+    def _cancel(self, upload_id: str) -> None:
+        if (delivery := self._deliveries.get(upload_id)) is not None and delivery.task is not None:
+            delivery.task.cancel()
+
+    async def _load_all(self) -> dict[str, StoredUpload]:
+        prefix = f"{await self._owner()}upload/"
+        ids = [key.removeprefix(prefix) for key in await self._storage.names(prefix)]
+        uploads = [(upload_id, upload) for upload_id in ids if (upload := await self._load(upload_id))]
+        return dict(sorted(uploads, key=lambda pair: pair[1].queued_ms))
+
+    async def _load(self, upload_id: str) -> StoredUpload | None:
+        raw = await self._storage.read(f"{await self._owner()}upload/{upload_id}")
+        try:
+            return None if raw is None else decode(StoredUpload, raw, limit=len(raw))
+        except WireError:
+            return StoredUpload(0, "", "", (), b"", 0, UploadStage.FAILED, str(_missing_error()))
+
+    async def _require(self, upload_id: str) -> StoredUpload:
+        if (upload := await self._load(upload_id)) is None:
+            raise _missing_error()
+        return upload
+
+    async def _update(self, upload_id: str, **fields: object) -> None:
+        upload = await self._load(upload_id)
+        if upload is not None and (updated := replace(upload, **fields)) != upload:
+            await self._storage.write({f"{await self._owner()}upload/{upload_id}": encode(updated)})
+            self._announce()
+
+    async def _deletions(self, upload_id: str) -> dict[str, None]:
+        owner = await self._owner()
+        files = await self._storage.names(f"{owner}file/{upload_id}/")
+        return dict.fromkeys([f"{owner}upload/{upload_id}", *files])
+
+    async def _delete(self, upload_id: str) -> None:
+        await self._storage.write(await self._deletions(upload_id))
+        self._announce()
+
+    def _announce(self) -> None:
+        self._emit("uploads")
+        self._emit("changed")
+
+
+def _describe(upload_id: str, upload: StoredUpload, delivery: _Delivery) -> UploadStatus:
+    done, total = delivery.progress or (0, 0)
+    return UploadStatus(
+        upload_id,
+        upload.assignment,
+        upload.title,
+        upload.note,
+        upload.names,
+        held=upload.stage is UploadStage.HELD,
+        failed=upload.stage is UploadStage.FAILED,
+        sending=delivery.progress is not None,
+        done=done,
+        total=total,
+        error=upload.error or delivery.error,
+    )
+
+
+def _new_client_session() -> bytes:
+    return random_bytes(CLIENT_SESSION_BYTES)
+
+
+def _now_ms() -> int:
+    return int(time.time() * 1000)
+
+
+def _missing_error() -> InvalidFileError:
+    return InvalidFileError(
+        _("This work can no longer be read on this device."),
+        hint=_("Check whether it was submitted. If not, choose the files again."),
+    )

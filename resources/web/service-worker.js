@@ -1,0 +1,30 @@
+// Keeps one whole release of the site, so that the page opens offline. The build defines RELEASE above.
+// A new release is downloaded in the background and waits until runtime.js activates it at the next load.
+
+const PREFIX = `site ${registration.scope} `;
+const CACHE = PREFIX + RELEASE.version;
+
+async function install() {
+  // The hashes make the installation fail, and be repeated later, if the host has only part of the release.
+  const requests = Object.entries(RELEASE.files).map(
+    ([path, hash]) =>
+      new Request(path === "index.html" ? "./" : path, { cache: "no-cache", integrity: `sha256-${hash}` }),
+  );
+  await (await caches.open(CACHE)).addAll(requests);
+}
+
+async function activate() {
+  for (const name of await caches.keys()) {
+    if (name.startsWith(PREFIX) && name !== CACHE) await caches.delete(name);
+  }
+}
+
+async function respond(request) {
+  const url = request.url.split(/[?#]/)[0].replace(/\/index\.html$/, "/");
+  return (await caches.match(url, { cacheName: CACHE, ignoreVary: true })) ?? fetch(request);
+}
+
+addEventListener("install", (event) => event.waitUntil(install()));
+addEventListener("activate", (event) => event.waitUntil(activate()));
+addEventListener("fetch", (event) => event.respondWith(respond(event.request)));
+addEventListener("message", () => skipWaiting());

@@ -1,0 +1,103 @@
+// Starts Python, and passes it the page's messages. See lms_desktop/web/browser.py.
+//
+// Importing the client takes seconds. So the first visit after a release does only that, and caches a snapshot of
+// Python's memory, taken before any secret is read. Every visit runs from that snapshot.
+// Pyodide marks its snapshot options as private, so check this file when changing its version.
+
+import { gateway } from "./config.js";
+import * as storage from "./storage.js";
+import sodium from "./vendor/libsodium-wrappers.mjs";
+import createModule from "./vendor/pyodide.asm.mjs";
+import { loadPyodide } from "./vendor/pyodide.mjs";
+
+const LIBRARY = "/library/";
+const SNAPSHOTS = "snapshots";
+const READABLE_FILE = 0o100444;
+
+async function download(path) {
+  const response = await fetch(path);
+  if (!response.ok) throw new Error(`${path}: HTTP ${response.status}`);
+  return response;
+}
+
+/** Return the release's version, and Python's library as [path, bytes] pairs. */
+async function loadLibrary() {
+  const [index, buffer] = await Promise.all([
+    download("python.json").then((response) => response.json()),
+    download("python.bin").then((response) => response.arrayBuffer()),
+  ]);
+  let end = 0;
+  const files = index.files.map(([path, size]) => [LIBRARY + path, new Uint8Array(buffer, (end += size) - size, size)]);
+  if (end !== buffer.byteLength) throw new Error("python.bin belongs to another release");
+  return { version: index.version, files };
+}
+
+/** Create files without copying their contents, or resolving each of their paths as FS.writeFile would. */
+function install(FS, files) {
+  const folders = new Map();
+  for (const [path, contents] of files) {
+    const slash = path.lastIndexOf("/");
+    const folder = path.slice(0, slash);
+    if (!folders.has(folder)) {
+      FS.mkdirTree(folder);
+      folders.set(folder, FS.lookupPath(folder).node);
+    }
+    const node = FS.filesystems.MEMFS.createNode(folders.get(folder), path.slice(slash + 1), READABLE_FILE, 0);
+    Object.assign(node, { contents, usedBytes: contents.length });
+  }
+}
+
+function startPython(files, options) {
+  // A snapshot holds only memory. Linking extension modules before Python runs gives them the same addresses each time.
+  function onRuntimeInitialized() {
+    // Pyodide restores a snapshot without making room for it.
+    if (options._loadSnapshot) this.growMemory(options._loadSnapshot.byteLength);
+    for (const [path] of files) {
+      if (path.endsWith(".so")) this.loadDynamicLibrary(path, { global: false, nodelete: true }, {});
+    }
+  }
+  return loadPyodide({
+    indexURL: "vendor/",
+    env: { PYTHONPATH: LIBRARY },
+    fsInit: (FS) => install(FS, files),
+    createPyodideModule: (settings) => createModule(Object.assign(settings, { onRuntimeInitialized })),
+    ...options,
+  });
+}
+
+async function takeSnapshot(files) {
+  // Pyodide waits forever if it cannot fetch or compile this, so fail here instead.
+  await WebAssembly.compileStreaming(download("vendor/pyodide.asm.wasm"));
+  const pyodide = await startPython(files, { _makeSnapshot: true });
+  pyodide.runPython("import gc; gc.disable(); from lms_desktop.web.browser import preload; preload()");
+  return pyodide.makeMemorySnapshot();
+}
+
+async function saveSnapshot(key, snapshot) {
+  await caches.delete(SNAPSHOTS);
+  await (await caches.open(SNAPSHOTS)).put(key, new Response(snapshot));
+}
+
+async function restore(files, snapshot) {
+  const pyodide = await startPython(files, { _loadSnapshot: snapshot });
+  return pyodide.pyimport("lms_desktop.web.browser").PageBridge();
+}
+
+async function start() {
+  const [{ version, files }] = await Promise.all([loadLibrary(), sodium.ready]);
+  Object.assign(globalThis, { gateway, sodium, storage });
+  const key = `snapshot-${version}`;
+  try {
+    const cached = await caches.match(key, { cacheName: SNAPSHOTS });
+    if (cached) return await restore(files, await cached.arrayBuffer());
+  } catch (error) {
+    console.warn("Replacing the snapshot.", error);
+  }
+  const snapshot = await takeSnapshot(files);
+  await saveSnapshot(key, snapshot).catch(console.warn);
+  return restore(files, snapshot);
+}
+
+const bridge = start();
+onmessage = ({ data }) =>
+  bridge.then((python) => python.receive(data)).catch((error) => postMessage({ crash: error.message }));

@@ -1,0 +1,58 @@
+"""Drive the system's Chromium with Playwright's asyncio API, on the same loop as the school's sessions."""
+
+import asyncio
+import contextlib
+import shutil
+import sys
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from playwright.async_api import BrowserContext, Page, async_playwright, expect
+
+from tests.support.timeouts import WAIT_S
+
+_FLAGS = ("--disable-gpu", "--disable-quic", "--ignore-certificate-errors")
+
+
+@contextlib.asynccontextmanager
+async def open_phone(profile: Path, **options: Any) -> AsyncIterator[BrowserContext]:
+    """Start a browser with a 390x844 touch screen. It prints its console, and keeps its storage in `profile`.
+
+    Args:
+        options: For `launch_persistent_context`, such as `locale`.
+    """
+    if sys.platform != "linux":
+        pytest.skip("set-up installs Chromium only on Linux")
+    program = shutil.which("chromium")
+    assert program, "Chromium is missing: run packaging/bootstrap.py test --integration"
+    options = {"viewport": {"width": 390, "height": 844}, "has_touch": True, "locale": "en-GB", **options}
+    expect.set_options(timeout=WAIT_S * 1000)
+    async with (
+        async_playwright() as playwright,
+        await playwright.chromium.launch_persistent_context(
+            profile, executable_path=program, args=_FLAGS, **options
+        ) as phone,
+    ):
+        phone.set_default_timeout(WAIT_S * 1000)
+        phone.on("console", lambda message: print(f"console: {message.text}"))
+        phone.on("weberror", lambda event: print(f"uncaught: {event.error}"))
+        yield phone
+
+
+async def wait_for_status(page: Page, state: str) -> dict[str, str]:
+    """Wait until the page's connection is in `state`, and return its `DeviceStatus`."""
+    script = """async (state) => {
+        const { subscribe } = await import("./runtime.js");
+        return new Promise((resolve, reject) => {
+            subscribe("status", (status) => status.state === state && resolve(status));
+            subscribe("crash", reject);
+        });
+    }"""
+    return dict(await asyncio.wait_for(page.evaluate(script, state), WAIT_S))
+
+
+async def wait_until_cached(page: Page) -> None:
+    """Wait until the service worker has the whole site."""
+    await asyncio.wait_for(page.evaluate("navigator.serviceWorker.ready.then(() => {})"), WAIT_S)

@@ -1,0 +1,253 @@
+"""Pairing and unsent work, with the page's Python running natively against a real gateway."""
+
+import asyncio
+import contextlib
+import random
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from dataclasses import dataclass, field
+
+import msgspec
+import pytest
+
+from lms_desktop.client.access.devices import load_devices, revoke_device
+from lms_desktop.client.access.pairing import offer_pairing
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.demo.school import submit_file
+from lms_desktop.school.submissions.submissions import list_submission_versions
+from lms_desktop.web.app import App
+from lms_desktop.web.uploads import ChosenFile, UploadStatus
+from tests.e2e.lab import Classroom
+from tests.gateway.support import Home, NativeSocket, open_home
+from tests.support.polling import eventually
+
+ESSAY = ChosenFile("essay.txt", b"Plants need light.")
+SCAN = ChosenFile("scan.bin", random.Random(1).randbytes(2_500_000))
+
+
+class MemoryStorage(dict[str, bytes]):
+    async def read(self, key: str) -> bytes | None:
+        await asyncio.sleep(0)
+        return self.get(key)
+
+    async def names(self, prefix: str) -> list[str]:
+        return sorted(key for key in self if key.startswith(prefix))
+
+    async def write(self, changes: Mapping[str, bytes | None]) -> None:
+        for key, value in changes.items():
+            if value is None:
+                self.pop(key, None)
+            else:
+                self[key] = value
+
+
+@dataclass
+class Phone:
+    """A browser. It goes offline right after sending the request that `cut_at` names and counts."""
+
+    home: Home
+    classroom: Classroom
+    storage: MemoryStorage = field(default_factory=MemoryStorage)
+    is_online: bool = True
+    cut_at: tuple[str, int] | None = None
+    sent: list[str] = field(default_factory=list)
+    lost: int = 0
+
+    @property
+    def student(self) -> Session:
+        return self.classroom.students[0]
+
+    @contextlib.asynccontextmanager
+    async def tab(self, link: str = "") -> AsyncIterator[App]:
+        app = App(self._open_socket, self.home.url, self.storage, self.home.folder, lambda *_event: None)
+        app.wake(link)
+        running = asyncio.create_task(app.run())
+        try:
+            await eventually(lambda: app.status.state != "connecting")
+            yield app
+        finally:
+            running.cancel()
+            await asyncio.wait([running])
+
+    async def link(self, student: int = 0) -> str:
+        return (await offer_pairing(self.classroom.students[student], label="Phone")).url
+
+    async def queue_offline(self, *files: ChosenFile) -> None:
+        self.is_online = False
+        async with self.tab() as app:
+            assert app.status.state == "offline"
+            await app.uploads.add(self.classroom.assignment, "Essay", files)
+        self.is_online = True
+
+    def has_files(self) -> bool:
+        return any("/file/" in key for key in self.storage)
+
+    async def submitted(self) -> list[list[ChosenFile]]:
+        """Wait until the device has nothing left to send, and return every version that the school has."""
+        await eventually(lambda: not self.has_files(), "the upload is finished")
+        student, versions = self.student, []
+        for row in await student.query(
+            list_submission_versions, self.classroom.assignment, student.person.number, ()
+        ):
+            version = await open_own_submission(student, version=row)
+            versions.append([ChosenFile(file.name, await version.read(file)) for file in version.files])
+        return versions
+
+    async def _open_socket(self) -> NativeSocket:
+        if not self.is_online:
+            raise ConnectionError
+        return UnreliableSocket((await self.home.open_socket()).raw, self)
+
+
+@dataclass
+class UnreliableSocket(NativeSocket):
+    phone: Phone
+
+    async def send(self, message: bytes, /) -> None:
+        name = msgspec.msgpack.decode(message)[1][0]
+        self.phone.sent.append(name)
+        if self.phone.cut_at == (name, self.phone.sent.count(name)):
+            self.phone.is_online = False
+        await super().send(message)
+
+    async def receive(self) -> bytes:
+        message = await super().receive()
+        if not self.phone.is_online:
+            self.phone.lost += 1
+            raise ConnectionError
+        return message
+
+
+def with_phone(classroom: Classroom, scenario: Callable[[Phone], Awaitable[None]]) -> None:
+    """Run a scenario with a phone that the first student has paired."""
+
+    async def run() -> None:
+        async with open_home(classroom) as home:
+            phone = Phone(home, classroom)
+            async with phone.tab(await phone.link()) as app:
+                assert app.status.state == "online", app.status
+            await scenario(phone)
+
+    asyncio.run(run())
+
+
+async def failure(app: App) -> UploadStatus:
+    async def probe() -> UploadStatus | None:
+        return next((upload for upload in await app.uploads.list() if upload.failed), None)
+
+    return await eventually(probe, "an upload fails")
+
+
+def test_an_upload_continues_with_the_interrupted_chunk(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        phone.cut_at = "PutChunk", 2
+        async with phone.tab() as app:
+            await app.uploads.add(classroom.assignment, "Essay", [SCAN])
+            await eventually(lambda: phone.lost)
+            assert len(await app.uploads.list()) == 1
+            phone.is_online = True
+            assert await phone.submitted() == [[SCAN]]
+            assert phone.sent.count("PutChunk") <= 4
+
+    with_phone(classroom, scenario)
+
+
+@pytest.mark.parametrize("request_name", ["PutChunk", "Submit"])
+def test_work_is_submitted_once_after_a_lost_reply_and_a_closed_tab(
+    classroom: Classroom, request_name: str
+) -> None:
+    async def scenario(phone: Phone) -> None:
+        phone.cut_at = request_name, 1
+        async with phone.tab() as app:
+            await app.uploads.add(classroom.assignment, "Essay", [ESSAY, ESSAY])
+            await eventually(lambda: phone.lost)
+        async with phone.tab() as app:
+            assert [upload.title for upload in await app.uploads.list()] == ["Essay"]
+        phone.is_online = True
+        async with phone.tab() as app, phone.tab():
+            assert await phone.submitted() == [[ChosenFile("essay (2).txt", ESSAY.data), ESSAY]]
+            assert len(await app.uploads.arrivals(classroom.assignment)) == 1
+
+    with_phone(classroom, scenario)
+
+
+def test_old_unsent_work_replaces_newer_work_only_on_request(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        await phone.queue_offline(ESSAY)
+        (newer := phone.home.folder / "newer.txt").write_bytes(b"And water.")
+        await submit_file(phone.student, classroom.assignment, newer)
+        async with phone.tab() as app:
+            upload = await failure(app)
+            assert "newer version" in upload.error
+            await app.uploads.retry(upload.id)
+            assert await phone.submitted() == [[ESSAY], [ChosenFile("newer.txt", b"And water.")]]
+
+    with_phone(classroom, scenario)
+
+
+def test_nothing_is_sent_if_a_file_is_invalid_or_the_work_is_held(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        files = [ESSAY, ChosenFile("report.pdf", b"%PDF-1.7 cut short")]
+        async with phone.tab() as app:
+            await app.uploads.add(classroom.assignment, "Essay", files)
+            await app.uploads.add(classroom.assignment, "Essay", [SCAN], hold=True)
+            upload = await failure(app)
+            assert "incomplete" in upload.error
+            assert await app.uploads.files(upload.id) == files
+            await app.uploads.add(classroom.assignment, "Essay", [ESSAY])
+            assert await phone.submitted() == [[ESSAY]]
+
+    with_phone(classroom, scenario)
+
+
+def test_a_revoked_device_keeps_unsent_work_for_its_own_student(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        await phone.queue_offline(ESSAY)
+        (device,) = await load_devices(phone.student, phone.student.person.number)
+        await revoke_device(phone.student, device.public)
+        async with phone.tab() as app:
+            assert app.status.state == "unpaired"
+            assert len(await app.uploads.list()) == 1
+            await app.save_draft("answer", "Mine")
+            await app.pair(await phone.link(1))
+            assert (await app.uploads.list(), await app.load_draft("answer")) == ([], "")
+            await app.forget()
+            assert not await load_devices(classroom.students[1], classroom.students[1].person.number)
+            await app.pair(await phone.link())
+            assert await app.load_draft("answer") == "Mine"
+            assert await phone.submitted() == [[ESSAY]]
+
+    with_phone(classroom, scenario)
+
+
+def test_a_link_works_once_and_never_replaces_a_working_pairing(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        link = await phone.link(1)
+        async with phone.tab(link) as app:
+            assert "already paired" in app.status.message
+            assert (await app.session()).person == phone.student.person
+        async with Phone(phone.home, classroom).tab(link) as app:
+            assert (await app.session()).person == classroom.students[1].person
+        async with Phone(phone.home, classroom).tab(link) as app:
+            assert app.status.state == "unpaired"
+            with pytest.raises(ClientError, match="expired"):
+                await app.session()
+
+    with_phone(classroom, scenario)
+
+
+def test_without_a_quorum_the_files_stay_until_they_have_committed(lab: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        for node in lab.school.nodes[1:]:
+            node.kill()
+        async with phone.tab() as app:
+            await app.uploads.add(lab.assignment, "Essay", [ESSAY])
+            await eventually(lambda: app.uploads.arrivals(lab.assignment))
+            await phone.home.admin.status()
+            assert await app.uploads.list() == []
+            assert phone.has_files()
+            await asyncio.gather(*(node.restart() for node in lab.school.nodes[1:]))
+            assert await eventually(phone.submitted) == [[ESSAY]]
+
+    with_phone(lab, scenario)

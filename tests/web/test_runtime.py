@@ -1,0 +1,110 @@
+"""The worker, its storage and the service worker, in Chromium."""
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+from aiohttp import web
+from aiohttp.test_utils import TestServer
+from playwright.async_api import Page
+
+from lms_desktop.client.access.pairing import offer_pairing
+from lms_desktop.client.access.settings import save_access_settings
+from lms_desktop.gateway.site import export_site
+from lms_desktop.school.access.settings import AccessSettings
+from tests.e2e.lab import Classroom
+from tests.gateway.support import GatewayProcess, enable_gateway
+from tests.support.polling import eventually
+from tests.web.chromium import open_phone, wait_for_status, wait_until_cached
+
+
+def test_a_phone_survives_outages_and_explains_cleared_storage(
+    classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        await enable_gateway(classroom.admin, gateway.url)
+        link = (await offer_pairing(classroom.students[0], label="Phone")).url
+        async with open_phone(tmp_path) as phone:
+            page = await phone.new_page()
+            await page.goto(link)
+            await wait_for_status(page, "online")
+            assert "pair=" not in page.url
+            await wait_until_cached(page)
+            gateway.kill()
+            await wait_for_status(page, "offline")
+        async with open_phone(tmp_path) as phone:
+            page = await phone.new_page()
+            await page.goto(gateway.url)
+            await wait_for_status(page, "offline")
+            gateway.start()
+            await wait_for_status(page, "online")
+
+            tools = await phone.new_cdp_session(page)
+            await tools.send(
+                "Storage.clearDataForOrigin", {"origin": gateway.url, "storageTypes": "indexeddb"}
+            )
+            await page.reload()
+            assert "pair it again" in (await wait_for_status(page, "unpaired"))["hint"]
+            await page.goto((await offer_pairing(classroom.students[0], label="Phone")).url)
+            await wait_for_status(page, "online")
+
+    asyncio.run(scenario())
+
+
+@contextlib.asynccontextmanager
+async def static_host(folder: Path) -> AsyncIterator[str]:
+    async def index(_request: web.Request) -> web.FileResponse:
+        return web.FileResponse(folder / "index.html")
+
+    app = web.Application()
+    app.add_routes([web.get("/", index), web.static("/", folder)])
+    async with TestServer(app) as server:
+        yield f"http://127.0.0.1:{server.port}"
+
+
+async def install_update(page: Page) -> bool:
+    """Have the browser look for a release, and return whether one is ready for the next load."""
+    script = """async () => {
+        const registration = await (await navigator.serviceWorker.ready).update();
+        const worker = registration.installing;
+        if (worker) await new Promise((resolve) => worker.addEventListener("statechange", resolve));
+        return registration.waiting !== null;
+    }"""
+    return bool(await page.evaluate(script))
+
+
+def test_a_separate_host_serves_the_page_and_only_whole_updates_apply(
+    classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
+) -> None:
+    export_site(folder := tmp_path / "export", "http://127.0.0.1:1")
+
+    async def scenario() -> None:
+        async with static_host(folder) as host, open_phone(tmp_path / "profile", locale="fr-CA") as phone:
+            machine = (await classroom.admin.link.hello()).machine
+            await save_access_settings(
+                classroom.admin, AccessSettings(True, gateway.url, machine, page_url=host)
+            )
+            page = await phone.new_page()
+            await page.goto(host)
+            assert "navigateur" in (await wait_for_status(page, "unpaired"))["message"]
+            await wait_until_cached(page)
+            await page.reload()  # now the service worker controls it
+            await wait_for_status(page, "unpaired")
+
+            old = (folder / "config.js").read_bytes()
+            export_site(folder, gateway.url)
+            new = (folder / "config.js").read_bytes()
+            (folder / "config.js").write_bytes(old)
+            assert not await install_update(page)
+            (folder / "config.js").write_bytes(new)
+            await eventually(lambda: install_update(page))
+
+            tab = await phone.new_page()
+            async with tab.expect_worker():
+                await tab.goto(
+                    (await offer_pairing(classroom.students[0], label="Phone")).url, wait_until="commit"
+                )
+            await wait_for_status(tab, "online")
+
+    asyncio.run(scenario())
