@@ -34,7 +34,7 @@ from PySide6.QtCore import (
 from PySide6.QtWidgets import QApplication, QWidget
 
 from lms_desktop.client.user_folder import open_user_folder
-from lms_desktop.config import machine_data_dir, service_data_dir, user_data_dir
+from lms_desktop.config import machine_data_dir, service_data_dir, sign_in_folder, user_data_dir
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _, set_language_from_environment
 from lms_desktop.system.filesystem import is_writable
@@ -241,6 +241,10 @@ async def _run_main_window(  # noqa: PLR0913
         node.updating.connect(window.on_node_updating)
         node.find_or_start()
     window.start(link)
+    if home := sign_in_folder():
+        from lms_desktop.system.os_account import OsAccount, login_name
+
+        window.use_school_account(OsAccount(login_name(), home))
     await closed
     await window.shutdown()
     await asyncio.to_thread(link.close)

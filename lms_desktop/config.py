@@ -4,6 +4,7 @@ import base64
 import binascii
 import json
 import os
+import re
 import sys
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -22,6 +23,10 @@ PROVISIONING_FILE = "provision.json"
 MAX_PROVISIONING_BYTES = 16 * 1024
 MAX_SEEDS = 16
 TOKEN_BYTES = 32
+REGISTRY_KEY = r"Software\LMS Desktop"
+DEFAULTS_FILE = Path("/etc/default/lms-desktop")
+SIGN_IN_FOLDER = "SIGN_IN_FOLDER"
+"""The name of IT's setting for school sign-in, under `REGISTRY_KEY` or in `DEFAULTS_FILE`."""
 
 
 class ConfigError(Exception):
@@ -190,3 +195,26 @@ def user_data_dir() -> Path:
     if override:
         return Path(override)
     return Path(platformdirs.user_data_dir(APP_NAME, appauthor=False, roaming=False)) / "user"
+
+
+def sign_in_folder(defaults: Path = DEFAULTS_FILE) -> Path | None:
+    """Return the OS user's home folder for school sign-in, or None if IT has not set one or it is "off".
+
+    `LMS_DESKTOP_SIGN_IN_FOLDER` overrides the installer's setting. "~" and variables are expanded.
+    """
+    try:
+        value = os.environ.get("LMS_DESKTOP_SIGN_IN_FOLDER") or _read_setting(SIGN_IN_FOLDER, defaults)
+        folder = Path(os.path.expandvars(value) + os.sep).expanduser()  # "H:" alone is a relative path.
+    except (OSError, RuntimeError):
+        return None
+    return None if value.lower() in ("", "off") else folder
+
+
+def _read_setting(name: str, defaults: Path) -> str:
+    if sys.platform == "win32":
+        import winreg
+
+        with winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, REGISTRY_KEY) as key:
+            return str(winreg.QueryValueEx(key, name)[0])
+    values: list[str] = re.findall(rf"(?m)^\s*{name}=(.*)", defaults.read_text("utf-8", "replace"))
+    return values[-1].strip().strip("\"'") if values else ""

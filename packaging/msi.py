@@ -57,6 +57,7 @@ See https://learn.microsoft.com/windows/win32/msi/summary-list-of-all-custom-act
 INSTALL = (
     'setup install --provision="[PROVISION]" --installer="[OriginalDatabase]" --options="[NODE_OPTIONS]"'
     ' --scope="[FIREWALL_SCOPE]" --gateway="[GATEWAY_OPTIONS]"'
+    ' --sign-in-folder="[SIGN_IN_FOLDER] "'  # The space keeps a final backslash from escaping the quote.
 )
 STEPS = (
     ("CleanUp", DEFERRED, 1950, 'REMOVE="ALL" AND NOT UPGRADINGPRODUCTCODE', "setup remove --purge=[PURGE]"),
@@ -85,7 +86,7 @@ def build(bundle: Path, target: Path, version: str, date: int) -> Path:
         )
     copy_modules(target)
     set_shortcut_app_id(target)
-    secure = "OLDER;NEWER;PROVISION;NODE_OPTIONS;GATEWAY_OPTIONS;FIREWALL_SCOPE;PURGE"
+    secure = "OLDER;NEWER;PROVISION;NODE_OPTIONS;GATEWAY_OPTIONS;FIREWALL_SCOPE;SIGN_IN_FOLDER;PURGE"
     execute_sql(
         target, f"UPDATE `Property` SET `Value` = '{secure}' WHERE `Property` = 'SecureCustomProperties'"
     )

@@ -20,13 +20,12 @@ import win32con
 import win32service
 import win32serviceutil
 
-from lms_desktop.config import DEFAULT_FILES_PORT, DEFAULT_PORT
+from lms_desktop.config import DEFAULT_FILES_PORT, DEFAULT_PORT, REGISTRY_KEY
 from lms_desktop.errors import decode_line
 from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command
 from lms_desktop.system.windows import event_log
 from lms_desktop.system.windows.acl import SERVICE_NAME
 
-REGISTRY_KEY = r"Software\LMS Desktop"
 OPTIONS_VALUE = "NODE_OPTIONS"
 GATEWAY_OPTIONS_VALUE = "GATEWAY_OPTIONS"
 GATEWAY_SERVICE_NAME = f"{SERVICE_NAME}-gateway"

@@ -1,7 +1,7 @@
 """`lms-desktop setup`: custom actions that the Windows installer runs as SYSTEM (`packaging/msi.py`).
 
     lms-desktop setup install [--provision FILE] [--installer FILE] [--options OPTIONS] [--scope NETWORKS]
-                              [--gateway OPTIONS]
+                              [--gateway OPTIONS] [--sign-in-folder FOLDER]
     lms-desktop setup remove [--purge 1]
 
 Both are idempotent and log each step to the Application event log. On failure the installer shows the last
@@ -20,7 +20,7 @@ import psutil
 
 from lms_desktop.cli import windows_service
 from lms_desktop.client.machines.diagnostics import Health
-from lms_desktop.config import PROVISIONING_FILE, ConfigError, Provisioning, service_data_dir
+from lms_desktop.config import PROVISIONING_FILE, SIGN_IN_FOLDER, ConfigError, Provisioning, service_data_dir
 from lms_desktop.doctor.local_checks import check_port_free
 from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.system.filesystem import remove_folder, replace
@@ -44,6 +44,7 @@ def main(arguments: Sequence[str]) -> int:
     subparsers = parser.add_subparsers(dest="command", required=True)
     install = subparsers.add_parser("install")
     install.add_argument("--provision", default="")
+    install.add_argument("--sign-in-folder", default="", type=str.strip)
     install.add_argument("--installer", default="")
     install.add_argument("--options", default="")
     install.add_argument("--scope", default="")
@@ -54,6 +55,8 @@ def main(arguments: Sequence[str]) -> int:
         if options.command == "install":
             _install(options.provision, options.installer, options.options, options.scope)
             _set_up_gateway(options.gateway)
+            if options.sign_in_folder:
+                windows_service.write_setting(SIGN_IN_FOLDER, options.sign_in_folder)
         else:
             _remove(purge=bool(options.purge))
     except (SetupError, ConfigError, OSError) as error:
@@ -125,6 +128,7 @@ def _remove(*, purge: bool) -> None:
     _run_netsh_firewall("delete", "rule", f"name={FIREWALL_RULE}")
     if purge:
         remove_folder(service_data_dir(), ignore_errors=False)
+        windows_service.write_setting(SIGN_IN_FOLDER, "")
         windows_service.write_setting(windows_service.OPTIONS_VALUE, "")
         windows_service.write_setting(windows_service.FIREWALL_SCOPE_VALUE, "")
         windows_service.write_setting(windows_service.GATEWAY_OPTIONS_VALUE, "")

@@ -147,6 +147,8 @@ class Session:
         self.person = person
         self.pinned_device: bytes | None = None
         """The paired device's public key if `link` leads to a gateway, which is not trusted with keys."""
+        self.has_school_account = False
+        """Whether the OS account that runs the app can unlock the user's keys."""
         self._keys = keys
         self._derivation_done = asyncio.Event()
         if keys is not None:
@@ -272,6 +274,15 @@ class Session:
                     self._pin = None
         else:
             await self.load_keys(row, passphrase)
+
+    def unlock_from(self, other: "Session") -> None:
+        """Unlock with the keys of a new session. Raises `SignInError` unless it is the same user's."""
+        if self._signed_out or (other.person.number, other.person.key) != (
+            self.person.number,
+            self.person.key,
+        ):
+            raise SignInError(_("Enter your passphrase to continue."))
+        self._keys = other.keys
 
     async def load_keys(self, row: PersonKeysRow, passphrase: str) -> None:
         """Unwrap the private keys in `row` with the passphrase. Raises the same errors as `unlock`."""

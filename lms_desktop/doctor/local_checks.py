@@ -6,7 +6,6 @@ import json
 import os
 import socket
 import sqlite3
-import stat
 from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
@@ -28,6 +27,7 @@ from lms_desktop.node.upgrade import check_versions
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.machines.machines import MachineRow, list_machines
 from lms_desktop.system import filesystem, platform_hints
+from lms_desktop.system.filesystem import is_exposed
 from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
 
 LOW_DISK_BYTES = 5_000_000_000
@@ -170,7 +170,7 @@ def _check_permissions(data_dir: Path) -> list[Finding]:
     exposed = []
     for name in PRIVATE_FILES:
         with contextlib.suppress(OSError):
-            if _is_exposed(data_dir / name):
+            if is_exposed(data_dir / name):
                 exposed.append(name)
     if exposed:
         names = ", ".join(exposed)
@@ -188,15 +188,6 @@ def _check_permissions(data_dir: Path) -> list[Finding]:
         ]
     text = _("The service account (UID {n}) owns the folder, and only it can read the keys.")
     return [Finding("permissions", Health.OK, text.format(n=data_dir.stat().st_uid))]
-
-
-def _is_exposed(path: Path) -> bool:
-    """Return whether other users can access the file."""
-    if os.name == "nt":
-        from lms_desktop.system.windows import acl
-
-        return bool(acl.find_untrusted_accounts(path, acl.READ))
-    return bool(stat.S_IMODE(path.stat().st_mode) & 0o077)
 
 
 def _check_log(data_dir: Path) -> Finding:

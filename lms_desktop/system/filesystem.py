@@ -148,3 +148,12 @@ def is_writable(folder: Path) -> bool:
     except OSError:
         return False
     return True
+
+
+def is_exposed(path: Path) -> bool:
+    """Return whether other users can access the file."""
+    if os.name == "nt":
+        from lms_desktop.system.windows import acl
+
+        return bool(acl.find_untrusted_accounts(path, acl.READ))
+    return bool(stat.S_IMODE(path.stat().st_mode) & 0o077)

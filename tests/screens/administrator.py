@@ -19,6 +19,8 @@ from lms_desktop.protocol.local import (
     CompletedBackup,
     MajorityRollback,
 )
+from lms_desktop.views.access.devices import DevicesDialog
+from lms_desktop.views.access.settings import AccessSettingsDialog
 from lms_desktop.views.audit.erasure import EraseEntryDialog, ErasePersonDialog
 from lms_desktop.views.cohorts.cohorts import CohortsDialog, EditCohortDialog
 from lms_desktop.views.machines.machine_dialogs import (
@@ -63,6 +65,7 @@ async def administrator_screens(
 ) -> None:
     mia = next(row for row in await people_api.list_accounts(session) if row.username == "mia")
     await camera.capture_dialog("person-edit", window, EditPersonDialog(window, context, mia, lambda: None))
+    await camera.capture_dialog("devices", window, DevicesDialog(window, context, mia.person, mia.name))
     await camera.capture_dialog("classes", window, CohortsDialog(window, context))
     await camera.capture_dialog("class-edit", window, EditCohortDialog(window, context, None, lambda: None))
     content = await erasure_api.find_personal_content(session, person=mia.person)
@@ -145,6 +148,7 @@ async def administrator_screens(
     await camera.capture_dialog(
         "school-settings", window, SchoolSettingsDialog(window, context, lambda: None)
     )
+    await camera.capture_dialog("access-settings", window, await AccessSettingsDialog.load(window, context))
     await camera.capture_page("backup", window, Route("backup"))
     backups: Any = current_page(window)
     backups.show_state(BACKED_UP)

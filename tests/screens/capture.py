@@ -24,6 +24,7 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client import signin
+from lms_desktop.client.access.pairing import Pairing
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import staff as staff_api
 from lms_desktop.client.files.printouts import PrintableInvitation
@@ -44,6 +45,7 @@ from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.resources import resource
 from lms_desktop.school.discussions.discussions import ThreadState
 from lms_desktop.school.tutor.tutor import TutorMode, TutorPolicyRow
+from lms_desktop.views.access.pairing import PairDeviceDialog, PairingCodeDialog
 from lms_desktop.views.courses.dialogs import CourseDialog
 from lms_desktop.views.discussions.reply_form import PagePickerDialog
 from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
@@ -197,6 +199,12 @@ async def capture_student(camera: Camera, school: DemoSchool) -> None:
         "attachments", window, Route("attachments", due.assignment, "Task", first.course)
     )
     await camera.capture_page("settings", window, Route("settings"))
+    settings = current_page(window)
+    pairing = Pairing("https://homework.example.org/#pair=7K2QD-M9XWA-4TRB0-HZ6NE", bytes(32), bytes(32))
+    await camera.capture_dialog("pair-device", window, PairDeviceDialog(settings, settings.context))
+    await camera.capture_dialog(
+        "pairing-code", window, PairingCodeDialog(settings, settings.context, pairing)
+    )
     shell.show_palette()
     await camera.capture_open_dialog("palette", window, "palette")
     shell.show_inbox()

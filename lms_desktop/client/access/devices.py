@@ -93,13 +93,14 @@ async def unlock_grant(link: Link, device: DeviceKey, grant: GrantRow, user_data
 
 
 async def refresh_pins(session: Session) -> None:
-    """Queue new pins for each of the user's browsers whose pins are out of date. Call it only in the lab."""
+    """Update the pins of the user's browsers, if there is a quorum. Call it only in the lab."""
+    await session.wait_for_keys()
     for device in await load_devices(session, session.person.number):
-        if device.kind is DeviceKind.BROWSER:
+        if device.kind is DeviceKind.BROWSER and (await session.status()).quorum:
             pins = await _sign_pins(session, device.public)
             stored = await session.query(get_device_pins, device.person, device.public)
             if any(row.pins != pins for row in stored):  # Ed25519 signatures are deterministic.
-                await session.send(DeviceRenew(device.public, pins=pins), label=_("Update device"), wait_s=0)
+                await session.send(DeviceRenew(device.public, pins=pins), label=_("Update device"))
 
 
 async def _sign_pins(session: Session, device: bytes) -> bytes:

@@ -51,6 +51,16 @@ def restrict_folder(folder: Path) -> None:
     )
 
 
+def restrict_to_current_user(folder: Path) -> None:
+    """Restrict a folder tree to the current user and administrators.
+
+    Raises:
+        OSError: The ACL cannot be set.
+    """
+    owners = (_SYSTEM, _ADMINISTRATORS, _current_user_sid())
+    _set_dacl(folder, "".join(f"(A;OICI;{_FULL_CONTROL};;;{sid})" for sid in owners))
+
+
 def grant_read_to_users(path: Path) -> None:
     """Let all local users read a file, or a folder and anything created in it.
 

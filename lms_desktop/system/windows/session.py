@@ -48,3 +48,8 @@ def idle_seconds() -> float | None:
         return None
     elapsed_ms = ctypes.c_int32(_dll.kernel32.GetTickCount() - info[1]).value  # the tick count wraps around
     return max(elapsed_ms, 0) / 1000
+
+
+def lock_workstation() -> None:
+    """Start locking the desktop, unless a policy forbids it."""
+    _dll.user32.LockWorkStation()

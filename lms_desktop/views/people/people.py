@@ -22,6 +22,7 @@ from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.people import AccountRow
+from lms_desktop.views.access.devices import DevicesDialog
 from lms_desktop.views.audit.erasure import ErasePersonDialog
 from lms_desktop.views.cohorts.cohorts import CohortsDialog
 from lms_desktop.views.people.invitations import ReinviteDialog, show_invitations
@@ -91,6 +92,7 @@ class PeoplePage(Page):
             _("&History"), "people.history", icon_name="history", on_click=self._show_history
         )
         self._edit = button(_("&Edit ..."), "people.edit", icon_name="edit", on_click=self._open_edit_dialog)
+        self._devices = button(_("De&vices ..."), "people.devices", on_click=self._show_devices)
         self._deactivate = button(
             _("&Deactivate ..."), "people.deactivate", icon_name="lock", on_click=self._confirm_toggle_active
         )
@@ -129,7 +131,9 @@ class PeoplePage(Page):
                 self._year_end,
                 hbox(
                     self.search,
-                    FlowLayout(self._history, self._edit, self._invite, self._deactivate, self._erase),
+                    FlowLayout(
+                        self._history, self._edit, self._invite, self._devices, self._deactivate, self._erase
+                    ),
                 ),
                 self.table,
                 gap=12,
@@ -201,6 +205,7 @@ class PeoplePage(Page):
         self._history.setEnabled(person is not None)
         self._invite.setEnabled(person is not None and person.active)
         self._deactivate.setEnabled(person is not None and person.person != self.session.person.number)
+        self._devices.setEnabled(person is not None and person.role is Role.STUDENT)
         self._erase.setEnabled(person is not None)
         is_deactivated = person is not None and not person.active
         relabel(self._deactivate, _("Rea&ctivate ...") if is_deactivated else _("&Deactivate ..."))
@@ -226,6 +231,11 @@ class PeoplePage(Page):
     def _show_invitations(self, invitations: tuple[PrintableInvitation, ...]) -> None:
         self.refresh()
         show_invitations(self.context, invitations)
+
+    def _show_devices(self) -> None:
+        person = self.table.selected_row()
+        if person is not None:
+            DevicesDialog(self, self.context, person.person, person.name).open()
 
     def _show_history(self) -> None:
         person = self.table.selected_row()

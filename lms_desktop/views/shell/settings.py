@@ -15,14 +15,18 @@ from lms_desktop.client.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _, available_languages
 from lms_desktop.school import limits
+from lms_desktop.school.access.settings import get_access_settings
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
+from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.appearance import AppearanceRow
+from lms_desktop.views.access.devices import DevicesDialog
+from lms_desktop.views.access.pairing import PairDeviceDialog
+from lms_desktop.views.access.settings import AccessSettingsDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.shell.appearance import apply_appearance
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
-from lms_desktop.views.signin.signin import secret_field
 from lms_desktop.views.tutor.safety import SafetyCard
 from lms_desktop.views.widgets.common import (
     Card,
@@ -35,7 +39,7 @@ from lms_desktop.views.widgets.common import (
     set_visible,
     vbox,
 )
-from lms_desktop.views.widgets.dialogs import Dialog, form_field, text_edit
+from lms_desktop.views.widgets.dialogs import Dialog, form_field, secret_field, text_edit
 from lms_desktop.views.widgets.fields import DropDown, time_zone_combo
 from lms_desktop.views.widgets.layouts import MasonryLayout
 from lms_desktop.views.widgets.notifications import Notifier
@@ -46,6 +50,8 @@ MIN_CARD_WIDTH = 440  # pixels, when cards are side by side
 
 class SettingsPage(Page):
     """User preferences. Changes apply immediately, except for the language."""
+
+    reload_on = Changes.SCHOOL
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
@@ -138,6 +144,7 @@ class SettingsPage(Page):
                         hbox(self.pin, None),
                         gap=12,
                     ),
+                    *self._build_access_cards(),
                     Card(
                         label(_("Notifications"), "section"),
                         self.notifications,
@@ -169,6 +176,38 @@ class SettingsPage(Page):
                 None,
             )
         )
+
+    def _build_access_cards(self) -> list[Card]:
+        context, person = self.context, self.session.person
+        if person.role is Role.ADMINISTRATOR:
+            text = _("Let students work from home, or sign in with their school account.")
+            edit = button(
+                _("&Access settings ..."),
+                "settings.access",
+                icon_name="globe",
+                on_click=lambda: self.tasks.start(self._edit_access(), key="access"),
+            )
+            return [
+                Card(label(_("Home access"), "section"), label(text, "small", wrap=True), hbox(edit, None))
+            ]
+        if person.role is not Role.STUDENT:
+            return []
+        self._pairing_hint = label("", "small", wrap=True)
+        self._pair = button(
+            _("P&air a device ..."),
+            "settings.pair",
+            icon_name="plus",
+            on_click=lambda: PairDeviceDialog(self, context).open(),
+        )
+        devices = button(
+            _("&Your devices ..."),
+            "settings.devices",
+            on_click=lambda: DevicesDialog(self, context, person.number, person.name).open(),
+        )
+        return [Card(label(_("Home access"), "section"), self._pairing_hint, hbox(self._pair, devices, None))]
+
+    async def _edit_access(self) -> None:
+        (await AccessSettingsDialog.load(self, self.context)).open()
 
     def _on_appearance(self) -> None:
         appearance = AppearanceRow(self.scheme.currentData(), self.scale.currentData())
@@ -203,7 +242,15 @@ class SettingsPage(Page):
         self.context.preferences.desktop_notifications = enabled
 
     async def load(self) -> None:
-        """Refresh the school's name, time zone and PIN policy."""
+        """Refresh the school's name, time zone, PIN policy and access settings."""
+        if self.session.person.role is Role.STUDENT:
+            (access,) = await self.session.query(get_access_settings)
+            self._pair.setVisible(access.gateway_enabled)
+            self._pairing_hint.setText(
+                _("See what is due, submit work and read feedback on your phone or Chromebook.")
+                if access.gateway_enabled
+                else _("Your school has not turned on home access.")
+            )
         self._show_school()
         self._show_pin()
 

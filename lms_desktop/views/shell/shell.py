@@ -8,6 +8,7 @@ from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtGui import QAction, QResizeEvent
 from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
 
+from lms_desktop.client.access.devices import refresh_pins
 from lms_desktop.client.checkpoint import LedgerState
 from lms_desktop.client.courses.course import activate_courses
 from lms_desktop.client.discussions import discussions as discussions_api
@@ -391,6 +392,7 @@ class Shell(QWidget):
     def refresh_navigation(self) -> None:
         """Reload the sidebar's courses, the badges and the sync status."""
         self._exam.refresh()
+        self._refresh_pins()
         self.tasks.start(self._load_navigation(), key="navigation")
 
     def _on_cover_lifted(self) -> None:
@@ -552,10 +554,19 @@ class Shell(QWidget):
             self._refresh_debouncer.schedule()
         if changes.areas & (Changes.QUIZZES | Changes.SUBMISSIONS):
             self._exam.refresh()
+        if changes.areas & Changes.COURSES:
+            self._refresh_pins()
         if changes.areas & Changes.SCHOOL:
             self.tasks.start(self._reload_school_settings(), key="school")
         if self.page is not None:
             self.page.on_changes(changes)
+
+    def _refresh_pins(self) -> None:
+        """Failures are not shown: the next sign-in tries again."""
+        if self.session.person.role is Role.STUDENT:
+            self.tasks.start(
+                refresh_pins(self.session), key="pins", on_error=lambda error: isinstance(error, ClientError)
+            )
 
     def _on_status(self, status: NodeStatus) -> None:
         """Every command in the school advances the log. If that is all, the checkpoint update can wait."""

@@ -39,6 +39,8 @@ if TYPE_CHECKING:
     from lms_desktop.client.node_client import NodeClient
     from lms_desktop.client.session import Person, Session
     from lms_desktop.client.signin import FirstSignIn
+    from lms_desktop.system.os_account import OsAccount
+    from lms_desktop.views.shell.school_sign_in import SchoolSignIn
     from lms_desktop.views.shell.shell import Shell
 
 DEFAULT_SIZE = (1280, 800)
@@ -120,6 +122,7 @@ class AppWindow(QWidget):
         )
         self._sign_out_timer.expired.connect(self._on_sign_out_timeout)
         self._offered_pin = False
+        self._school_sign_in: SchoolSignIn | None = None
         if not has_school:
             self.show_view(EmptyState("clock", _("Starting ...")))
         theme.apply_to(self)
@@ -279,6 +282,30 @@ class AppWindow(QWidget):
 
         self.run_for_view(work, self.sign_in_view)
 
+    def use_school_account(self, account: OsAccount) -> None:
+        """Let the OS account's student sign in without a passphrase. Call it after `start`."""
+        from lms_desktop.views.shell.school_sign_in import SchoolSignIn
+
+        view = self.sign_in_view
+        self._school_sign_in = school = SchoolSignIn(
+            self.link, account, self.user_data, view, self.open_session
+        )
+
+        async def sign_in() -> None:
+            self.open_session(await school.sign_in())
+
+        def offer(*_args: object) -> None:
+            if self._stack.currentWidget() is view and not self.tasks.is_running("school account"):
+                self.tasks.start(school.offer(), key="school account")
+
+        view.school_account.button.clicked.connect(lambda: self.run_for_view(sign_in, view))
+        self._stack.currentChanged.connect(offer)
+        # The grant may not have synced yet, or the home folder may not be mounted yet.
+        self.shutdown_guard.status_changed.connect(
+            lambda _status: None if view.school_account.button.isVisible() else offer()
+        )
+        offer()
+
     def _prepare_shell(self, session: Session) -> None:
         """Build and load the shell and home page, hidden, while the keys are being derived."""
         from lms_desktop.views.shell.shell import Shell
@@ -344,6 +371,11 @@ class AppWindow(QWidget):
         self.shell.page.setFocus()
         self._idle_timer.restart()
         self.tasks.start(self._resume_local_work(session, self.shell), key="unfinished")
+        self._link_school_account(self.shell)
+
+    def _link_school_account(self, shell: Shell) -> None:
+        if self._school_sign_in is not None:
+            shell.tasks.start(self._school_sign_in.on_signed_in(shell.session, self.messages))
 
     async def _resume_local_work(self, session: Session, shell: Shell) -> None:
         from lms_desktop.client.submissions import working_copies
@@ -407,6 +439,8 @@ class AppWindow(QWidget):
         """Wipe the session's keys and show the lock screen."""
         if self.session is not None and not self.session.locked:
             self.tasks.start(self._lock(self._show_lock_screen), key="leave")
+            if self._school_sign_in is not None and self.session.has_school_account:
+                self.tasks.start(self._school_sign_in.lock_desktop())
 
     def switch_user(self) -> None:
         """Lock the session and show the sign-in form. It can be unlocked until someone else signs in."""
@@ -472,6 +506,10 @@ class AppWindow(QWidget):
             view.switch_user_requested.connect(self._show_sign_in)
             self.show_view(view)
             view.passphrase.setFocus()
+            if self.session.has_school_account:
+                view.school_account.show_account(self.session.person.name)
+                view.school_account.button.clicked.connect(lambda: self._unlock(view, None))
+                view.school_account.button.setFocus()
 
     def _show_sign_in(self) -> None:
         self.sign_in_view.reset()
@@ -479,18 +517,25 @@ class AppWindow(QWidget):
         self.show_view(self.sign_in_view)
         self.sign_in_view.username.setFocus()
 
-    def _unlock(self, view: LockView, secret: str) -> None:
+    def _unlock(self, view: LockView, secret: str | None) -> None:
+        """Unlock with a passphrase or PIN, or with the school account if `secret` is None."""
         from lms_desktop.views.shell.interrupted_submissions import resume_submissions
 
         async def work() -> None:
             if self.session is None or self.shell is None:
                 return
-            await self.session.unlock(passphrase=secret)
+            if secret is None:
+                assert self._school_sign_in is not None
+                self.session.unlock_from(await self._school_sign_in.sign_in())
+            else:
+                await self.session.unlock(passphrase=secret)
             self._sign_out_timer.stop()
             self.show_view(self.shell)
             self.shell.resume()
             self._idle_timer.restart()
-            self._offer_pin(self.session)
+            if secret is not None:
+                self._offer_pin(self.session)
+                self._link_school_account(self.shell)
             self.tasks.start(resume_submissions(self.shell), key="unfinished")
 
         self.run_for_view(work, view)

@@ -26,7 +26,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import FormErrorBanner, form_field
+from lms_desktop.views.widgets.dialogs import FormErrorBanner, form_field, secret_field
 from lms_desktop.views.widgets.fields import passphrase_typo_label
 from lms_desktop.views.widgets.focus import chain_enter_key
 from lms_desktop.views.widgets.icons import IconLabel
@@ -49,13 +49,26 @@ def centred_page(card: QWidget, *, width: int = CARD_WIDTH) -> QWidget:
     return scroll_area
 
 
-def secret_field(object_name: str, accessible_name: str) -> QLineEdit:
-    """Return a masked input field with input-method history and prediction disabled."""
-    edit = named(QLineEdit(), object_name, accessible_name)
-    edit.setEchoMode(QLineEdit.EchoMode.Password)
-    hints = Qt.InputMethodHint.ImhHiddenText | Qt.InputMethodHint.ImhSensitiveData
-    edit.setInputMethodHints(hints | Qt.InputMethodHint.ImhNoPredictiveText)
-    return edit
+class SchoolAccountPanel(QWidget):
+    """Offers to continue without a passphrase, or says why that is unavailable. Hidden by default."""
+
+    def __init__(self, object_name: str) -> None:
+        super().__init__()
+        self.button = button("", object_name, icon_name="person")
+        self._notice = Banner("", "warning")
+        self.setLayout(vbox(self.button, self._notice, gap=8))
+        self.hide()
+
+    def show_account(self, name: str, problem: str = "") -> None:
+        """Offer the account of the student called `name`, or none if it is empty."""
+        relabel(self.button, _("Continue as {name}").format(name=escape_mnemonics(name)))
+        self.button.setVisible(bool(name))
+        reminder = _(
+            "Anyone at this desktop can continue as you. Lock the computer or log out when you leave."
+        )
+        if (notice := reminder if name else problem) != self._notice.text():
+            self._notice.set_message(notice, "warning")
+        self.setVisible(bool(notice))
 
 
 class SignInView(QWidget):
@@ -71,6 +84,7 @@ class SignInView(QWidget):
         self._machine = label("", "muted")
         self.connection_warning = Banner("", "warning")
         self.problem = FormErrorBanner(self)
+        self.school_account = SchoolAccountPanel("signin.school_account")
         self.username = named(QLineEdit(), "signin.username", _("Username"))
         self.username.setPlaceholderText(_("e.g. ana.silva"))
         self.passphrase = secret_field("signin.passphrase", _("Passphrase"))
@@ -142,6 +156,7 @@ class SignInView(QWidget):
             4,
             self.connection_warning,
             self.problem,
+            self.school_account,
             self._forms,
             hbox(None, self._locked, None),
             gap=12,
@@ -320,6 +335,7 @@ class LockView(QWidget):
     def __init__(self, person: Person, *, has_pin: bool) -> None:
         super().__init__()
         self.problem = FormErrorBanner(self)
+        self.school_account = SchoolAccountPanel("lock.school_account")
         accessible_name = _("PIN or passphrase for {name}") if has_pin else _("Passphrase for {name}")
         self.passphrase = secret_field("lock.passphrase", accessible_name.format(name=person.name))
         self.unlock_button = button(_("&Unlock"), "lock.unlock", kind="primary", on_click=self._submit)
@@ -334,6 +350,7 @@ class LockView(QWidget):
             ),
             8,
             self.problem,
+            self.school_account,
             form_field(_("&PIN or passphrase") if has_pin else _("&Passphrase"), self.passphrase),
             *([] if has_pin else [passphrase_typo_label(self.passphrase)]),
             self.unlock_button,

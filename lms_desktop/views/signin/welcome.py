@@ -12,7 +12,7 @@ from PySide6.QtWidgets import QLineEdit, QStackedWidget, QWidget
 from lms_desktop.i18n import _
 from lms_desktop.system.subprocesses import subprocess_command
 from lms_desktop.views.signin.restore import RestoreView
-from lms_desktop.views.signin.signin import centred_page, secret_field
+from lms_desktop.views.signin.signin import centred_page
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -24,7 +24,7 @@ from lms_desktop.views.widgets.common import (
     shortcut,
     vbox,
 )
-from lms_desktop.views.widgets.dialogs import FormErrorBanner, choose_save_path, form_field
+from lms_desktop.views.widgets.dialogs import FormErrorBanner, choose_save_path, form_field, secret_field
 from lms_desktop.views.widgets.fields import DropZone, time_zone_combo
 from lms_desktop.views.widgets.focus import chain_enter_key
 from lms_desktop.views.widgets.icons import IconLabel

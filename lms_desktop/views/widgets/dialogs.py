@@ -510,3 +510,12 @@ def _main_window(widget: QWidget) -> _Window:
     while (parent := top.parentWidget()) is not None:
         top = parent
     return cast("_Window", top)
+
+
+def secret_field(object_name: str, accessible_name: str) -> QLineEdit:
+    """Return a masked input field with input-method history and prediction disabled."""
+    edit = named(QLineEdit(), object_name, accessible_name)
+    edit.setEchoMode(QLineEdit.EchoMode.Password)
+    hints = Qt.InputMethodHint.ImhHiddenText | Qt.InputMethodHint.ImhSensitiveData
+    edit.setInputMethodHints(hints | Qt.InputMethodHint.ImhNoPredictiveText)
+    return edit

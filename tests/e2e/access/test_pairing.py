@@ -8,12 +8,18 @@ import pytest
 from lms_desktop.client.access.devices import load_devices, open_device_session, revoke_device
 from lms_desktop.client.access.pairing import claim_pairing, offer_pairing, withdraw_pairing
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, SignInError
+from lms_desktop.client.machines import restore
+from lms_desktop.demo.nodes import create_demo_nodes
+from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.protocol.pairing import ClaimPairing
 from lms_desktop.school.access.devices import get_grant
+from lms_desktop.school.audit.audit import list_erasable_entries
 from lms_desktop.trust.devices import DeviceKey, PairingClaim
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey
 from tests.e2e.access.devices import claim, enable_access
 from tests.e2e.lab import Classroom
+from tests.e2e.machines.test_restore import back_up
+from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.disk_scan import find_secrets
 from tests.support.polling import eventually
 
@@ -91,3 +97,53 @@ def test_only_the_latest_open_code_works(classroom: Classroom) -> None:
         assert [row.public for row in await load_devices(student, student.person.number)] == [device.public]
 
     asyncio.run(run())
+
+
+def test_code_is_not_used_up_without_a_quorum(lab: Classroom) -> None:
+    async def run() -> None:
+        await enable_access(lab.admin, lab.students[0])
+        pairing, others = await offer_pairing(lab.students[0], label="Phone"), lab.school.nodes[1:]
+        for node in others:
+            await lab.school.kill(node)
+        with pytest.raises(NodeRequestError, match="Open the link again"):
+            await claim(lab.admin, pairing.url)
+        await asyncio.gather(*(node.restart() for node in others))
+        await wait_for_voters(lab.school.nodes)
+        assert (await claim(lab.admin, pairing.url)).public == pairing.device
+
+    asyncio.run(run())
+
+
+def test_restore_keeps_devices_and_replays_the_purge_of_a_revoked_one(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    admin, student = classroom.admin, classroom.students[0]
+    (share := tmp_path / "share").mkdir()
+    (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
+
+    async def is_purged() -> bool:
+        return len(await admin.query(list_erasable_entries, student.person.number)) == 1
+
+    async def run() -> None:
+        await enable_access(admin, student)
+        kept, lost = [await claim(admin, (await offer_pairing(student, label=name)).url) for name in "AB"]
+        await revoke_device(admin, lost.public)
+        await eventually(is_purged)
+        await back_up(admin, share)
+        await machine.restart()
+        await restore.restore_school(
+            machine.link,
+            backup=next(share.glob("*/*.list")),
+            recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
+            username="ines",
+            passphrase=next(row.passphrase for row in classroom.school.people if row.username == "ines"),
+            on_progress=lambda done, total: None,
+        )
+        assert not await machine.link.query(get_grant, lost.public)
+        (grant,) = await machine.link.query(get_grant, kept.public)
+        assert (await open_device_session(machine.link, kept, grant, tmp_path)).person == student.person
+
+    try:
+        asyncio.run(run())
+    finally:
+        machine.close()

@@ -43,6 +43,8 @@ WITHOUT_AUTOSAVE = {
     "CourseImportDialog": "a resumed import takes its options from the course",
     "CrashDialog": "read-only",
     "LostChangesDialog": "read-only",
+    "PairDeviceDialog": "a confirmation with the passphrase",
+    "PairingCodeDialog": "read-only",
     "PlacementDialog": "a question about the files just dropped",
     "DisasterRecoveryDialog": "a confirmation, which must be typed each time",
     "DuplicateFilesDialog": "chooses what to view",

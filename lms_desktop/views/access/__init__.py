@@ -1,0 +1,1 @@
+"""Access settings, devices and pairing."""
