@@ -22,9 +22,10 @@ from typing import Final, Protocol
 from lms_desktop.node.ledger.client_sessions import ClientSessions, CommandKey, recorded_position
 from lms_desktop.node.ledger.signatures import attested_arrival, attested_times
 from lms_desktop.protocol.consensus import Entry, EntryType
+from lms_desktop.school.access.devices import DeviceGrant
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.records import RecordSave
-from lms_desktop.school.rules import COMMAND_SPECS, is_erasable
+from lms_desktop.school.rules import COMMAND_SPECS, PrincipalKind, is_erasable
 from lms_desktop.school.schema import Trait, without_content
 from lms_desktop.trust.envelope import (
     Envelope,
@@ -222,20 +223,21 @@ def referenced_blobs(envelope: Envelope) -> list[bytes]:
 class PurgeLookahead:
     """Incrementally scans committed entries for the purge that justifies an erased entry.
 
-    `may_purge` is only a plausibility check of a purge's author. Permission and signature are verified when
-    the purge itself is applied. `outcome_at` gives the envelope hashes of entries from before a snapshot.
+    Authors are checked only by their `author_kind`: people may purge anything, and machines only grants.
+    Permission and signature are verified when the purge itself is applied.
+    `outcome_at` gives the envelope hashes of entries from before a snapshot.
     """
 
     def __init__(
         self,
         log: ErasableLog,
-        may_purge: Callable[[Envelope], bool],
+        author_kind: Callable[[int], PrincipalKind],
         outcome_at: Callable[[int], tuple[int, bytes] | None],
     ) -> None:
         self._outcome_at = outcome_at
         self._log = log
-        self._may_purge = may_purge
-        self._purge_indexes: dict[bytes, int] = {}
+        self._author_kind = author_kind
+        self._purge_indexes: dict[tuple[PrincipalKind, bytes], int] = {}
         self._scan_start = self._scan_end = 0
 
     @property
@@ -243,14 +245,21 @@ class PurgeLookahead:
         """Whether committed entries remain to be scanned, so that a retry may succeed."""
         return self._scan_end < self._log.commit_index
 
-    def is_purged(self, index: int, hash_of_envelope: bytes) -> bool:
-        """Return whether a committed purge after `index` names the command with this hash."""
+    def is_purged(self, index: int, erased: ErasedPayload) -> bool:
+        """Return whether a committed purge after `index` names this command."""
+        authors = [PrincipalKind.PERSON]
+        if erased.kind == DeviceGrant.KIND:
+            authors.append(PrincipalKind.MACHINE)
+
+        def is_named() -> bool:
+            return any(self._purge_indexes.get((kind, erased.envelope_hash), 0) > index for kind in authors)
+
         if not self._scan_start <= index <= self._scan_end:
             self._purge_indexes.clear()
             self._scan_start = self._scan_end = index
-        if self._purge_indexes.get(hash_of_envelope, 0) <= index:
+        if not is_named():
             self._scan()
-        return self._purge_indexes.get(hash_of_envelope, 0) > index
+        return is_named()
 
     def _scan(self) -> None:
         stop = min(self._log.commit_index, self._scan_end + MAX_SCAN_ENTRIES)
@@ -259,22 +268,23 @@ class PurgeLookahead:
             if not entries:
                 return
             for entry in entries:
-                for purged_hash in self._purged_by(entry):
-                    self._purge_indexes[purged_hash] = entry.index
+                for key in self._purged_by(entry):
+                    self._purge_indexes[key] = entry.index
             self._scan_end = entries[-1].index
 
-    def _purged_by(self, entry: Entry) -> Sequence[bytes]:
-        """Return the envelope hashes that the entry erases, if it is a purge."""
+    def _purged_by(self, entry: Entry) -> Sequence[tuple[PrincipalKind, bytes]]:
+        """Return (kind of author, envelope hash) for all that the entry erases, if it is a purge."""
         if entry.type != EntryType.COMMAND:
             return ()
         try:
             envelope = Envelope.parse(decode_payload(entry.payload)[0])
-            if envelope.kind != Purge.KIND or not self._may_purge(envelope):
+            if envelope.kind != Purge.KIND:
                 return ()
             indexes = decode(Purge, envelope.body).entries
         except WireError:
             return ()
-        return [self._envelope_hash_at(index) for index in indexes if index < entry.index]
+        author = self._author_kind(envelope.author)
+        return [(author, self._envelope_hash_at(index)) for index in indexes if index < entry.index]
 
     def _envelope_hash_at(self, index: int) -> bytes:
         entry = self._log.entry(index)

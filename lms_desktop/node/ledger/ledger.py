@@ -36,7 +36,7 @@ from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.machines import lifecycle
 from lms_desktop.school.machines.lifecycle import SchoolRecovery, parse_recovery_entry
 from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Changes, Outcome
-from lms_desktop.school.rules import ApplyResult, is_erasable
+from lms_desktop.school.rules import ApplyResult, PrincipalKind, is_erasable
 from lms_desktop.school.schema import CommandError
 from lms_desktop.trust.envelope import (
     COMMAND_ENTRY_TYPE,
@@ -102,7 +102,7 @@ class Ledger(LedgerView):
         self.genesis: Genesis | None = None
         self._history: LogHistory | None = None
         self.blocked_index: int | None = None
-        self._lookahead = PurgeLookahead(log, self._may_purge, self.outcome_at)
+        self._lookahead = PurgeLookahead(log, self._author_kind, self.outcome_at)
         self.old_entries = OldEntries()
         self.ends_batch: Callable[[EntryOutcome], bool] = lambda _: False
         self.epoch_id = GENESIS_EPOCH_ID
@@ -444,12 +444,12 @@ class Ledger(LedgerView):
 
     def _is_purged(self, entry: Entry, erased: ErasedPayload) -> bool:
         """Return whether the command's kind is erasable and a committed purge names it."""
-        return is_erasable(erased.kind) and self._lookahead.is_purged(entry.index, erased.envelope_hash)
+        return is_erasable(erased.kind) and self._lookahead.is_purged(entry.index, erased)
 
-    def _may_purge(self, purge: Envelope) -> bool:
-        """Return whether the author is a kind of principal that signs purges, or is not known yet."""
-        author = self._authors.find(purge.author)
-        return author is None or author.kind in rules.COMMAND_SPECS[Purge.KIND].signers
+    def _author_kind(self, number: int) -> PrincipalKind:
+        """Treat an unknown author as a person, since they could become one before their purge."""
+        author = self._authors.find(number)
+        return PrincipalKind.PERSON if author is None else author.kind
 
     def _apply_erased(
         self, entry: Entry, parsed: ParsedCommand, erased: ErasedPayload
