@@ -24,6 +24,7 @@ nav:
       - guides/writing-quizzes.md
       - guides/running-quizzes.md
       - guides/administrator.md
+      - guides/home-access.md
       - guides/install-debian.md
       - guides/install-windows.md
       - guides/gateway.md

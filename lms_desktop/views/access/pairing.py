@@ -65,8 +65,8 @@ class PairingCodeDialog(Dialog):
     """Shows a one-time link until it is used or expires. Closing the dialog, as a lock does, withdraws it."""
 
     def __init__(self, parent: QWidget, context: PageContext, pairing: Pairing) -> None:
-        super().__init__(parent, "pairing", _("Scan this code"), _("Cancel"), context.messages, width=600)
-        self.submit_button.hide()
+        super().__init__(parent, "pairing", _("Scan this code"), _("Close"), context.messages, width=600)
+        self.cancel_button.hide()
         self._context = context
         self._pairing = pairing
         self.code = named(label(""), "pairing.code", _("QR code for the pairing link"))

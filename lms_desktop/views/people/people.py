@@ -67,7 +67,7 @@ class PeoplePage(Page):
         self.search = named(QLineEdit(), "people.search", _("Search by name, username or class"))
         self.search.setPlaceholderText(_("Search by name, username or class"))
         self.search.setClearButtonEnabled(True)
-        self.search.setFixedWidth(280)
+        self.search.setFixedWidth(270)
         self.search.textChanged.connect(lambda _: self._filter())
         self._add = button(
             _("&Add person"), "people.add", kind="primary", icon_name="plus", on_click=self._open_add_dialog
@@ -92,7 +92,7 @@ class PeoplePage(Page):
             _("&History"), "people.history", icon_name="history", on_click=self._show_history
         )
         self._edit = button(_("&Edit ..."), "people.edit", icon_name="edit", on_click=self._open_edit_dialog)
-        self._devices = button(_("De&vices ..."), "people.devices", on_click=self._show_devices)
+        self._devices = button(_("De&vices"), "people.devices", on_click=self._show_devices)
         self._deactivate = button(
             _("&Deactivate ..."), "people.deactivate", icon_name="lock", on_click=self._confirm_toggle_active
         )
@@ -132,7 +132,13 @@ class PeoplePage(Page):
                 hbox(
                     self.search,
                     FlowLayout(
-                        self._history, self._edit, self._invite, self._devices, self._deactivate, self._erase
+                        self._history,
+                        self._edit,
+                        self._invite,
+                        self._devices,
+                        self._deactivate,
+                        self._erase,
+                        gap=4,
                     ),
                 ),
                 self.table,

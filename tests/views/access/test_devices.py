@@ -30,10 +30,8 @@ def show_code(mia: Actor) -> str:
     mia.type("pair.passphrase", "a guess")
     mia.press("pair.ok", settle=False)
     mia.wait_for_text("Incorrect passphrase")
-    mia.window.findChild(type(mia.find("pair"))).grab().save("/tmp/scratch/devices/2.png")  # SHOT
     mia.type("pair.passphrase", get_demo_person(mia.school, "mia").passphrase)
     mia.press("pair.ok", settle=False)
-    mia.find("pairing").grab().save("/tmp/scratch/devices/3.png")  # SHOT
     return str(mia.find("pairing.link").text())
 
 
@@ -50,7 +48,6 @@ def test_student_pairs_a_phone_and_an_administrator_removes_it(
     ines.type("access.url", "Home.example.org/")
     ines.press("access.ok", settle=False)
     ines.wait_for_text("choose the gateway computer")
-    ines.find("access").grab().save("/tmp/scratch/devices/0.png")  # SHOT
     ines.find("access.machine").setCurrentIndex(1)
     ines.press("access.ok", settle=False)
     ines.wait_until_closed("access")
@@ -58,7 +55,6 @@ def test_student_pairs_a_phone_and_an_administrator_removes_it(
     mia = open_app("B").sign_in("mia")
     person = mia.page.session.person.number
     visit(mia, Route("settings"))
-    mia.window.grab().save("/tmp/scratch/devices/1.png")  # SHOT
     link = show_code(mia)
     assert link.startswith("https://home.example.org/#pair=")
     mia.lock()
@@ -76,11 +72,9 @@ def test_student_pairs_a_phone_and_an_administrator_removes_it(
     assert course in {pin.owner for pin in StaffPins.parse(row.pins).keys}
 
     visit(ines, Route("people", item=person))
-    ines.window.grab().save("/tmp/scratch/devices/5.png")  # SHOT
     ines.press("people.devices")
     ines.wait_for_text("resets their keys")
     ines.find("devices.table").select(device.public)
-    ines.find("devices").grab().save("/tmp/scratch/devices/4.png")  # SHOT
     ines.press("devices.remove")
     ines.press("devices.remove_ask.ok", settle=False)
     ines.wait_for_text("No devices.")
@@ -114,14 +108,12 @@ def test_school_account_replaces_the_passphrase_until_it_is_removed(
     app.settle()
     app.lock()
     app.wait_until(lambda: desktop.locks == 1)
-    app.find("lock.school_account").window().grab().save("/tmp/scratch/devices/6.png")  # SHOT
     app.press("lock.school_account")
     assert app.page.session.person == person
 
     app.window.sign_out()
     app.find("signin.school_account")
     app.wait_until(lambda: not app.window.tasks.running)
-    app.window.grab().save("/tmp/scratch/devices/7.png")  # SHOT
     assert app.window.session is None
     app.sign_in("omar").lock()
     assert "continue as you" not in app.visible_text()
