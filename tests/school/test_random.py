@@ -133,6 +133,8 @@ class CommandFuzzer:
         if kind is str:
             known = {
                 "zone": ZONE,
+                "url": "https://home.example.org",
+                "page_url": "",
                 "host": "10.0.0.1",
                 "link": "https://example.org/a",
                 "username": f"u{self.rng.randint(0, 9)}",

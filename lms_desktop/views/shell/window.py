@@ -295,8 +295,8 @@ class AppWindow(QWidget):
             self.open_session(await school.sign_in())
 
         def offer(*_args: object) -> None:
-            if self._stack.currentWidget() is view and not self.tasks.is_running("school account"):
-                self.tasks.start(school.offer(), key="school account")
+            if self._stack.currentWidget() is view and not self.tasks.is_running("school_account"):
+                self.tasks.start(school.offer(), key="school_account")
 
         view.school_account.button.clicked.connect(lambda: self.run_for_view(sign_in, view))
         self._stack.currentChanged.connect(offer)
