@@ -330,6 +330,9 @@ class ReplicationClient:
         self._task: asyncio.Task[None] | None = None
         self._redirects: Sequence[int] = ()
         self._backoff_until: dict[int, float] = {}
+        self._unreachable_until: dict[int, float] = {}
+        """Unlike `_backoff_until`, this ends when a voter reconnects."""
+        self._interrupt: asyncio.Timeout | None = None
         self._last_announced: dict[int, tuple[int, int]] = {}
         self._strikes: Counter[int] = Counter()
         self._unverified: CommitAnnouncement | None = None
@@ -341,6 +344,8 @@ class ReplicationClient:
         self._forgery_at = float("-inf")
         self.forgery_counts: Counter[int] = Counter()
         """The number of forged responses from each machine."""
+        host.transport.on_disconnect(self._on_voter_disconnected)
+        host.transport.authenticator.on_authenticated(self._on_peer_connected)
 
     def start(self) -> None:
         self._started_at = self._loop.time()
@@ -374,11 +379,29 @@ class ReplicationClient:
                 _log.exception("learner replication failed")
                 await asyncio.sleep(self._host.timeouts.replication_request_timeout_s)
 
+    def _on_voter_disconnected(self, machine: int) -> None:
+        """Avoid a voter that has just stopped. For a few seconds it counts as online and is recommended."""
+        if self._transport.is_online(machine):
+            self._mark_unreachable(machine)
+            if machine == self.upstream and self._interrupt is not None and not self._interrupt.expired():
+                self._interrupt.reschedule(self._loop.time())
+
+    def _on_peer_connected(self, machine: int) -> None:
+        """In a rolling restart, the voter that has just returned is soon the only one that serves."""
+        if machine in self._host.voters:
+            self._unreachable_until.pop(machine, None)
+
+    def _mark_unreachable(self, machine: int) -> None:
+        self._unreachable_until[machine] = (
+            self._loop.time() + self._host.timeouts.upstream_unreachable_backoff_s
+        )
+
     def _expire_state(self) -> None:
         now = self._loop.time()
-        self._backoff_until = {
-            machine: until for machine, until in self._backoff_until.items() if until > now
-        }
+        self._backoff_until, self._unreachable_until = (
+            {machine: until for machine, until in deadlines.items() if until > now}
+            for deadlines in (self._backoff_until, self._unreachable_until)
+        )
         if now > self._progress_at + self._host.timeouts.replication_request_timeout_s:
             self._host.leadership.record_announcement(None, ())
         if now > self._forgery_at + FORGERY_ALARM_DURATION_S:
@@ -400,7 +423,8 @@ class ReplicationClient:
         The order is: redirect targets, online non-leader voters, other online peers, any peer. A starved node
         tries voters first, because its redirect targets may be withholding entries.
         """
-        peers = [peer for peer in self._transport.peers if peer not in self._backoff_until]
+        avoided = self._backoff_until | self._unreachable_until
+        peers = [peer for peer in self._transport.peers if peer not in avoided]
         online = [peer for peer in peers if self._transport.is_online(peer)]
         leaders = {machine for machine, report in self._reports.items() if report.status.role == "leader"}
         leaders.add(self._host.leader or 0)
@@ -431,7 +455,10 @@ class ReplicationClient:
         self._redirects = ()
         self._server.upstream = machine
         try:
-            await self._pull_loop(machine)
+            async with asyncio.timeout(None) as self._interrupt:
+                await self._pull_loop(machine)
+        except TimeoutError:
+            _log.info("upstream machine %d disconnected", machine)
         except _SwitchUpstreamError as switch:
             self._back_off(machine, switch.backoff_s)
         except PeerError as error:
@@ -439,11 +466,11 @@ class ReplicationClient:
             if error.code == BAD_RESPONSE:
                 self._report_forgery(machine, "a malformed response")
             else:
-                self._back_off(machine, self._host.timeouts.upstream_unreachable_backoff_s)
+                self._mark_unreachable(machine)
         except (ForgedEntriesError, InvalidDataError) as forgery:
             self._report_forgery(machine, str(forgery))
         finally:
-            self._server.upstream = None
+            self._server.upstream = self._interrupt = None
 
     def _back_off(self, machine: int, backoff_s: float) -> None:
         self._backoff_until[machine] = self._loop.time() + backoff_s

@@ -133,6 +133,22 @@ def test_learner_switches_when_upstream_stops(tmp_path: Path) -> None:
     run(main)
 
 
+def test_learner_follows_a_rolling_restart_without_waiting_for_a_timeout(tmp_path: Path) -> None:
+    timeouts = Timeouts(replication_request_timeout_s=600.0, upstream_unreachable_backoff_s=600.0)
+
+    async def main() -> None:
+        async with learner_cluster(tmp_path, 1, timeouts=timeouts) as cluster:
+            (number,) = cluster.learners
+            for _ in VOTERS:
+                await cluster.wait_for_applied(await cluster.write())
+                upstream = await eventually(lambda: cluster.nodes[number].client.upstream)
+                await cluster.stop(upstream)
+                await cluster.wait_for_applied(await cluster.write())
+                cluster.start(upstream)
+
+    run(main)
+
+
 def test_learner_that_knows_only_the_leader_replicates_from_it(tmp_path: Path) -> None:
     timeouts = Timeouts(replication_leader_fallback_s=0.5)
 
