@@ -148,7 +148,9 @@ CREATE TABLE IF NOT EXISTS school_tokens (
     used INTEGER NOT NULL,
     expires INTEGER NOT NULL,
     author INTEGER NOT NULL,
-    timestamp INTEGER NOT NULL
+    timestamp INTEGER NOT NULL,
+    rules INTEGER,
+    reported_at INTEGER
 );
 CREATE TABLE IF NOT EXISTS school_machines (
     machine INTEGER PRIMARY KEY,
@@ -282,7 +284,10 @@ def _apply_machine_join(db: Database, command: MachineJoin, ctx: CommandContext)
     message = join_message(ctx.cluster_id, ctx.author, info)
     require(verify_signature(info.signing_public, message, command.proof), Outcome.BAD_KEY_PROOF)
     require(not is_guest or _count_other_guests(db, info, ctx) < limits.MAX_GUESTS, Outcome.TOKEN_EXHAUSTED)
-    db.execute("UPDATE school_tokens SET used = used + 1 WHERE token = ?", (ctx.author,))
+    db.execute(
+        "UPDATE school_tokens SET used = used + 1, rules = ?, reported_at = ? WHERE token = ?",
+        (info.rules, ctx.timestamp, ctx.author),
+    )
     retired = _retire_guests(db, info, ctx) if is_guest else ()
     is_storage_node = (
         token is not None and not is_guest and _count_permanent_machines(db) < INITIAL_STORAGE_NODES
@@ -456,14 +461,38 @@ def _apply_machine_address(db: Database, command: MachineAddress, ctx: CommandCo
     return RuleResult((ctx.author,), Changes.MACHINES, subject=subject)
 
 
-def common_rules_version(db: Database, timestamp: int) -> int:
-    """Return the newest rules version that all machines support, ignoring those stale at `timestamp`."""
-    return select_int(
-        db,
-        "SELECT coalesce(min(m.rules), 1) FROM school_machines m JOIN school_principals q "
-        "ON q.number = m.machine WHERE q.active AND m.reported_at > ? AND coalesce(m.expires > ?, 1)",
-        (timestamp - limits.MACHINE_STALE_AFTER_MS, timestamp),
+class RulesSupportRow(Row):
+    """The newest rules version that a machine, or the disk image of a guest room, supports."""
+
+    name: str
+    rules: int
+    is_room: bool
+    storage_node: bool
+
+
+@query
+def list_rules_support(db: Database, timestamp: int) -> list[RulesSupportRow]:
+    """Return all that an automatic rules upgrade waits for, omitting what is stale at `timestamp` (Unix ms).
+
+    A guest room has the version with which its latest guest joined. Guests expire within a day, so without it
+    the school would upgrade over a weekend and lock the whole room out.
+    """
+    sql = """
+        SELECT s.* FROM (
+            SELECT machine AS number, name, rules, 0 AS is_room, storage_node, reported_at, expires
+            FROM school_machines UNION ALL
+            SELECT token, label, rules, 1, 0, reported_at, expires FROM school_tokens WHERE uses IS NULL
+        ) s CROSS JOIN school_principals q ON q.number = s.number
+        WHERE q.active AND s.reported_at > ? AND coalesce(s.expires > ?, 1)
+        ORDER BY s.storage_node DESC, s.is_room DESC, s.name"""
+    return fetch_rows(
+        RulesSupportRow, db.execute(sql, (timestamp - limits.MACHINE_STALE_AFTER_MS, timestamp))
     )
+
+
+def common_rules_version(db: Database, timestamp: int) -> int:
+    """Return the newest rules version that everything in `list_rules_support` supports."""
+    return min((row.rules for row in list_rules_support(db, timestamp)), default=1)
 
 
 class MachineRow(FirstMachine, Row):

@@ -1,9 +1,11 @@
 """Guest machines, whose disks are reset at boot and whose membership lasts one day."""
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop.school import limits
 from lms_desktop.school.machines import machines
+from lms_desktop.school.machines.lifecycle import next_rules_version
 from lms_desktop.school.machines.machines import (
     GuestTokenAdd,
     MachineAddress,
@@ -14,7 +16,7 @@ from lms_desktop.school.machines.machines import (
 )
 from lms_desktop.school.outcomes import Outcome
 from tests.school.first_week import add_guest_room
-from tests.school.world import ADMIN, DAY, World, seed, signing_key_for
+from tests.school.world import ADMIN, DAY, MACHINE_A, NEXT_RULES_VERSION, World, seed, signing_key_for
 
 
 def join(world: World, token: int, name: str, hardware_name: str) -> MachineJoin:
@@ -27,6 +29,21 @@ def join(world: World, token: int, name: str, hardware_name: str) -> MachineJoin
 def active(world: World) -> list[str]:
     """The names of the machines that are not retired."""
     return [row.name for row in machines.list_machines(world.db) if row.active]
+
+
+@pytest.mark.parametrize("release", ["new image", "revoked"])
+def test_guest_room_holds_back_an_upgrade_after_its_guests_have_expired(world: World, release: str) -> None:
+    token = add_guest_room(world)
+    world.accept(token, join(world, token, "Friday", "PC"))
+    world.now += 2 * DAY
+    world.accept(MACHINE_A, MachineAddress("10.0.0.9", 1, 2, bytes(16), NEXT_RULES_VERSION))
+    assert next_rules_version(world.db, world.now) is None
+    if release == "revoked":
+        world.accept(ADMIN, TokenRevoke(token))
+    else:
+        command = join(world, token, "Monday", "PC")
+        world.accept(token, replace(command, info=replace(command.info, rules=NEXT_RULES_VERSION)))
+    assert next_rules_version(world.db, world.now) == NEXT_RULES_VERSION
 
 
 def test_guests_never_become_storage_nodes(world: World) -> None:
