@@ -110,8 +110,6 @@ class Ledger(LedgerView):
             self.reload()
         else:
             self.rebuild()
-        if lifecycle.is_rules_version_unsupported(db):
-            self._halt_outdated(self.applied + 1)
 
     def close(self) -> None:
         """Stop the signature verification thread."""
@@ -178,6 +176,8 @@ class Ledger(LedgerView):
         self.epoch_id = GENESIS_EPOCH_ID
         if self.epoch > FIRST_EPOCH:
             self.epoch_id = self._client_sessions.outcome_at(position).envelope_hash[: len(GENESIS_EPOCH_ID)]
+        if lifecycle.is_rules_version_unsupported(self._db):  # as in a newer school's snapshot
+            self._halt_outdated(self.applied + 1)
 
     def pin(self, cluster_id: bytes) -> None:
         """Bind the ledger to a cluster, so that it rejects any other cluster's genesis."""
@@ -292,6 +292,9 @@ class Ledger(LedgerView):
     def _apply_genesis(self, entry: Entry) -> EntryOutcome | None:
         try:
             genesis = self._read_genesis(entry)
+            if genesis.rules_version > rules.supported_rules_version():
+                self._halt_outdated(entry.index)
+                return None
             lifecycle.apply_genesis(self._db, genesis, entry.timestamp)
         except (GenesisError, CommandError) as error:
             self._halt(entry.index, as_text(error))
