@@ -354,6 +354,7 @@ class Decryptor:
 
         Call this before passing over content that does not decode. If it returns, no newer app can have
         written the content, so it is malformed, and must not let its author block other people's work.
+        Also call it before handling every record type or command, which would omit the newer ones.
         """
         (school,) = await self._link.query(get_school)
         if school.rules_version > supported_rules_version():

@@ -33,7 +33,7 @@ from lms_desktop.protocol.rpc import (
     decode_response,
 )
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
-from lms_desktop.wire import WireError, decode
+from lms_desktop.wire import RULES_VERSION, WireError, decode
 
 MAX_CALLS_IN_FLIGHT = 256
 MAX_QUERY_ATTEMPTS = 5
@@ -104,7 +104,8 @@ class Link(ABC):
                 try:
                     rows += page.decode_rows(QUERIES[name].row)
                 except WireError as error:
-                    raise _bad_reply_error(name) from error
+                    is_newer = self.node is not None and self.node.rules_version > RULES_VERSION
+                    raise (_newer_content_error() if is_newer else _bad_reply_error(name)) from error
                 if page.cursor is None:
                     return rows
                 page = await self.call(local.FetchRows(page.cursor))
@@ -153,6 +154,14 @@ def decode_reply(request: Request[Any], reply: Reply) -> object:
 def busy_error() -> NodeRequestError:
     return NodeRequestError(
         "busy", _("The background service is busy."), hint=_("Wait a moment and try again.")
+    )
+
+
+def _newer_content_error() -> NodeRequestError:
+    return NodeRequestError(
+        "bad_reply",
+        _("LMS Desktop has been updated."),
+        hint=_("Close the app and open it again to see this."),
     )
 
 

@@ -338,8 +338,8 @@ def version_mismatch_notice(node: NodeInfo | None) -> str:
     if node is None or node.version == __version__:
         return ""
     return _(
-        "The app (version {app}) and the background service (version {node}) are different but compatible "
-        "versions. Update the older one when you can."
+        "This window runs LMS Desktop {app}, but the background service runs {node}. Finish what you are "
+        "doing, then close the app and open it again. If this message stays, restart the computer."
     ).format(app=__version__, node=node.version)
 
 

@@ -299,6 +299,7 @@ async def load_copyable_records(
 
     Raises like `load_records`, except for locked comments, which the copy's preview counts.
     """
+    await session.decryptor.require_current_app()
     records = []
     for kind in RECORD_TYPES.values():
         if kind.POLICY.copied:

@@ -158,7 +158,7 @@ def _check_versions(snapshot: NodeSnapshot) -> list[Finding]:
                 "version",
                 Health.NOTE,
                 _("Some computers run a different version: {names}.").format(names=", ".join(differing[:10])),
-                _("Update them when convenient. They will keep working in the meantime."),
+                _("The Computers page shows which ones need an update."),
             )
         )
     return findings
@@ -198,8 +198,8 @@ def _check_membership(snapshot: NodeSnapshot) -> list[Finding]:
             ),
         )
     ]
-    removed = snapshot.status.is_removed  # reported as an alarm
-    if not snapshot.status.quorum and not removed:
+    removed = snapshot.status.is_removed
+    if not snapshot.status.quorum and not snapshot.status.is_cut_off:  # That is reported as an alarm.
         findings.append(
             Finding(
                 "quorum",

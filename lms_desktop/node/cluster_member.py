@@ -144,7 +144,9 @@ class ClusterMember:
             clock.utc_ms,
             host.alarms,
             last_backup,
-            lambda: lifecycle.state.is_excluded,
+            lambda: (
+                lifecycle.state.is_excluded or ledger.outdated
+            ),  # A stale backup would pass for a fresh one.
             server,
         )
 
@@ -236,7 +238,7 @@ class ClusterMember:
             ledger.head,
             ledger.digest,
             ledger.timestamp,
-            host.leader is not None,
+            host.leader is not None and not ledger.outdated,
             tuple(host.alarms),
             self._app_service.unsynced_count(),
             self._lifecycle.state is MachineState.GUEST,
@@ -244,7 +246,7 @@ class ClusterMember:
             host.health.clock.cluster_offset_ms,
             self._majority_rollback.report(),
             catch_up_percent=None
-            if host.is_leader and not self._catch_up.percent
+            if ledger.outdated or (host.is_leader and not self._catch_up.percent)
             else self._catch_up.percent,
         )
 

@@ -225,6 +225,16 @@ class NodeStatus(Extensible):
         return self.role == "removed"
 
     @property
+    def is_outdated(self) -> bool:
+        """Whether the node has stopped applying entries because the school needs a newer version."""
+        return any(active.alarm is Alarm.OUTDATED for active in self.alarms)
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether a missing `quorum` is this machine's own problem, and the school may be healthy."""
+        return self.is_removed or self.is_outdated
+
+    @property
     def is_offline_guest(self) -> bool:
         """Whether any write, even a read marker, would raise the warning that a restart loses work."""
         return self.guest and not self.quorum
@@ -236,6 +246,11 @@ class NodeStatus(Extensible):
             return _(
                 "This computer was removed from the school, so your work will not sync until it is added "
                 "again. Use another computer."
+            )
+        if self.is_outdated:
+            return _(
+                "LMS Desktop needs an update on this computer. Until then, it shows no new work or grades "
+                "and cannot confirm submissions. Use another computer and tell IT."
             )
         if self.quorum_shortfall is None:
             return ""
@@ -258,10 +273,13 @@ class NodeStatus(Extensible):
 
     @property
     def visible_alarms(self) -> tuple[ActiveAlarm, ...]:
-        """The alarms to display, omitting those that blame the wrong machine after a majority rollback."""
-        rolled_back = any(active.alarm is Alarm.MAJORITY_ROLLBACK for active in self.alarms)
+        """The alarms to display, omitting those that blame the wrong machine.
+
+        That happens after a majority rollback, and on an outdated node, which does not learn of new voters.
+        """
+        is_misled = self.is_outdated or any(active.alarm is Alarm.MAJORITY_ROLLBACK for active in self.alarms)
         return tuple(
-            active for active in self.alarms if not rolled_back or active.alarm not in PEER_COMPARISON_ALARMS
+            active for active in self.alarms if not is_misled or active.alarm not in PEER_COMPARISON_ALARMS
         )
 
     @property

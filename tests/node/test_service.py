@@ -139,15 +139,13 @@ def test_app_with_other_version_connects_or_reports_incompatibility(tmp_path: Pa
         finally:
             await asyncio.to_thread(link.close)
 
-    for number, (low, high, expected) in enumerate(
-        ((1, 3, "Update the older"), (2, 3, "app is out of date"))
-    ):
+    for number, (low, high, expected) in enumerate(((1, 3, "open it again"), (2, 3, "app is out of date"))):
         data = tmp_path / str(number)
         arguments = ("--data", str(data), "--host", "127.0.0.1", "--port", "0", "--files-port", "0")
         node = run(*arguments, program=node_command(protocols=(low, high), version="9.9.9"))
         try:
             until((data / "link.json").exists)
-            if expected == "Update the older":
+            if expected == "open it again":
                 warning = asyncio.run(greet(data))
                 assert expected in warning
                 assert "9.9.9" in warning

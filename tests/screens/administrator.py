@@ -8,6 +8,7 @@ from msgspec import structs
 from lms_desktop.client.audit import erasure as erasure_api
 from lms_desktop.client.machines import machines as machines_api
 from lms_desktop.client.machines.disaster_recovery import RecoveryPlan
+from lms_desktop.client.machines.updates import UpdateProgress
 from lms_desktop.client.people import people as people_api
 from lms_desktop.client.session import Session
 from lms_desktop.node.machine.alarms import make_alarm
@@ -19,6 +20,7 @@ from lms_desktop.protocol.local import (
     CompletedBackup,
     MajorityRollback,
 )
+from lms_desktop.school.machines.machines import RulesSupportRow
 from lms_desktop.views.access.devices import DevicesDialog
 from lms_desktop.views.access.settings import AccessSettingsDialog
 from lms_desktop.views.audit.erasure import EraseEntryDialog, ErasePersonDialog
@@ -100,7 +102,10 @@ async def administrator_screens(
     await wait_for_render(window)
     camera.capture("shutdown-warning", window)
     window.shutdown_guard.set_message("")
-    outdated = replace(page, outdated=tuple(f"PC-{number:02}" for number in range(3, 9)))
+    support = [
+        RulesSupportRow(f"PC-{number:02}", 2 if number < 3 else 1, False, False) for number in range(9)
+    ]
+    outdated = replace(page, update=UpdateProgress(1, tuple(support)))
     machines.show_machines(outdated)
     await wait_for_render(window)
     machines.show_machines(outdated)

@@ -608,6 +608,7 @@ async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[
         InvalidInputError: The preview has no grade to release.
         CommandRejectedError: A grade has been replaced since the preview.
     """
+    await session.decryptor.require_current_app()
     students = [line.row for line in preview.lines if line.will_release]
     if not students:
         raise InvalidInputError(_("There are no grades to release."), hint=_("Enter a grade first."))

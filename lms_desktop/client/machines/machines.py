@@ -4,12 +4,13 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.files import printouts
 from lms_desktop.client.link import Link
+from lms_desktop.client.machines.updates import UpdateProgress, load_update_progress
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.config import MAX_SEEDS, Provisioning, Seed
 from lms_desktop.i18n import N_, _, format_short_date, ngettext
@@ -32,7 +33,6 @@ from lms_desktop.protocol.tutor import SAMPLE_COURSE, AnswerFailed, AnswerSigned
 from lms_desktop.school import limits
 from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, format_interval, format_time_with_zone, to_local
 from lms_desktop.school.machines.lifecycle import (
-    RulesUpgrade,
     get_school,
     list_clock_corrections,
 )
@@ -71,7 +71,6 @@ class MachinesOverview:
         status: The local node's status.
         tutors: The state of the tutor on each GPU host.
         clock_warning: Non-empty if cluster time is, or recently was, ahead.
-        outdated: The names of machines whose older software holds back a new rules version.
         unconfirmed_storage: Storage nodes that no administrator has chosen. Empty in a school of one machine.
         guest_warning: Non-empty if a guest token is about to expire or has just expired.
     """
@@ -81,7 +80,7 @@ class MachinesOverview:
     status: NodeStatus
     tutors: tuple[TutorState, ...] = ()
     clock_warning: str = ""
-    outdated: tuple[str, ...] = ()
+    update: UpdateProgress = field(default_factory=UpdateProgress)
     unconfirmed_storage: tuple[MachineRow, ...] = ()
     guest_warning: str = ""
 
@@ -117,8 +116,7 @@ async def load_overview(session: Session, *, include_tutors: bool = True) -> Mac
     """Return the local node's view of all machines. Querying the tutors can take several seconds."""
     status, response = await session.status(), await session.link.call(ListMachines())
     machines = tuple(sorted(response.machines, key=lambda row: row.name.casefold()))
-    (school,), node = await session.query(get_school), session.link.node
-    is_newer = node is not None and node.rules_version > school.rules_version
+    (school,) = await session.query(get_school)
     tutors: tuple[TutorState, ...] = ()
     if include_tutors and any(row.gpu_host for row in machines):
         with contextlib.suppress(NodeUnreachableError, NodeRequestError):
@@ -130,11 +128,7 @@ async def load_overview(session: Session, *, include_tutors: bool = True) -> Mac
         status,
         tutors,
         (await get_clock_notice(session.link, status)).message,
-        tuple(
-            row.name
-            for row in machines
-            if is_newer and row.active and row.rules_version <= school.rules_version
-        ),
+        await load_update_progress(session),
         tuple(row for row in members if row.storage_node and not row.storage_confirmed and len(members) > 1),
         format_guest_warning(await session.query(list_tokens), await session.now_ms(), school.zone),
     )
@@ -346,16 +340,6 @@ async def rebuild_ledger(session: Session) -> None:
         NodeRequestError: Too few peers are online.
     """
     await session.send_admin_request(Rebuild())
-
-
-async def upgrade_rules_version(session: Session) -> WriteResult:
-    """Activate the next rules version now. Machines that lack it stall until they are updated.
-
-    Raises:
-        CommandRejectedError: The cluster rejected the command.
-    """
-    (school,) = await session.query(get_school)
-    return await session.send(RulesUpgrade(school.rules_version + 1), label=_("New features enabled"))
 
 
 async def stop_node(session: Session) -> None:

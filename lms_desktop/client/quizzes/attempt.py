@@ -472,7 +472,10 @@ async def start_attempt(
     number = next_attempt_number(rows)
     carried_over = await _read_earlier_answers(session, quiz, rows, number)
     blobs = await _reachable_blobs(session, carried_over)
-    if not (await session.status()).quorum:
+    status = await session.status()
+    if status.is_cut_off:
+        raise NodeRequestError("no_quorum", status.offline_message)
+    if not status.quorum:
         raise _no_quorum_error(_("Your time has not started. Tell your instructor, then try again."))
     command_id = session.new_command_id()
     # Graders' marks are addressed with the key, so those of unchanged answers survive a reopening.

@@ -6,9 +6,15 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from lms_desktop.assessment.items import BODY_TYPES
 from lms_desktop.assessment.prompts import ItemPrompt
 from lms_desktop.assessment.quiz import MAX_QUIZ_BYTES, QuizContent, QuizKey, QuizSettings
-from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, as_update_required
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    InvalidInputError,
+    UpdateRequiredError,
+    as_update_required,
+)
 from lms_desktop.client.files.blobs import StoredFiles, get_manifest, hash_mismatch_error, upload_files
 from lms_desktop.client.records import load_record, prepare_save, read_blob, save_record, upload_blob
 from lms_desktop.client.session import CommandRef, Session, WriteResult
@@ -122,6 +128,8 @@ async def load_student_paper(session: Session, quiz: QuizRow) -> QuizPaper:
             return _paper_with_answers(plaintext, content_key, quiz.settings)
         with as_update_required():
             content = decode(QuizContent, plaintext, limit=MAX_QUIZ_BYTES)
+        if any(prompt.kind not in BODY_TYPES for prompt in content.prompts):
+            raise UpdateRequiredError
         return QuizPaper(replace(content, settings=quiz.settings), content_key, None)
 
     try:

@@ -126,6 +126,7 @@ async def load_lost_changes(session: Session) -> LostChanges:
         NodeRequestError: The node rejected the request.
         SignedOutError: The session has no keys.
     """
+    await session.decryptor.require_current_app()
     orphans: list[Orphan] = []
     while page := await session.link.call(ListOrphans(len(orphans))):
         orphans += page

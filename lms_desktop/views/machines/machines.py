@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.formatting import format_size, format_time_ago, now_ms
 from lms_desktop.client.machines import machines as api
 from lms_desktop.client.machines.disaster_recovery import plan_recovery
+from lms_desktop.client.machines.updates import UpdateProgress, format_names, upgrade_rules_version
 from lms_desktop.client.session import Role
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext
@@ -111,6 +112,7 @@ class MachinesPage(Page):
             _("Enable no&w ..."), "machines.upgrade", on_click=self._confirm_upgrade
         )
         self._outdated = Banner("", "accent", self._upgrade_button)
+        self._stopped = Banner("", "warning")
         self._guest_expiry = Banner("", "warning")
         self._keep_storage_button = button(
             _("&Confirm"),
@@ -219,7 +221,14 @@ class MachinesPage(Page):
                     muted=True,
                 ),
                 Column(
-                    _("Address"), lambda item: item.host, 145, tip=lambda item: f"{item.host}:{item.port}"
+                    _("Version"),
+                    lambda item: item.version or (_("Older") if self._version_tone(item) else ""),
+                    80,
+                    tone=self._version_tone,
+                    tip=lambda item: _("Update needed") if self._version_tone(item) else "",
+                ),
+                Column(
+                    _("Address"), lambda item: item.host, 125, tip=lambda item: f"{item.host}:{item.port}"
                 ),
             ],
             identity=lambda item: item.machine,
@@ -266,6 +275,7 @@ class MachinesPage(Page):
                 hbox(self._rebuild, self._recover_button, None),
                 self._clock,
                 self._tutor,
+                self._stopped,
                 self._outdated,
                 self._guest_expiry,
                 self._storage_notice,
@@ -292,7 +302,6 @@ class MachinesPage(Page):
             self._gpu,
             self._remove,
             self._stop,
-            self._upgrade_button,
         ):
             set_visible(widget, administrator)
         self._on_selected(None)
@@ -333,7 +342,7 @@ class MachinesPage(Page):
             _("Restore &lost records ...") if holds_lost_entries else _("Recover sc&hool ..."),
         )
         self._recover_button.setVisible(
-            (holds_lost_entries or not status.quorum) and not status.is_removed and self._is_administrator
+            (holds_lost_entries or not status.quorum) and not status.is_cut_off and self._is_administrator
         )
         self._rebuild.setVisible(status.needs_rebuild and self._is_administrator)
         self._alarm.set_message(status.alarm_text, "danger")
@@ -362,10 +371,7 @@ class MachinesPage(Page):
             if (tutor := overview.tutor_on(item))
         ]
         self._tutor.set_message(" ".join(f"{name}: {text}" for name, text in tutors if text), "warning")
-        outdated = _("New features will be enabled once LMS Desktop is updated on: {names}.")
-        self._outdated.set_message(
-            outdated.format(names=", ".join(overview.outdated)) if overview.outdated else ""
-        )
+        self._show_update(overview.update, is_current=not status.is_cut_off)
         self.table.set_rows(overview.machines)
         self.table.fit_to_rows(12)
         self._tutors.show_tutors(
@@ -376,6 +382,22 @@ class MachinesPage(Page):
         self.attempts.setVisible(bool(overview.attempts))
         self._no_attempts.setVisible(not overview.attempts)
         self._on_selected(self.table.selected_row())
+
+    def _show_update(self, update: UpdateProgress, *, is_current: bool) -> None:
+        waiting = _("New features will be enabled once LMS Desktop is updated on: {names}.")
+        stopped = _("Syncing has stopped until LMS Desktop is updated on: {names}.")
+        for banner, text, rows, tone in (
+            (self._outdated, waiting, update.holding_back, "accent"),
+            (self._stopped, stopped, update.stopped, "warning"),
+        ):
+            banner.set_message(text.format(names=format_names(rows)) if rows and is_current else "", tone)
+        set_visible(self._upgrade_button, self._is_administrator and update.can_force)
+
+    def _version_tone(self, machine: MachineInfo) -> str | None:
+        update = self._overview.update if self._overview and machine.active else None
+        if update is None or machine.rules_version >= update.newest:
+            return None
+        return "danger" if machine.rules_version < update.rules_version else "warning"
 
     def _tutor_on(self, machine: MachineInfo) -> TutorState | None:
         return self._overview.tutor_on(machine) if self._overview else None
@@ -541,11 +563,11 @@ class MachinesPage(Page):
 
     def _confirm_upgrade(self) -> None:
         async def work() -> None:
-            await api.upgrade_rules_version(self.session)
+            await upgrade_rules_version(self.session)
             self.refresh()
 
         text = _("These computers will stop syncing until they are updated: {names}.")
-        names = ", ".join(self._overview.outdated) if self._overview else ""
+        names = format_names(self._overview.update.holding_back) if self._overview else ""
         question = ConfirmPrompt(
             _("Enable new features now?"), text.format(names=names), _("&Enable"), danger=True
         )

@@ -606,6 +606,8 @@ class Shell(QWidget):
             tone = "warning"
         elif self._is_removed:
             text, tone = _("Computer removed"), "warning"
+        elif self._node_status is not None and self._node_status.is_outdated:
+            text, tone = _("Update needed"), "warning"
         elif not self._has_quorum:
             text, tone = _("Waiting for network"), "warning"
         elif self._node_status is not None and self._node_status.catch_up_percent:

@@ -26,7 +26,7 @@ from lms_desktop.views.shell.catch_up import CatchUpBanner
 from lms_desktop.views.shell.idle_timer import Countdown, IdleTimer, system_clocks
 from lms_desktop.views.shell.working_copy_watcher import WorkingCopyWatcher
 from lms_desktop.views.signin.signin import LockView, PassphraseView, SignInView
-from lms_desktop.views.widgets.common import EmptyState, button, named, vbox
+from lms_desktop.views.widgets.common import Banner, EmptyState, button, named, vbox
 from lms_desktop.views.widgets.dialogs import set_default_folder, suspend_dialog, was_suspended
 from lms_desktop.views.widgets.notifications import Notifier, ToastArea
 from lms_desktop.views.widgets.preferences import Preferences
@@ -95,16 +95,27 @@ class AppWindow(QWidget):
         self._preferences = preferences
         self._intervals = intervals or Intervals()
         self._machine = ""
-        self._version_note_shown = False
         self._school = ""
         self._stack = QStackedWidget()
         self._stack.currentChanged.connect(self._update_title)
         self.shutdown_guard = UnsyncedWorkBanner()
         self.catch_up = CatchUpBanner()
         self.shutdown_guard.status_changed.connect(self.catch_up.show_status)
+        self.version_notice = Banner()
+        self.shutdown_guard.status_changed.connect(self._show_version_notice)
         self.messages = Notifier(self)
         self.toasts = ToastArea(self, self.messages)
-        self.setLayout(vbox(self.shutdown_guard, self.catch_up, self._stack, self.toasts, gap=0, stretch=2))
+        self.setLayout(
+            vbox(
+                self.shutdown_guard,
+                self.catch_up,
+                self.version_notice,
+                self._stack,
+                self.toasts,
+                gap=0,
+                stretch=3,
+            )
+        )
         self.tasks = TaskScope(self.messages)
         self.sign_in_view = SignInView()
         self.sign_in_view.sign_in_requested.connect(self._sign_in)
@@ -157,6 +168,14 @@ class AppWindow(QWidget):
         for name in PRELOADED_MODULES:
             await asyncio.to_thread(import_module, name)
         self.copy_watcher.start()
+
+    def _show_version_notice(self) -> None:
+        """An installer restarts the node, but leaves open windows running the previous version."""
+        from lms_desktop.client.node_client import version_mismatch_notice
+
+        notice = version_mismatch_notice(self.link.node if self.link else None)
+        if notice != self.version_notice.text():
+            self.version_notice.set_message(notice)
 
     def show_view(self, view: QWidget) -> None:
         """Switch to a view. The previous one is deleted unless it is the sign-in form or the shell."""
@@ -350,8 +369,6 @@ class AppWindow(QWidget):
 
     def open_session(self, session: Session) -> None:
         """Show the shell for a user who has just signed in, ending any previous session."""
-        from lms_desktop.client.node_client import version_mismatch_notice
-
         self._drop_session()
         if self._prepared_shell is None or self._prepared_shell.session is not session:
             self._prepare_shell(session)
@@ -365,9 +382,6 @@ class AppWindow(QWidget):
         self.shell.projection_started.connect(self._dismiss_popups)
         self.shell.windowTitleChanged.connect(self._update_title)
         self.show_view(self.shell)
-        if (note := version_mismatch_notice(session.link.node)) and not self._version_note_shown:
-            self._version_note_shown = True
-            self.messages.info(note)
         self.shell.page.setFocus()
         self._idle_timer.restart()
         self.tasks.start(self._resume_local_work(session, self.shell), key="unfinished")

@@ -216,7 +216,7 @@ def global_warning_text(stale_warning: str, status: NodeStatus, role: Role = Rol
         return rollback_warning_text(
             status.majority_rollback.machine, is_local=status.majority_rollback.is_local, role=role
         )
-    return stale_warning or status.offline_message
+    return stale_warning if stale_warning and not status.is_outdated else status.offline_message
 
 
 async def _local_work_text(session: Session) -> str:

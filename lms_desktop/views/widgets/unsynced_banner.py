@@ -101,6 +101,6 @@ class UnsyncedWorkBanner(Banner):
                 status.unsynced,
             )
         )
-        if not status.quorum:
+        if not status.quorum and not status.is_outdated:
             text += " " + _("Waiting for the school network.")
         self.set_message(text.format(n=status.unsynced), "danger" if status.guest else "warning")

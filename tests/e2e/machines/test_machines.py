@@ -1,8 +1,6 @@
 """Machine administration with signed commands: storage nodes, removal, upgrades and shutdown."""
 
 import asyncio
-import sys
-from functools import partial
 
 import pytest
 
@@ -10,7 +8,6 @@ from lms_desktop.client.audit import audit
 from lms_desktop.client.errors import CommandRejectedError, NodeRequestError
 from lms_desktop.client.home.dashboard import load_administrator_overview
 from lms_desktop.client.machines import machines
-from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.protocol.local import ItemState, MachineInfo, StopNode
 from lms_desktop.school.audit.audit import AuditFilter
 from lms_desktop.school.machines.machines import MachineUpdate
@@ -90,32 +87,6 @@ def test_storage_node_tagging_and_permanent_removal(lab: Classroom) -> None:
         ]
 
     asyncio.run(run())
-
-
-def test_rules_upgrade_waits_for_outdated_machines_unless_forced(lab: Classroom) -> None:
-    async def waits_for(*names: str) -> bool:
-        return (await machines.load_overview(lab.admin)).outdated == names
-
-    async def run() -> None:
-        a, b, c = lab.school.nodes
-        assert await waits_for()
-        a.kill()
-        a.command = (sys.executable, "-m", "tests.node.next_version")
-        a.start()
-        await a.wait_until_ready()
-        await eventually(partial(waits_for, "B", "C"))
-        with pytest.raises(CommandRejectedError):
-            await machines.upgrade_rules_version(lab.students[0])
-        await machines.upgrade_rules_version(lab.admin)
-        await eventually(partial(waits_for))
-        for computer in (b, c):
-            await eventually(partial(_has_alarm, computer, "Install the latest version"))
-
-    asyncio.run(run())
-
-
-async def _has_alarm(computer: DemoNode, text: str) -> bool:
-    return text in (await computer.status()).alarm_text
 
 
 def test_only_an_administrator_can_stop_a_node(lab: Classroom) -> None:

@@ -1,4 +1,4 @@
-"""How the UI reports diverged and outdated machines, rebuilds them and blocks writes."""
+"""How the UI reports diverged machines, rebuilds them and blocks writes."""
 
 import asyncio
 import contextlib
@@ -37,22 +37,6 @@ def test_diverged_machine_is_named_in_warning(ines: Actor) -> None:
     assert "Mismatch" in [page.table.rows.index(row, 4).data() for row in range(len(rows))]
     assert not page._rebuild.isVisible(), "a rebuild is offered only on the diverged machine"
     assert find_label_problems(ines.window) == []
-
-
-def test_outdated_machines_blocking_new_features_are_named(ines: Actor) -> None:
-    ines.press("nav.machines")
-    page = ines.freeze_page()
-    overview = ines.run(machines.load_overview(page.session))
-    assert not page._outdated.isVisible()
-    page.show_machines(replace(overview, outdated=("PC-03", "PC-04")))
-    assert "is updated on: PC-03, PC-04." in page._outdated.text()
-    assert find_label_problems(ines.window) == []
-    ines.press("machines.upgrade", settle=False)
-    dialog = ines.dialog("machines.upgrade_ask")
-    assert "PC-03, PC-04" in ines.visible_text(dialog)
-    assert find_label_problems(dialog) == []
-    ines.press("machines.upgrade_ask.cancel", settle=False)
-    ines.wait_until_closed("machines.upgrade_ask")
 
 
 @pytest.mark.usefixtures("cluster")

@@ -1,0 +1,72 @@
+"""The progress of a software update across the school's machines."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.i18n import _
+from lms_desktop.school.machines.lifecycle import RulesUpgrade, get_school
+from lms_desktop.school.machines.machines import RulesSupportRow, list_rules_support
+
+MAX_NAMES = 12
+
+
+@dataclass(frozen=True, slots=True)
+class UpdateProgress:
+    """The rules version in force, and the newest one that each machine and guest room supports."""
+
+    rules_version: int = 1
+    support: tuple[RulesSupportRow, ...] = ()
+
+    @property
+    def newest(self) -> int:
+        """The newest rules version that is in force or installed anywhere."""
+        return max([self.rules_version, *(row.rules for row in self.support)])
+
+    @property
+    def holding_back(self) -> tuple[RulesSupportRow, ...]:
+        """Those that lack the next rules version, if another machine has it."""
+        return tuple(row for row in self.support if row.rules <= self.rules_version < self.newest)
+
+    @property
+    def stopped(self) -> tuple[RulesSupportRow, ...]:
+        """Those that lack the version in force, and so cannot sync."""
+        return tuple(row for row in self.support if row.rules < self.rules_version)
+
+    @property
+    def can_force(self) -> bool:
+        """Whether every storage node has the next version. The school cannot run without them."""
+        return self.rules_version < self.newest and not any(row.storage_node for row in self.holding_back)
+
+
+def format_names(rows: Iterable[RulesSupportRow]) -> str:
+    """List the first `MAX_NAMES` machines and guest rooms for a message."""
+    names = [
+        _("the disk image for “{label}”").format(label=row.name) if row.is_room else row.name for row in rows
+    ]
+    return ", ".join(names if len(names) <= MAX_NAMES else [*names[:MAX_NAMES], f"+{len(names) - MAX_NAMES}"])
+
+
+async def load_update_progress(session: Session) -> UpdateProgress:
+    """Read the progress from the ledger, so it includes machines that are off."""
+    (school,) = await session.query(get_school)
+    support = await session.query(list_rules_support, (await session.status()).timestamp_ms)
+    return UpdateProgress(school.rules_version, tuple(support))
+
+
+async def upgrade_rules_version(session: Session) -> WriteResult:
+    """Activate the next rules version now. Machines that lack it stop syncing until they are updated.
+
+    Raises:
+        NodeRequestError: A storage node lacks it.
+        CommandRejectedError: The user is not an administrator.
+    """
+    progress = await load_update_progress(session)
+    if not progress.can_force:
+        raise NodeRequestError(
+            "needed",
+            _("There are no new features that all storage computers support."),
+            hint=_("Update LMS Desktop on the storage computers first."),
+        )
+    return await session.send(RulesUpgrade(progress.rules_version + 1), label=_("New features enabled"))
