@@ -40,6 +40,8 @@ INTEGRATION_PATHS = (
     "tutor/retrieval/test_index.py",
     "tutor/test_standalone.py",
     "tutor/test_worker.py",
+    "upgrade/test_rehearsal.py",
+    "upgrade/test_trials.py",
     "views/",
     "web/",
 )

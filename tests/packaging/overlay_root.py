@@ -44,6 +44,12 @@ class OverlayRoot:
     def __init__(self, holder: int, folder: Path) -> None:
         self._enter = ["nsenter", "--target", str(holder), "--mount"]
         self._folder = folder
+        self.path = Path(f"/proc/{holder}/root{folder}/root")
+        """The overlay's root folder, as seen from outside."""
+
+    def command(self, *command: str) -> tuple[str, ...]:
+        """Return the command line that runs a command as root in the overlay."""
+        return *self._enter, "chroot", str(self._folder / "root"), *command
 
     def run(self, *command: str, status: int = 0) -> str:
         """Run a command as root in the overlay, check its exit status and return its output."""
@@ -54,10 +60,13 @@ class OverlayRoot:
 
     def start(self, *command: str) -> subprocess.Popen[str]:
         """Start a command as root in the overlay."""
-        inside = [*self._enter, "chroot", str(self._folder / "root"), *command]
         environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND": "noninteractive"}
         return subprocess.Popen(
-            inside, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+            self.command(*command),
+            env=environment,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
         )
 
     def changes(self) -> set[str]:

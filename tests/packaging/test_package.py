@@ -22,12 +22,20 @@ from pypdf import PdfReader
 
 from lms_desktop import __version__
 from lms_desktop.client.files.pdf_conversion import convert_to_pdf
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.config import Provisioning
+from lms_desktop.demo.school import DemoSchool
+from tests.e2e.gradebook.test_gradebook import percents
+from tests.e2e.lab import create_classroom, read_single_file, submit_file
 from tests.packaging import tutor_sample
 from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
 from tests.packaging.video_sample import assert_plays_video
 from tests.support.programs import EXPECTED_REPORT, write_class
+from tests.upgrade.lab import TOTAL, grade_late_work, wait_for_new_rules, wait_until_in_step
+from tests.upgrade.next_bundle import build_next_bundle
+from tests.upgrade.next_release import NEXT_VERSION
 
 ROOT = Path(__file__).parents[2]
 BUILD = ROOT / "packaging" / "build.py"
@@ -399,6 +407,40 @@ def test_install_upgrade_remove_and_purge(root: OverlayRoot) -> None:
     assert root.changes() <= ACCOUNTS
     for file in map(Path, root.changes()):
         assert root.run("cat", f"/{file}") == (Path("/") / file).read_text("utf-8"), file
+
+
+def test_installed_school_is_upgraded_to_the_next_release(
+    root: OverlayRoot, bundle: Path, packages: Path, tmp_path: Path
+) -> None:
+    """The overlay has no systemd, so the test stops and starts the node in its place."""
+    next_bundle = build_next_bundle(bundle, tmp_path / "bundle")
+    shutil.move(build("deb", "--revision", "3", "--bundle", str(next_bundle)), packages / "next.deb")
+    shutil.rmtree(next_bundle)
+    install(root, "1.deb")
+    service = f'exec env -i /usr/bin/lms-desktop node "$@" --data /{DATA}'  # runs as the folder's owner
+    school = DemoSchool(tmp_path, ("A",), command=root.command("sh", "-c", service, "sh"))
+    (node,) = school.nodes
+    node.folder.mkdir()
+    node.data.symlink_to(root.path / DATA)
+
+    async def upgrade() -> None:
+        room, file = await create_classroom(school), tmp_path / "essay.txt"
+        await grade_late_work(room)
+        (mia,) = room.students
+        await submit_file(mia, room.assignment, file)
+        node.stop()
+        install(root, "next.deb")
+        await node.restart()
+        assert (await node.link.hello()).version == NEXT_VERSION
+        await wait_for_new_rules(room.admin)
+        await wait_until_in_step([node])
+        assert await percents(room) == [TOTAL]
+        (version,) = (await load_assignment_details(mia, assignment=room.assignment)).versions
+        assert await read_single_file(await open_own_submission(mia, version=version)) == file.read_bytes()
+
+    with contextlib.closing(school):
+        asyncio.run(upgrade())
+    assert root.run("find", f"/{DATA}", "-not", "-user", "lms-desktop") == ""
 
 
 def install(root: OverlayRoot, package: str) -> None:

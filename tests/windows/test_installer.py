@@ -18,6 +18,7 @@ import pytest
 from lms_desktop import __version__
 from lms_desktop.client.machines import machines
 from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.signin import sign_in
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.config import Provisioning
@@ -25,6 +26,7 @@ from lms_desktop.demo.nodes import DemoNode, release_ports, reserve_ports
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import GetStatus, ListOutbox, NodeStatus
 from lms_desktop.school.courses.assignments import get_assignment
+from tests.e2e.gradebook.test_gradebook import percents
 from tests.e2e.gui.driver import x_server
 from tests.e2e.lab import COURSE, Classroom, create_classroom
 from tests.packaging import tutor_sample
@@ -32,6 +34,9 @@ from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.video_sample import assert_plays_video
 from tests.support.polling import eventually
 from tests.support.programs import EXPECTED_REPORT, write_class
+from tests.upgrade.lab import TOTAL, grade_late_work
+from tests.upgrade.next_bundle import build_next_bundle
+from tests.upgrade.next_release import NEXT_VERSION
 from tests.windows.computer import ROOT, SERVICES, Computer, Screen, windows_path
 
 Installers = tuple[Path, Path]
@@ -53,14 +58,15 @@ def release_files() -> list[Path]:
 
 
 @pytest.fixture(scope="module")
-def installers(release_files: list[Path]) -> Installers:
-    """The app's MSI, and a copy with a higher version number."""
+def installers(release_files: list[Path], tmp_path_factory: pytest.TempPathFactory) -> Installers:
+    """The app's MSI, and that of the next release."""
     import msi
     import windows
 
-    return release_files[0], msi.build(
-        windows.BUNDLE, release_files[0].with_name("next.msi"), "99.0.0", int(time.time())
-    )
+    bundle = build_next_bundle(windows.BUNDLE, tmp_path_factory.mktemp("next") / "bundle")
+    upgrade = msi.build(bundle, bundle.with_name("next.msi"), NEXT_VERSION, int(time.time()))
+    shutil.rmtree(bundle)
+    return release_files[0], upgrade
 
 
 @pytest.fixture
@@ -230,9 +236,11 @@ def test_submission_survives_leader_failure_and_upgrade(
     tmp_path: Path,
 ) -> None:
     current, upgrade = installers
+    asyncio.run(grade_late_work(classroom))
     status, log = computer.msiexec(f"/i {windows_path(current)} PROVISION={windows_path(file)} {options}")
     assert status == 0, log
     asyncio.run(wait_until_synced(computer, classroom.school.nodes[-1]))
+    identity = keys(computer)
 
     with computer.start(r"C:\Program Files\LMS Desktop\LMS Desktop.exe") as app:
         screen = Screen(display)
@@ -250,7 +258,7 @@ def test_submission_survives_leader_failure_and_upgrade(
             raise
         finally:
             app.kill()
-    identity = keys(computer)
+    assert asyncio.run(read_version_and_totals(computer, classroom)) == (NEXT_VERSION, [TOTAL])
 
     assert fails_launch_condition(computer, f"/i {windows_path(current)}"), "a downgrade was allowed"
     (computer.programs / "LICENSE").unlink()
@@ -264,10 +272,10 @@ def test_submission_survives_leader_failure_and_upgrade(
     assert status == 0, log
     assert not computer.programs.exists()
     assert keys(computer) == identity
-    status, log = computer.msiexec(f"/i {windows_path(current)}")
+    status, log = computer.msiexec(f"/i {windows_path(upgrade)}")
     assert status == 0, log
     asyncio.run(wait_until_synced(computer, classroom.school.nodes[-1]))
-    status, log = computer.msiexec(f"/x {windows_path(current)} PURGE=1")
+    status, log = computer.msiexec(f"/x {windows_path(upgrade)} PURGE=1")
     assert status == 0, log
     assert is_uninstalled(computer)
     assert not computer.data.exists()
@@ -405,6 +413,18 @@ async def wait_until_synced(computer: Computer, node: DemoNode) -> NodeStatus:
             )
 
         return await eventually(synced_status)
+
+
+async def read_version_and_totals(computer: Computer, classroom: Classroom) -> tuple[str, list[int | None]]:
+    """Return the Windows node's version and the course totals that the instructor sees through it."""
+    async with service(computer) as link:
+        staff = await sign_in(
+            link,
+            username="omar",
+            passphrase=classroom.passphrase("omar"),
+            user_data=classroom.school.folder / "omar",
+        )
+        return (await link.hello()).version, await percents(classroom, staff)
 
 
 async def wait_for_submission(classroom: Classroom) -> None:
