@@ -28,6 +28,7 @@ nav:
       - guides/install-debian.md
       - guides/install-windows.md
       - guides/gateway.md
+      - guides/updating.md
       - guides/windows-checklist.md
   - Design:
       - architecture.md
