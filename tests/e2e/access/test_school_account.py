@@ -2,6 +2,8 @@
 
 import asyncio
 import os
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -12,12 +14,12 @@ from lms_desktop.client.errors import SignInError
 from lms_desktop.school.access.devices import DeviceRenew, get_grant
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.people.people import PersonRename
-from lms_desktop.system.os_account import OsAccount
+from lms_desktop.system.os_account import OsAccount, login_name
 from tests.e2e.access.devices import enable_access
 from tests.e2e.lab import Classroom
 from tests.support.polling import eventually
 
-posix_only = pytest.mark.skipif(os.name == "nt", reason="uses POSIX modes and FIFOs")
+posix_only = pytest.mark.skipif(os.name == "nt", reason="uses POSIX modes, FIFOs and login names")
 
 
 def test_account_linked_on_one_computer_signs_in_on_another_without_quorum(
@@ -128,3 +130,33 @@ def test_unreachable_home_folder_is_reported_and_changes_nothing(
         assert await load_devices(student, student.person.number) == devices
 
     asyncio.run(run())
+
+
+@posix_only
+def test_app_process_signs_in_with_the_configured_folder(classroom: Classroom, tmp_path: Path) -> None:
+    student = classroom.students[0]
+    person = student.person.number
+
+    async def link_for_a_day() -> None:
+        await enable_access(classroom.admin, student)
+        await classroom.admin.send(PersonRename(person, "Ana", f"{login_name()}@example.org"), label="")
+        await link_account(student, OsAccount(login_name(), tmp_path))
+        (device,) = await load_devices(student, person)
+        await student.send(DeviceRenew(device.public, 1), label="")
+
+    async def is_renewed() -> bool:
+        (device,) = await load_devices(student, person)
+        return device.expires > device.timestamp + 2 * DAY
+
+    asyncio.run(link_for_a_day())
+    environment = os.environ | {
+        "LMS_DESKTOP_SIGN_IN_FOLDER": str(tmp_path),
+        "LMS_DESKTOP_USER_DATA": str(tmp_path / "user"),
+        "QT_QPA_PLATFORM": "offscreen",
+    }
+    command = [sys.executable, "-m", "lms_desktop", "--attach", "--data", str(classroom.school.nodes[0].data)]
+    with subprocess.Popen(command, env=environment) as app:
+        try:
+            asyncio.run(eventually(is_renewed))
+        finally:
+            app.terminate()
