@@ -1,4 +1,4 @@
-"""`lms-desktop verify FILE`: check a submission receipt or a grade report against the local ledger.
+"""`lms-desktop verify FILE`: check a receipt, an arrival receipt or a grade report against the local ledger.
 
 The ledger is queried through the node if one is running, and read from its database otherwise. If a quorum
 confirms that the node is up to date, the result is authoritative and a receipt for a later entry is invalid.
@@ -30,6 +30,7 @@ from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.upgrade import require_current
 from lms_desktop.protocol.local import CatchUp, CommittedEntry, GetEntry, GetStatus
 from lms_desktop.school import deadlines
+from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.courses.courses import get_course
 from lms_desktop.school.machines.lifecycle import (
     ClockCorrectionRow,
@@ -40,17 +41,30 @@ from lms_desktop.school.machines.lifecycle import (
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.people import Role, get_person, get_person_keys, list_signing_keys
 from lms_desktop.school.queries import P, QueryFunction, R
+from lms_desktop.school.schema import derive_record_id
+from lms_desktop.school.submissions.arrivals import list_gateway_periods
 from lms_desktop.school.submissions.receipts import (
     ReceiptState,
     ReceiptVerification,
     RecordedEntry,
     VerificationContext,
     last_surviving_index,
+    parse_submission,
     verify_receipt,
 )
-from lms_desktop.trust.envelope import Envelope
+from lms_desktop.school.submissions.submissions import list_submissions_by_id
+from lms_desktop.trust.envelope import Envelope, envelope_hash
 from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
-from lms_desktop.trust.receipts import FileReceipt, Receipt, StorageAttestation
+from lms_desktop.trust.receipts import (
+    ArrivalProof,
+    ArrivalReceipt,
+    FileEntry,
+    FileReceipt,
+    Receipt,
+    StorageAttestation,
+    file_commitment,
+)
+from lms_desktop.trust.signed import SignedRecord
 from lms_desktop.wire import InvalidDataError, WireError, decode
 
 ATTACHMENT = "receipt.lms"
@@ -85,6 +99,8 @@ def main(argv: Sequence[str]) -> int:
     try:
         if REPORT_MARKER in (content := _read_file(arguments.receipt)):
             return _verify_grade_report(content, data)
+        if (arrival := _parse_arrival(content)) is not None:
+            return _verify_arrival(arrival, data, arguments.file)
         receipt = read_receipt(arguments.receipt)
         ledger = _read_ledger(data, partial(_query_context, receipt.signed))
         checked = check_against_ledger(receipt, ledger.facts)
@@ -169,7 +185,7 @@ def _extract_attachment(data: bytes, path: Path) -> bytes:
     return attachments[0]
 
 
-def _find_submitted_name(path: Path, receipt: FileReceipt) -> str:
+def _find_submitted_name(path: Path, receipt: FileReceipt | ArrivalReceipt) -> str:
     """Return the name under which the file was submitted, or "" if no hash in the receipt matches."""
     try:
         with path.open("rb") as file:
@@ -179,6 +195,76 @@ def _find_submitted_name(path: Path, receipt: FileReceipt) -> str:
         raise UnverifiableError(
             _("{name} cannot be read: {strerror}.").format(name=path.name, strerror=error.strerror)
         ) from error
+
+
+# Arrival receipts
+
+
+def _parse_arrival(content: bytes) -> ArrivalReceipt | None:
+    try:
+        return ArrivalReceipt.parse(content)
+    except WireError:
+        return None
+
+
+def _verify_arrival(receipt: ArrivalReceipt, data: Path, file: Path | None) -> int:
+    lines = _read_ledger(data, partial(_check_arrival, receipt))
+    if lines is None:
+        print(_("This receipt is INVALID. It was altered, or not signed by this school's gateway."))
+        return EXIT_INVALID
+    if file is not None and not receipt.files:
+        raise UnverifiableError(_("It does not list the files. Use the receipt issued after syncing."))
+    print("\n".join(lines))
+    if file is not None and not _find_submitted_name(file, receipt):
+        print(_("This receipt is valid, but does not match the file."))
+        return EXIT_INVALID
+    print(_("This receipt is valid. The gateway received the complete submission."))
+    return EXIT_VALID
+
+
+async def _check_arrival(
+    receipt: ArrivalReceipt, ledger: "NodeClient | _OfflineLedger", _entry_at: EntryReader, complete: bool
+) -> list[str] | None:
+    """Return the lines that describe an arrival receipt, or None for a forgery."""
+
+    async def is_signed(record: SignedRecord, scope: bytes, signer: int) -> bool:
+        return any(record.verify(scope, key.public) for key in await ledger.query(list_signing_keys, signer))
+
+    if not (schools := await ledger.query(get_school)):
+        raise UnverifiableError(_("This computer has no school data yet."))
+    cluster_id, zone = schools[0].cluster_id, schools[0].zone
+    envelope, proof = Envelope.parse(receipt.envelope), ArrivalProof.parse(receipt.proof)
+    submission = parse_submission(envelope.raw)
+    periods = await ledger.query(list_gateway_periods, proof.gateway)
+    period = next((period for period in periods if period.covers(proof.time)), None)
+    if not (
+        submission is not None
+        and submission.remote
+        and receipt.cluster_id == cluster_id
+        and proof.time < deadlines.NO_DUE_DATE
+        and (not receipt.files or submission.file_commitment == file_commitment(receipt.nonce, receipt.files))
+        and await is_signed(envelope, cluster_id, envelope.author)
+        and await is_signed(proof, cluster_id + envelope_hash(envelope.raw), proof.gateway)
+        and period is not None
+    ):
+        return None
+    record = derive_record_id(envelope.author, envelope.client_session, envelope.seq)
+    rows = await ledger.query(list_submissions_by_id, (record,))
+    counted = next((row.timestamp for row in rows if row.manifest == submission.manifest), None)
+    lines = [_("Receipt {code}").format(code=receipt.code)]
+    for person in await ledger.query(get_person, envelope.author):
+        lines.append(_("  Submitted by  {name}").format(name=person.name))
+    for assignment in await ledger.query(get_assignment, submission.assignment):
+        lines.append(_("  Assignment    {title}").format(title=assignment.content.title))
+    lines += [_arrival_line(proof.time, zone), *_file_lines(receipt.files), ""]
+    if counted is None:
+        lines.append(_("The submission is waiting to sync, or was rejected, erased or lost."))
+    else:
+        text = _("The school's records have this submission, dated {time}.")
+        lines.append(text.format(time=deadlines.format_time_with_zone(counted, zone)))
+    if counted != proof.time and (period.until is not None or not period.active):
+        lines.append(_("The signer is no longer the gateway. Whoever has it now could backdate a receipt."))
+    return [*lines, _describe_source(complete=complete)]
 
 
 # Grade reports
@@ -394,9 +480,9 @@ def _report(
             yield _("                (recorded as {time}, before the clock was corrected)").format(
                 time=signed
             )
-    for file in file_receipt.files:
-        yield _("  File          {name}, {size} bytes").format(name=file.name, size=format_integer(file.size))
-        yield f"  SHA-256       {file.sha256.hex()}"
+        if receipt.arrived is not None:
+            yield _arrival_line(min(receipt.arrived, accepted), ledger.zone)
+    yield from _file_lines(file_receipt.files)
     yield _("  Signed by     {name}").format(name=name(receipt.signer))
     if checked.storage_nodes:
         yield _("  Stored on     {names}").format(names=", ".join(map(name, checked.storage_nodes)))
@@ -427,6 +513,18 @@ def _report(
         yield _("This receipt is valid. The submission is safely stored.")
     else:
         yield _("This receipt is valid. The submission was accepted.")
+
+
+def _arrival_line(time: int, zone: str) -> str:
+    return _("  Arrived       {time}, at the gateway").format(
+        time=deadlines.format_time_with_zone(time, zone)
+    )
+
+
+def _file_lines(files: Sequence[FileEntry]) -> Iterator[str]:
+    for file in files:
+        yield _("  File          {name}, {size} bytes").format(name=file.name, size=format_integer(file.size))
+        yield f"  SHA-256       {file.sha256.hex()}"
 
 
 def _describe_source(*, complete: bool) -> str:

@@ -221,7 +221,7 @@ class RaftHost:
 
     def cluster_time_ms(self) -> int:
         """Estimate cluster time: the local clock, corrected by the voters', but never before the ledger."""
-        return max(self.clock.utc_ms() + self.health.clock.cluster_offset_ms, self.ledger.timestamp)
+        return max(self.clock.utc_ms() + self.health.clock.last_offset_ms(), self.ledger.timestamp)
 
     def voters_with_entry(self, index: int) -> tuple[int, ...]:
         """Return the voters known to have durably stored the committed entry at `index`."""

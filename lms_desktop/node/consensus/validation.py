@@ -330,8 +330,11 @@ class ClockOffsets:
     def median_offset_ms(self, voters: Sequence[int], self_id: int, now_ms: int) -> int:
         """Return how far the voters' median is ahead of the local clock, or 0 with too few samples."""
         offsets = self._recent_offsets(voters, self_id, now_ms)
-        has_enough_samples = len(offsets) >= 3 or (offsets and self_id not in voters)
-        return offsets[len(offsets) // 2] if has_enough_samples else 0
+        return offsets[len(offsets) // 2] if self.has_median(voters, self_id, now_ms) else 0
+
+    def has_median(self, voters: Sequence[int], self_id: int, now_ms: int) -> bool:
+        """Return whether there are enough samples for `median_offset_ms`."""
+        return len(self._recent_offsets(voters, self_id, now_ms)) >= (3 if self_id in voters else 1)
 
     def has_quorum_in_sync(self, voters: Sequence[int], self_id: int, now_ms: int) -> bool:
         """Return whether a majority of voters are within `MAX_CLOCK_SKEW_MS` of the local clock."""
@@ -370,6 +373,7 @@ class ClockMonitor:
         self.skew_ms = 0
         self.cluster_offset_ms = 0
         """How far the voters are ahead, rounded to whole minutes. The app uses it to show due dates."""
+        self._last_median = 0, 0  # `cluster_offset_ms`, and the local time at monotonic 0 when it was taken
         self._wall_offset_ms = clock.utc_ms() - clock.monotonic_ms()
 
     def record_peer_time(self, machine: int, utc_ms: int, voters: Sequence[int], cluster_time: int) -> bool:
@@ -383,7 +387,17 @@ class ClockMonitor:
         was_in_sync, self.is_in_sync = self.is_in_sync, self.skew_ms <= MAX_CLOCK_SKEW_MS
         ahead = self._offsets.median_offset_ms(voters, self._machine, now)
         self.cluster_offset_ms = round(ahead / 60_000) * 60_000
+        if len(voters) < 3 or self._offsets.has_median(voters, self._machine, now):
+            self._last_median = self.cluster_offset_ms, local_utc_ms - now
         return self.is_in_sync != was_in_sync
+
+    def last_offset_ms(self) -> int:
+        """Return the last measured `cluster_offset_ms`, even if the voters are now switched off.
+
+        The offset is dropped if the local clock has been set since.
+        """
+        now, (offset, origin) = self._clock.utc_ms(), self._last_median
+        return offset if abs(now - self._clock.monotonic_ms() - origin) < 30_000 else 0
 
     def time_of(self, voter: int | None) -> int | None:
         """Return the time by a voter's clock, or None if unknown. The local wall clock does not affect it."""

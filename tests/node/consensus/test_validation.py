@@ -265,3 +265,15 @@ def test_time_correction_reports_how_far_clock_was_set_back() -> None:
     uptime[0] += 3_600_000  # an hour in which nothing was written
     utc[0] = NOW + 600_000 + 3_600_000
     assert monitor.correction_event(last, [1]) == SetClock(utc[0], encode(ClockCorrection(7_200_000)))
+
+
+def test_measured_offset_outlasts_the_other_voters_but_not_a_clock_change() -> None:
+    hour, start, uptime, error = 3_600_000, 1_800_000_000_000, 0, -600_000
+    monitor = ClockMonitor(Clock(lambda: uptime, lambda: start + uptime + error), 1)
+    for voter in (2, 3):
+        monitor.record_peer_time(voter, start, [1, 2, 3], start)
+    uptime = hour
+    monitor.record_peer_time(9, start + hour, [1, 2, 3], start)
+    assert monitor.last_offset_ms() == -error
+    error = 0
+    assert monitor.last_offset_ms() == 0

@@ -3,17 +3,19 @@
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.school.access.settings import AccessSet, AccessSettings
+from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.courses.assignments import AssignmentClose
 from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, Timing
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.submissions.arrivals import HANDOVER_MS, designate_gateway
+from lms_desktop.school.submissions.arrivals import HANDOVER_MS
 from lms_desktop.school.submissions.submission_status import get_student_status, list_late_submissions
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
-from lms_desktop.trust.envelope import Envelope, envelope_hash
+from lms_desktop.trust.envelope import Envelope, envelope_hash, is_erased
 from lms_desktop.trust.receipts import ArrivalProof
 from tests.node.ledger.test_clock_correction import MACHINE, Lab
-from tests.node.log_builder import DUE, NOW, Author
+from tests.node.log_builder import DUE, NOW, Author, LedgerReplica
 
 EVENING, MORNING = DUE - HOUR, DUE + 8 * HOUR
 
@@ -27,8 +29,8 @@ class Night(Lab):
 
     def designate(self, machine: int | None, time: int) -> None:
         self.advance_to(time)
-        self.replica.apply(self.school.entries)
-        designate_gateway(self.replica.db, machine, time)
+        settings = AccessSettings(machine is not None, "https://school.example", machine)
+        self.school.execute(self.school.admin, AccessSet(settings))
 
     def close_assignment(self, time: int) -> None:
         self.advance_to(time)
@@ -155,3 +157,15 @@ def test_clock_correction_moves_the_arrival_time(night: Night) -> None:
     night.deliver(EVENING + night.ahead, at=EVENING + MINUTE)
     night.correct_clock(MORNING, night.ahead)
     assert night.versions() == [(Timing.ON_TIME, EVENING)]
+
+
+def test_erased_submission_replays_with_its_arrival_time(night: Night) -> None:
+    night.close_assignment(DUE)
+    night.deliver()
+    position = night.current.position
+    night.school.execute(night.school.admin, Purge((position,), "On request"))
+    night.replica.apply(night.school.entries)
+    assert is_erased(night.replica.log[position].payload)
+    newcomer = LedgerReplica()
+    newcomer.apply(list(night.replica.log.values()))
+    assert newcomer.dump() == night.replica.dump()

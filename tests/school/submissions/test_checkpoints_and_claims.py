@@ -13,8 +13,19 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonRename
 from lms_desktop.school.submissions import receipts, submission_status, submissions
 from lms_desktop.school.submissions.receipts import ReceiptClaim
+from lms_desktop.trust.receipts import Receipt
 from tests.school.first_week import FirstWeek
-from tests.school.world import ADMIN, DAY, HOUR, START, Classroom, World, fake_encrypted_item, seed
+from tests.school.world import (
+    ADMIN,
+    DAY,
+    HOUR,
+    START,
+    Classroom,
+    World,
+    fake_encrypted_item,
+    seed,
+    signing_key_for,
+)
 
 
 def _checkpoint(world: World, **changes: object) -> Checkpoint:
@@ -199,3 +210,14 @@ def test_name_entries_are_listed_separately(classroom: Classroom) -> None:
     world.accept(ADMIN, PersonRename(classroom.ann, "Ann Moe", "ann"))
     assert [row.kind for row in audit.list_name_entries(world.db, classroom.ann)] == [2, 7]
     assert [row.kind for row in audit.list_name_entries(world.db, ADMIN)] == [7]
+
+
+def test_claim_keeps_the_time_of_arrival_at_the_gateway(recovered: Classroom) -> None:
+    world, assignment = recovered.world, recovered.assignment
+    lost = Receipt.parse(world.make_lost_receipt(recovered.ann, "ann", assignment))
+    claim = receipts.claim_from_receipt(replace(lost, arrived=START).sign(b"", signing_key_for("A")).raw)
+    assert world.reject(recovered.ann, replace(claim, arrived=START - 1)) is Outcome.INVALID_RECEIPT
+    world.accept(recovered.ann, claim)
+    world.accept(recovered.ann, world.make_submission(assignment))
+    (version,) = submissions.list_submission_versions(world.db, assignment, recovered.ann)
+    assert (version.timestamp, version.committed, version.rests_on_gateway) == (START, lost.timestamp, True)

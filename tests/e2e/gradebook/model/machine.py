@@ -5,6 +5,7 @@ A rule applies to the current course of its `student`. It does nothing if the sc
 
 import asyncio
 import functools
+import sys
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import ExitStack, asynccontextmanager
@@ -50,6 +51,8 @@ from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.records import load_records
+from lms_desktop.client.submissions.submit import wait_for_submission
+from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.gradebook.gradebook import ManualColumn
@@ -57,11 +60,14 @@ from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.gradebook.model import checks, oracle
 from tests.e2e.lab import COURSE, ONE_NODE, copy_classroom, submit_file
-from tests.node.launcher import node_command, set_clock
+from tests.e2e.remote import designate_gateway, submit_from_home
+from tests.node.launcher import TRIGGER_FILE, node_command, set_clock
 from tests.support import quiz_items
+from tests.support.polling import eventually
 from tests.support.templates import Templates
 
 MAX_COURSES = 3
+KILL_SIGNAL = "SIGTERM" if sys.platform == "win32" else "SIGKILL"
 ITEMS = {
     "quiz": oracle.Item(700, due=0, category=1, key="aa"),
     "essay": oracle.Item(2000, due=0, category=0),
@@ -117,7 +123,7 @@ class SchoolYear(RuleBasedStateMachine):
         self.folder, self._cleanup = folder, ExitStack()
         self.today, self._first_morning = 0, int(time.time() * 1000)
         set_clock(folder / "clock", 0)
-        command = node_command(clock_file=str(folder / "clock"))
+        command = node_command(clock_file=str(folder / "clock"), inject_faults=True)
         self.room = self._cleanup.enter_context(copy_classroom(templates, ONE_NODE, command=command))
         self.run = self._cleanup.enter_context(asyncio.Runner()).run
         self.staff = self.room.instructor
@@ -163,9 +169,12 @@ class SchoolYear(RuleBasedStateMachine):
     @rule(days=st.integers(1, 2))
     @blocking
     async def wait(self, days: int) -> None:
+        self._advance(days)
+        await self.staff.send(Void(), label="")  # apps take the time from the log
+
+    def _advance(self, days: int) -> None:
         self.today += days
         set_clock(self.folder / "clock", self.today * DAY)
-        await self.staff.send(Void(), label="")  # apps take the time from the log
         for course in self.courses:
             self._touched.add(course.id)
             course.model.attendance += [set(course.model.students)] * days
@@ -177,6 +186,22 @@ class SchoolYear(RuleBasedStateMachine):
         (path := self.folder / "work.txt").write_text(f"Version {len(item.work[student].days)}")
         await submit_file(self.students[student], course.items[title], path)
         item.work[student].days.append(self.today)
+
+    @rule(student=STUDENTS, title=titles("essay", "report"))
+    @blocking
+    async def submit_overnight(self, student: str, title: str) -> None:
+        """The work reaches the gateway today, but the node loses power and commits it tomorrow."""
+        (course, item), session = self._find(student, title), self.students[student]
+        node = self.room.school.nodes[0]
+        await designate_gateway(self.room.admin, session)
+        (path := self.folder / "work.txt").write_text(f"Version {len(item.work[student].days)}")
+        (node.folder / TRIGGER_FILE).write_text(f"outbox-after-fsync 0 {node.pid} {KILL_SIGNAL}")
+        sending = asyncio.create_task(submit_from_home(session, course.items[title], path))
+        await eventually(lambda: not node.is_alive)
+        item.work[student].days.append(self.today)
+        self._advance(1)
+        await node.restart()
+        await wait_for_submission(session, item=await sending, until=ItemState.ACCEPTED)
 
     @rule(student=STUDENTS, answers=ANSWERS, release=st.booleans())
     @blocking

@@ -1,0 +1,133 @@
+"""Work that reaches the gateway without a quorum keeps its time, and the student can prove it."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.cli import verify
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.machines import disaster_recovery
+from lms_desktop.client.submissions import receipts
+from lms_desktop.protocol.local import ItemState, PutManifest, Submit
+from lms_desktop.school.courses.assignments import AssignmentClose
+from lms_desktop.school.submissions.receipts import parse_submission
+from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
+from lms_desktop.trust.envelope import envelope_hash
+from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
+from lms_desktop.trust.receipts import ArrivalProof, ArrivalReceipt, FileReceipt
+from lms_desktop.wire import encode
+from tests.client import pdfs
+from tests.e2e.lab import Classroom, assert_submitted_once, sign_in, submit_file
+from tests.e2e.remote import designate_gateway, submit_from_home
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
+
+
+async def submit_at_night(lab: Classroom, essay: Path) -> ArrivalReceipt:
+    """Switch off every machine but the gateway, which is the last one, and submit."""
+    student = lab.students[0]
+    await designate_gateway(lab.admin, student)
+    for node in lab.school.nodes[:-1]:
+        node.kill()
+    item = await submit_from_home(student, lab.assignment, essay)
+    receipt = await receipts.load_arrival_receipt(student, item=item)
+    assert receipt is not None
+    return receipt
+
+
+async def only_version(lab: Classroom) -> SubmissionRow:
+    student = lab.students[0]
+    (version,) = await eventually(
+        lambda: student.query(list_submission_versions, lab.assignment, student.person.number)
+    )
+    return version
+
+
+async def run_verify(lab: Classroom, receipt: ArrivalReceipt, file: Path) -> int:
+    (saved := file.with_name("receipt.lms")).write_bytes(encode(receipt))
+    arguments = [str(saved), "--data", str(lab.school.nodes[-1].data), "--file", str(file)]
+    return await asyncio.to_thread(verify.main, arguments)
+
+
+def test_work_keeps_its_time_through_a_power_cut_a_retry_and_closing(
+    lab: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    async def run() -> None:
+        (a, b, gateway), student, essay = lab.school.nodes, lab.students[0], pdfs.sample(tmp_path)
+        arrival = await submit_at_night(lab, essay)
+        gateway.kill()
+        assert await run_verify(lab, arrival, essay) == verify.EXIT_VALID
+        assert "waiting to sync" in capsys.readouterr().out
+        await asyncio.gather(a.restart(), b.restart())
+        closing = await lab.instructor.send(AssignmentClose(lab.assignment, True), label="")
+        await lab.instructor.wait_for_state(closing.item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
+        await gateway.restart()
+        (item,) = await student.outbox()
+        retried = await student.link.call(Submit(arrival.envelope, item.manifest, item.label))
+        assert retried.arrival == arrival.proof
+
+        await assert_submitted_once(lab, student, lab.assignment, item, essay)
+        assert "at the gateway" in capsys.readouterr().out
+        version = await only_version(lab)
+        receipt = FileReceipt.parse((await receipts.load_receipt(student, version=version)).raw).signed
+        assert version.timestamp == receipt.arrived == arrival.time < receipt.timestamp
+        assert receipt.code == arrival.code
+
+    asyncio.run(run())
+
+
+def test_waiting_work_keeps_its_time_through_disaster_recovery(lab: Classroom, tmp_path: Path) -> None:
+    async def run() -> None:
+        arrival = await submit_at_night(lab, pdfs.sample(tmp_path))
+        admin = await sign_in(lab.school, "ines", lab.school.nodes[-1])
+
+        async def is_stranded() -> bool:
+            return (await admin.status()).quorum_shortfall is not None
+
+        await eventually(is_stranded)
+        plan = await disaster_recovery.plan_recovery(admin)
+        await disaster_recovery.recover_school(admin, plan=plan, typed_name=admin.school)
+        assert (await only_version(lab)).timestamp == arrival.time
+
+    asyncio.run(run())
+
+
+def test_only_complete_remote_work_at_the_gateway_gets_a_proof(classroom: Classroom, tmp_path: Path) -> None:
+    async def run() -> None:
+        student, essay = classroom.students[0], pdfs.sample(tmp_path)
+        with pytest.raises(NodeRequestError, match="not accepting work from home"):
+            await submit_from_home(student, classroom.assignment, essay)
+        command = parse_submission((await submit_at_night(classroom, essay)).envelope)
+        assert command is not None
+        assert (await submit_file(student, classroom.assignment, essay)).arrival is None
+
+        manifest = Manifest(10, 1 << 20, (chunk_hash(b"never sent"),)).encode()
+        await student.link.call(PutManifest(manifest))
+        partial = replace(command, manifest=manifest_hash(manifest))
+        envelope = student.sign(student.keys, student.new_command_id(), partial)
+        with pytest.raises(NodeRequestError, match="only partly saved"):
+            await student.enqueue(envelope, partial.manifest, "")
+
+    asyncio.run(run())
+
+
+def test_verify_rejects_altered_arrival_receipts(classroom: Classroom, tmp_path: Path) -> None:
+    async def run() -> None:
+        essay, improved = pdfs.sample(tmp_path), pdfs.unique(tmp_path, "improved.pdf", 3)
+        first, second = [await submit_at_night(classroom, path) for path in (essay, improved)]
+        proof, student = ArrivalProof.parse(second.proof), classroom.students[0]
+        scope = second.cluster_id + envelope_hash(second.envelope)
+        self_signed = ArrivalProof(student.person.number, first.time).sign(scope, student.keys.signing)
+        assert await run_verify(classroom, second, improved) == verify.EXIT_VALID
+        for forged in (
+            first,
+            replace(first, files=second.files, nonce=second.nonce),
+            replace(second, proof=first.proof),
+            replace(second, proof=proof.signature + encode(replace(proof, time=first.time))),
+            replace(second, proof=self_signed.raw),
+        ):
+            assert await run_verify(classroom, forged, improved) == verify.EXIT_INVALID
+
+    asyncio.run(run())
