@@ -5,9 +5,12 @@ import socket
 from collections.abc import Sequence
 from pathlib import Path
 
+import psutil
+
 from lms_desktop import config
 from lms_desktop.node import service
 from lms_desktop.node.blobs.store import DEFAULT_QUOTA_BYTES
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, LAPTOP_TIMEOUTS
 from lms_desktop.node.options import NodeOptions
 
 
@@ -71,7 +74,17 @@ def parse_options(arguments: Sequence[str]) -> NodeOptions:
         metavar="GB",
         help=f"disk space for submissions and course files (default: {DEFAULT_QUOTA_BYTES // 10**9})",
     )
+    parser.add_argument(
+        "--laptop",
+        choices=("on", "off"),
+        default=None,
+        help=(
+            "download submissions for staff to grade offline, and never join as a storage computer "
+            "(default: on if the computer has a battery)"
+        ),
+    )
     args = parser.parse_args(arguments)
+    laptop = _is_laptop(args.host) if args.laptop is None else args.laptop == "on"
     return NodeOptions(
         data=args.data or config.machine_data_dir(),
         host=args.host,
@@ -84,7 +97,17 @@ def parse_options(arguments: Sequence[str]) -> NodeOptions:
         reset_identity=args.reset_identity,
         discard_work=args.discard_work,
         discovery=None if args.discovery is None else args.discovery == "on",
+        laptop=laptop,
+        timeouts=LAPTOP_TIMEOUTS if laptop else DEFAULT_TIMEOUTS,
     )
+
+
+def _is_laptop(host: str | None) -> bool:
+    """Return whether the computer has a battery. Nodes on loopback simulate other computers."""
+    try:
+        return not (host or "").startswith("127.") and psutil.sensors_battery() is not None
+    except (OSError, ValueError):  # no power supply information, as in some containers
+        return False
 
 
 def _parse_gigabytes(text: str) -> int:

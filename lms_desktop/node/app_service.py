@@ -9,10 +9,10 @@ from lms_desktop.node.access.grant_eraser import GrantEraser
 from lms_desktop.node.access.pairing import PairingService
 from lms_desktop.node.blob_policy import BlobPolicy
 from lms_desktop.node.blobs.cache import BlobCache
+from lms_desktop.node.blobs.recently_used import RecentlyUsed
 from lms_desktop.node.blobs.reconciler import BlobReconciler
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.blobs.swarm import Swarm
-from lms_desktop.node.blobs.used_courses import UsedCourses
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.errors import RequestRejectedError
@@ -62,6 +62,8 @@ class AppService:
         store: BlobStore,
         outbox: Outbox,
         tutoring: TutorService,
+        *,
+        is_laptop: bool = False,
     ) -> None:
         self._host = host
         self._ledger = host.ledger
@@ -79,9 +81,15 @@ class AppService:
         self._orphans = OrphanTracker(me, host, outbox, server)
         self.proposals = ProposalRouter(host)
         self._dispatcher = OutboxDispatcher(outbox, host, self.proposals, replicator, self._publish_item)
-        self._used_courses = UsedCourses(me.folder, host.clock.utc_ms)
+        self._used_courses = RecentlyUsed(me.folder / "used-courses.json", host.clock.utc_ms)
+        self._is_laptop = is_laptop
+        self._graders = RecentlyUsed(me.folder / "graders.json", host.clock.utc_ms)
         self._policy = policy = BlobPolicy(
-            host, self._used_courses, tutoring.served_courses, self._in_transit
+            host,
+            self._used_courses,
+            tutoring.served_courses,
+            self._in_transit,
+            self._graders.current if is_laptop else tuple,
         )
         self._was_storage_node = policy.is_storage_node()
         self._cache = cache = BlobCache(store, host.transport, policy)
@@ -141,6 +149,13 @@ class AppService:
         alarms.set_if(store.is_damaged or self.latest_values.is_damaged, Alarm.BLOB_STORE_DAMAGED)
         alarms.set_if(missing > 0, Alarm.BLOBS_MISSING, count=missing)
 
+    def offline_files(self) -> local.OfflineFiles | None:
+        """Return the progress of prefetching, or None unless this is a laptop that staff use."""
+        if not (self._is_laptop and self._graders.current()):
+            return None
+        skipped = 0 if self._was_storage_node else self._cache.skipped_count
+        return local.OfflineFiles(self.reconciler.missing_count, skipped)
+
     def unsynced_count(self) -> int:
         """Count the items that would be lost or late if this disk were rolled back now.
 
@@ -191,6 +206,8 @@ class AppService:
         self._tutoring.activate(request.courses)
         await self._used_courses.add(request.courses)
         self.reconciler.wake()
+        if self._is_laptop and request.grader is not None:
+            await self._graders.add([request.grader])
 
     def _command_result(self, request: local.GetCommandResult) -> local.CommandResult | None:
         outcome = self._ledger.outcome(*request.key)

@@ -4,17 +4,19 @@ import math
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Final
 
+from lms_desktop.node.blobs.recently_used import RecentlyUsed
 from lms_desktop.node.blobs.reconciler import Allowance, RequiredBlobs
-from lms_desktop.node.blobs.used_courses import UsedCourses
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school.courses.materials import current_file_sizes, material_blob_sizes, material_manifests
+from lms_desktop.school.grading.offline import grading_file_sizes
 from lms_desktop.school.quizzes.quizzes import current_quiz_manifests
 from lms_desktop.school.records import linked_blob_manifests, linked_blob_sizes
 from lms_desktop.school.submissions.submissions import encrypted_blob_manifests, encrypted_blob_sizes
 from lms_desktop.trust.item_encryption import encrypted_size
 
 MAX_CACHE_BYTES: Final = 4 * 10**9
+MAX_STAFF_CACHE_BYTES: Final = 20 * 10**9
 _RECOVERY_ALARMS: Final = (
     Alarm.MAJORITY_ROLLBACK,
     Alarm.PEER_ROLLED_BACK,
@@ -32,14 +34,16 @@ class BlobPolicy:
     Args:
         served_courses: Returns the courses that the tutor needs here, or None for all.
         in_transit: Returns the blobs of autosaves and undelivered commands, or None if not known yet.
+        graders: Returns the staff for whom this laptop prefetches work to grade.
     """
 
     def __init__(
         self,
         host: RaftHost,
-        used_courses: UsedCourses,
+        used_courses: RecentlyUsed,
         served_courses: Callable[[], set[int] | None],
         in_transit: Callable[[], set[bytes] | None],
+        graders: Callable[[], Sequence[int]] = tuple,
     ) -> None:
         self._host = host
         self._ledger = host.ledger
@@ -47,6 +51,7 @@ class BlobPolicy:
         self._used_courses = used_courses
         self._served_courses = served_courses
         self._in_transit = in_transit
+        self._graders = graders
 
     def storage_nodes(self) -> Collection[int]:
         """Return the IDs of all storage nodes, online or not."""
@@ -107,13 +112,20 @@ class BlobPolicy:
 
     def cache_limit(self) -> float:
         """Return the largest cache size in bytes. A GPU host has none, because it indexes every course."""
-        return math.inf if self.is_storage_node() or self._served_courses() is None else MAX_CACHE_BYTES
+        if self.is_storage_node() or self._served_courses() is None:
+            return math.inf
+        return MAX_STAFF_CACHE_BYTES if self._graders() else MAX_CACHE_BYTES
 
     def course_files(self) -> Mapping[bytes, int]:
-        """Return the sizes of the files to prefetch: the signed-in user's first, and then the newest."""
+        """Return the sizes of the files to prefetch: work to grade, the signed-in user's, then others."""
         served = self._served_courses()
-        return current_file_sizes(self._db, served) | current_file_sizes(
-            self._db, self._used_courses.current()
+        work: dict[bytes, int] = {}
+        for person in self._graders():
+            work |= grading_file_sizes(self._db, person)
+        return (
+            work
+            | current_file_sizes(self._db, served)
+            | current_file_sizes(self._db, self._used_courses.current())
         )
 
     def _quizzes(self) -> list[bytes]:

@@ -40,6 +40,7 @@ from lms_desktop.node.replication.gossip import GOSSIP_INTERVAL_S, Gossip, Local
 from lms_desktop.node.replication.learner import ReplicationClient, ReplicationServer
 from lms_desktop.node.replication.maintenance import LogMaintenance
 from lms_desktop.node.replication.missing_content import ContentFetcher
+from lms_desktop.node.replication.status_poller import StatusPoller
 from lms_desktop.node.snapshots.old_entries import OldEntryFetcher
 from lms_desktop.node.snapshots.producer import SnapshotProducer
 from lms_desktop.node.storage.log_storage import LogStorage
@@ -85,11 +86,10 @@ class ClusterMember:
         clock, restart = options.clock, lifecycle.restart
         verify_log_tail(storage, ledger, storage.last_index)
         transport.set_header(local_machine.header)
-        incarnation = local_machine.identity.incarnation
         self.host = host = RaftHost(
             storage,
             ledger,
-            Server(local_machine.cluster.machine, incarnation),
+            Server(local_machine.cluster.machine, local_machine.identity.incarnation),
             transport,
             clock,
             lifecycle.fail,
@@ -100,10 +100,11 @@ class ClusterMember:
         store = BlobStore(local_machine.folder / "blobs", quota_bytes=options.quota_bytes)
         tutor = TutorService(local_machine, storage.db, store, transport, server, clock.utc_ms)
         self._app_service = app_service = AppService(
-            local_machine, host, server, store, self._open_outbox(), tutor
+            local_machine, host, server, store, self._open_outbox(), tutor, is_laptop=options.laptop
         )
 
         self._gossip = gossip = Gossip(host, self._local_status)
+        status_poller = StatusPoller(host, gossip)
         self.observer = PeerObserver(transport, gossip, clock)
         maintenance = LogMaintenance(host, restart)
         self._replication_server = replication_server = ReplicationServer(
@@ -170,6 +171,7 @@ class ClusterMember:
         to_tick = (
             rebuilder,
             gossip,
+            status_poller,
             majority_rollback,
             replication_server,
             membership,
@@ -189,6 +191,7 @@ class ClusterMember:
             drop_monitor.tick,
         )
         to_close = (
+            status_poller,
             boot_monitor,
             rollback_check,
             epoch_notifier,
@@ -248,6 +251,7 @@ class ClusterMember:
             catch_up_percent=None
             if ledger.outdated or (host.is_leader and not self._catch_up.percent)
             else self._catch_up.percent,
+            offline_files=self._app_service.offline_files(),
         )
 
     def _quorum_shortfall(self) -> QuorumShortfall | None:

@@ -416,6 +416,7 @@ class Node:
                     self.identity,
                     self.machine_name,
                     self._transport.address,
+                    laptop=self._options.laptop,
                 )
                 break
             except PeerError as error:

@@ -32,6 +32,8 @@ class NodeOptions:
     """Whether to use mDNS (UDP 5353). None defers to the provisioning file."""
     quota_bytes: int = DEFAULT_QUOTA_BYTES
     """The maximum size of the blob store."""
+    laptop: bool = False
+    """The machine does not join as a storage node, and prefetches the work that its users grade."""
     clock: Clock = SYSTEM_CLOCK
     timeouts: Timeouts = DEFAULT_TIMEOUTS
     trace: TraceHook = no_trace

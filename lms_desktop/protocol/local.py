@@ -182,6 +182,18 @@ class QuorumShortfall(Extensible):
         )
 
 
+class OfflineFiles(Extensible):
+    """How many files a staff laptop has yet to download, and how many more do not fit on its disk."""
+
+    missing: int
+    skipped: int
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether everything can be opened without a network."""
+        return not (self.missing or self.skipped)
+
+
 class NodeStatus(Extensible):
     """The current status of the local node.
 
@@ -193,6 +205,7 @@ class NodeStatus(Extensible):
         ahead_ms: How far cluster time is ahead of the local clock, rounded to whole minutes.
         catch_up_percent: Progress from 1 to 99 while the ledger is behind the cluster, and 0 just after a
             boot, when that is not known yet. None if it is up to date or no voter is in contact.
+        offline_files: Set on a laptop on which staff have signed in.
     """
 
     role: str
@@ -211,6 +224,7 @@ class NodeStatus(Extensible):
     ahead_ms: int = 0
     majority_rollback: MajorityRollback | None = None
     catch_up_percent: int | None = None
+    offline_files: OfflineFiles | None = None
 
     def only_advances(self, earlier: "NodeStatus") -> bool:
         """Return whether this differs from an earlier status only by further log entries."""
@@ -733,9 +747,13 @@ class GetTutorState(Request[TutorState]):
 
 
 class ActivateCourses(Request[None]):
-    """Have the node index the signed-in user's courses for 15 minutes, and prefetch them for 30 days."""
+    """Have the node index the signed-in user's courses for 15 minutes, and prefetch them for 30 days.
+
+    `grader` is the user, if they teach. A laptop then also prefetches their students' work.
+    """
 
     courses: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
+    grader: Number | None = None
 
 
 class GetIndexStatus(Request[DocumentStatuses]):

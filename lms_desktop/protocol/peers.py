@@ -299,6 +299,17 @@ class PeerObservation(Record):
     storage_alarms: Annotated[tuple[Alarm, ...], Meta(max_length=8)] = ()
 
 
+class PolledStatus(Record):
+    """A node's gossip, with the header that it would have been sent with."""
+
+    header: Header
+    status: MachineStatus
+
+
+class PollStatus(Request[PolledStatus]):
+    """Get the responder's gossip. Used by machines that accept no connections."""
+
+
 class ListPeerObservations(Request[Annotated[tuple[PeerObservation, ...], Meta(max_length=10_000)]]):
     """List the peers that the responder hears from."""
 
@@ -476,21 +487,26 @@ class VerifyBlob(Request[bool]):
 
 
 class FetchProgress(Record):
-    """The number of bytes of a blob that a storage node has downloaded so far."""
+    """The bytes of a blob that a storage node has, and the position of a chunk that it lacks."""
 
     done: Count
+    wanted: Count | None = None
 
 
 class StoreBlob(Request[bytes | FetchProgress]):
     """Ask a storage node to store a command's blob.
 
     Responds with its signed attestation, or with `FetchProgress`, in which case the caller polls again.
-    `arrival` is the arrival proof of a remote submission.
+
+    Attributes:
+        arrival: The arrival proof of a remote submission.
+        chunk: (position, data) of the wanted chunk, from a caller that accepts no connections.
     """
 
     envelope: SignedCommand
     manifest: Annotated[bytes, Meta(max_length=MAX_MANIFEST_BYTES)]
     arrival: SignedAttestation | None = None
+    chunk: tuple[Count, bytes] | None = None
 
 
 class OrphanDetails(Record):

@@ -113,6 +113,7 @@ CREATE TABLE IF NOT EXISTS school_items (
     ciphertext BLOB NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_items_student ON school_items (student, course, staff_group);
+CREATE INDEX IF NOT EXISTS school_items_blobs ON school_items (course) WHERE manifest NOT NULL;
 CREATE INDEX IF NOT EXISTS school_items_position ON school_items (position, manifest);
 CREATE TABLE IF NOT EXISTS school_item_recipients (
     item INTEGER NOT NULL,

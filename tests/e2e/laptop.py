@@ -12,6 +12,7 @@ from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.protocol.local import CatchUp, ListOutbox
 from tests.e2e.lab import Classroom, sign_in
+from tests.node.launcher import node_command
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
@@ -25,11 +26,15 @@ class Laptop:
         """Switch the laptop off, after catching up if it is at school. The school is running afterwards."""
         lab = self.classroom.school.nodes[0]
         if lab.is_alive:
-            await eventually(self._has_quorum)
-            await self.node.link.call(CatchUp())
+            await self.catch_up()
         self.node.stop()
         await lab.restart()
         await wait_for_voters((lab,))
+
+    async def catch_up(self) -> None:
+        """Wait until the laptop has everything that the school has committed."""
+        await eventually(self._has_quorum)
+        await self.node.link.call(CatchUp())
 
     async def _has_quorum(self) -> bool:
         return (await self.node.status()).quorum
@@ -54,21 +59,19 @@ class Laptop:
 
 
 @contextmanager
-def add_laptop(classroom: Classroom) -> Iterator[Laptop]:
-    """Join a laptop to a one-node classroom."""
+def add_laptop(classroom: Classroom, *, is_firewalled: bool = False) -> Iterator[Laptop]:
+    """Join a laptop to a classroom. Only a one-node classroom can go offline through `Laptop`."""
     school, admin = classroom.school, classroom.admin
     timeouts = replace(UNATTENDED, quorum_s=0.01)
+    command = node_command(refuse_connections=True) if is_firewalled else school.nodes[0].command
     (node,) = create_demo_nodes(
-        school.folder, ("laptop",), command=school.nodes[0].command, timeouts=timeouts
+        school.folder, ("laptop",), command=(*command, "--laptop", "on"), timeouts=timeouts
     )
 
     async def join() -> None:
         await node.restart()
         file = await machines.create_provisioning_file(admin, destination=school.folder / "join.json")
         await setup.join_school(node.link, provisioning=file, timeout_s=WAIT_S)
-        machine = (await node.link.hello()).machine
-        assert machine is not None
-        await machines.set_storage_node(admin, machine=machine, storage_node=False)
 
     with closing(node):
         asyncio.run(join())

@@ -18,7 +18,8 @@ from lms_desktop.node.consensus.validation import TIME_SYNC_GRACE_MS
 from lms_desktop.node.machine import identity
 from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 from lms_desktop.node.machine.timeouts import Timeouts
-from lms_desktop.node.transport import local_server
+from lms_desktop.node.transport import local_server, peer_transport
+from lms_desktop.node.transport.sockets import RouterSocket
 
 TRIGGER_FILE = "kill-at"
 
@@ -33,6 +34,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
         fake_hardware: Derive the MAC address from the node's one-letter name.
         protocols: The lowest and highest supported version of the local protocol.
         version: The program version that the node reports.
+        refuse_connections: Listen on other ports than the advertised ones, which acts like a firewall.
         inject_faults: Signal processes at a trace point. To arm this, write `TRIGGER_FILE` next to the data
             folder, with the trace point, the number of hits to skip, comma-separated process IDs and a signal
             name. The file is deleted before the first signal is sent.
@@ -44,6 +46,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
     fake_hardware: bool = False
     protocols: tuple[int, int] | None = None
     version: str = ""
+    refuse_connections: bool = False
     inject_faults: bool = False
 
 
@@ -85,6 +88,13 @@ def _fault_injector(trigger: Path) -> Callable[[str], None]:
     return trace
 
 
+def _hidden_listener(*arguments: Any) -> RouterSocket:
+    context, loop, keys, domain, advertised, *rest = arguments
+    listener = RouterSocket(context, loop, keys, domain, "tcp://127.0.0.1:*", *rest)
+    listener.address = advertised
+    return listener
+
+
 def main(settings: Settings, arguments: list[str]) -> int:
     options = parse_options(arguments)
     if settings.ahead_ms:
@@ -106,6 +116,8 @@ def main(settings: Settings, arguments: list[str]) -> int:
             vars(module).update(PROTOCOLS=settings.protocols)
     if settings.version:
         vars(node).update(__version__=settings.version)
+    if settings.refuse_connections:
+        vars(peer_transport).update(RouterSocket=_hidden_listener)
     if settings.inject_faults:
         data = Path(arguments[arguments.index("--data") + 1])
         options = replace(options, trace=_fault_injector(data.parent / TRIGGER_FILE))

@@ -18,6 +18,7 @@ from lms_desktop.protocol.peers import Message, SignReceipt, StoreBlob
 from lms_desktop.protocol.rpc import Request, ResponseT
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.trust.manifest import chunk_hash
 from lms_desktop.trust.receipts import Receipt, StorageAttestation
 from tests.node.in_process import InProcessNode, in_process_cluster
 from tests.node.log_builder import Author
@@ -477,5 +478,22 @@ def test_command_committed_while_its_void_is_saved_is_not_dropped(tmp_path: Path
             number = node.number
             await nodes.stop(number)
             assert nodes.start(number).outbox.items == {}
+
+    run(scenario())
+
+
+def test_pushed_chunks_must_belong_to_the_commands_blob(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with in_process_cluster(tmp_path) as nodes:
+            node, storage_node = await nodes.follower(), await nodes.leader()
+            envelope, name = make_submission(nodes.school, node, nodes.school.alice, bytes(1000))
+            raw = node.store.raw_manifest(name)
+            assert raw is not None
+            for position, data in ((0, b"x" * 1000), (0, b"x"), (1, b"x" * 1000)):
+                request = StoreBlob(envelope.raw, raw, chunk=(position, data))
+                with pytest.raises(PeerError) as raised:
+                    await node.endpoint.transport.request(storage_node.number, request, WAIT_S)
+                assert raised.value.code != "failed"
+                assert storage_node.store.chunk(chunk_hash(data)) is None
 
     run(scenario())

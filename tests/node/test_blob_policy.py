@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.node.blob_policy import BlobPolicy
+from lms_desktop.node.blobs.recently_used import RecentlyUsed
 from lms_desktop.node.blobs.store import GC_GRACE_PERIOD_S
-from lms_desktop.node.blobs.used_courses import UsedCourses
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.protocol.alarms import Alarm
 from tests.node.blobs.files import store_blob
@@ -21,7 +21,7 @@ def test_eviction_waits_for_a_leader_and_for_the_end_of_a_recovery(tmp_path: Pat
     async def scenario() -> None:
         async with in_process_cluster(tmp_path, 2) as nodes:
             host = nodes.running[2].host
-            policy = BlobPolicy(host, UsedCourses(tmp_path, now_ms), set, set)
+            policy = BlobPolicy(host, RecentlyUsed(tmp_path / "used-courses.json", now_ms), set, set)
             await eventually(lambda: host.ledger.applied == len(nodes.school.entries))
             assert not policy.is_settled()
             nodes.start(4)

@@ -113,8 +113,9 @@ class CourseDetails:
 
 async def activate_courses(session: Session, courses: Iterable[CourseRow]) -> None:
     """Have this computer prefetch and index the user's current courses. Repeat within 15 minutes."""
-    own = tuple(row.course for row in courses if (row.teaches or row.is_student) and not row.archived)
-    await session.link.call(ActivateCourses(own))
+    own = [row for row in courses if (row.teaches or row.is_student) and not row.archived]
+    grader = session.person.number if any(row.teaches for row in own) else None
+    await session.link.call(ActivateCourses(tuple(row.course for row in own), grader))
 
 
 async def list_courses(session: Session, *, archived: bool = False) -> list[CourseRow]:

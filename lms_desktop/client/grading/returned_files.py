@@ -44,13 +44,16 @@ from lms_desktop.client.grading.grades import (
     load_grading_roster,
     save_grade_draft,
 )
-from lms_desktop.client.session import Session, rejection_error
+from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import temp_files
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import ItemState
-from lms_desktop.school.grading.grades import GradeFile, get_grade_file
+from lms_desktop.protocol.local import GetEnvelope
+from lms_desktop.school.grading.grades import GradeFile, GradeFileRow, get_grade_file
+from lms_desktop.school.schema import derive_record_id
 from lms_desktop.system.filesystem import remove, remove_folder
+from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.item_encryption import EncryptionContext, FileKey, generate_item_key
+from lms_desktop.wire import decode
 
 _USERNAME = re.compile(r"\(([a-z0-9][a-z0-9._@+-]*)\)", re.IGNORECASE | re.ASCII)
 _VERSION = re.compile(r"\) - v(\d{1,6})(?!\d)(?: - [^-]+ - (?P<file>.+))?", re.ASCII | re.DOTALL)
@@ -337,12 +340,7 @@ async def _store(
     command = GradeFile(assignment, row.student, manifest, sum(entry.file.size for entry in files))
     label = _("Files returned to {name}").format(name=row.name)
     envelope = session.sign(session.keys, command_id, command)
-    item = await session.enqueue(envelope, manifest, label)
-    item = await session.wait_for_state(
-        item, until=ItemState.ACCEPTED, timeout_s=session.link.timeouts.commit_s
-    )
-    if item.state is ItemState.REJECTED:
-        raise rejection_error(item, label)
+    await session.wait_for_outcome(await session.enqueue(envelope, manifest, label), label)
     return FeedbackFiles(command_id.reference, tuple(entry.file for entry in files), item_key)
 
 
@@ -352,7 +350,7 @@ async def open_returned_files(session: Session, returned: FeedbackFiles) -> Stor
     Raises:
         CannotDecryptError: Their record has not replicated to this machine yet.
     """
-    rows = await session.query(get_grade_file, returned.file)
+    rows = await session.query(get_grade_file, returned.file) or await _queued_files(session, returned.file)
     if not rows:
         raise CannotDecryptError(
             _("The returned file is not on this computer yet."),
@@ -364,6 +362,17 @@ async def open_returned_files(session: Session, returned: FeedbackFiles) -> Stor
         EncryptionContext(GRADE_FILE, row.course, row.assignment, row.author, row.client_session, row.seq),
     )
     return StoredFiles(session.link, row.manifest, key, returned.files)
+
+
+async def _queued_files(session: Session, file: int) -> list[GradeFileRow]:
+    """Like `get_grade_file`, for files that the user attached offline."""
+    for item in await session.outbox():
+        is_match = item.kind == GradeFile.KIND and derive_record_id(*item.key) == file
+        if is_match and (envelope := await session.link.call(GetEnvelope(*item.key))):
+            sent = decode(GradeFile, Envelope.parse(envelope).body)
+            course = (await get_assignment(session, sent.assignment)).course
+            return [GradeFileRow(course, sent.assignment, sent.student, sent.manifest, sent.size, *item.key)]
+    return []
 
 
 async def _submitted_names_and_hashes(

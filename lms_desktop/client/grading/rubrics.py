@@ -22,7 +22,13 @@ from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow, save_grade_content
-from lms_desktop.client.grading.rubric_scores import find_assignment, load_rubric, rescore_grade
+from lms_desktop.client.grading.rubric_scores import (
+    find_assignment,
+    load_rubric,
+    queued_rubric_name,
+    rescore_grade,
+)
+from lms_desktop.client.queued_edits import remember_edit
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
@@ -57,7 +63,9 @@ async def save_rubric(session: Session, *, course: int, assignment: int, rubric:
     if content := await find_assignment(session, course, assignment):
         current = await load_rubric(session, course=course, assignment=assignment)
         record = AssignmentRubric(inherit_factor(rubric, current, content.points), content.scale)
-    return await save_record(session, record, course=course, assignment=assignment)
+    sent = await save_record(session, record, course=course, assignment=assignment)
+    await remember_edit(session, await queued_rubric_name(session, course, assignment), sent, record)
+    return sent
 
 
 def inherit_factor(edited: Rubric, current: Rubric | None, maximum: int) -> Rubric:

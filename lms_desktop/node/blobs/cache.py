@@ -47,6 +47,7 @@ class BlobCache:
 
     Attributes:
         is_disk_low: Less than `LOW_DISK_BYTES` are free.
+        skipped_count: The files that the latest `wanted` left out for lack of space.
         on_evicted: Notified after chunks were deleted.
     """
 
@@ -59,6 +60,7 @@ class BlobCache:
         self._evicting, self._verifying = asyncio.Lock(), asyncio.Semaphore(2)
         self._task: asyncio.Task[None] | None = None
         self.is_disk_low = False
+        self.skipped_count = 0
         self.on_evicted = Listeners()
         self._measure()
         transport.on_request(VerifyBlob, self._verify)
@@ -74,10 +76,12 @@ class BlobCache:
     def wanted(self) -> list[bytes]:
         """Return the manifest hashes of the course files that fit in the budget, most useful first."""
         wanted, remaining = [], self._budget * LOW_WATERMARK
-        for digest, size in self._policy.course_files().items():
+        sizes = self._policy.course_files()
+        for digest, size in sizes.items():
             if size <= remaining:
                 wanted.append(digest)
                 remaining -= size
+        self.skipped_count = len(sizes) - len(wanted)
         return wanted
 
     async def write(self, put: Callable[[], T]) -> T:

@@ -132,6 +132,11 @@ class BlobReconciler:
             self._complete.discard(digest)
             self._missing.pop(digest, None)
 
+    @property
+    def missing_count(self) -> int:
+        """The number of required blobs that are not known to be stored completely."""
+        return len(self._missing)
+
     def has_blob(self, digest: bytes) -> bool:
         """Return whether the blob with this manifest hash is known to be stored completely."""
         return digest in self._complete

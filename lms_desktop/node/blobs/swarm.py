@@ -41,6 +41,8 @@ class Transfer:
     def __init__(self, digest: bytes, create_task: "Callable[[Transfer], asyncio.Task[Manifest]]") -> None:
         self.digest = digest
         self.done_bytes = 0
+        self.missing: set[int] = set()
+        """The positions of the chunks still needed. Empty until the store has been checked."""
         self.essential = self.wait = False
         self.task = create_task(self)
 
@@ -82,6 +84,15 @@ class Swarm:
         transfer.essential |= essential
         transfer.wait |= wait
         return transfer
+
+    async def accept_chunk(self, manifest: Manifest, position: int, data: bytes, transfer: Transfer) -> None:
+        """Store a chunk that a peer pushed for a transfer. Raises like `fetch`, or `HashMismatchError`."""
+        if position >= len(manifest.hashes) or len(data) != manifest.chunk_size_at(position):
+            raise InvalidBlobError
+        await asyncio.to_thread(
+            self._store.put_chunk, manifest.hashes[position], data, essential=transfer.essential
+        )
+        transfer.missing.discard(position)
 
     async def fetch(self, digest: bytes, sources: PeerSupplier) -> Manifest:
         """Download a complete blob and return its manifest.
@@ -213,12 +224,12 @@ class _Download:
         self._transfer = transfer
         self._sources = sources
         self._bitmaps: dict[int, int] = {}  # machine -> bitmap of the chunks that it has
-        self._missing: set[int] = set()
+        self._missing = transfer.missing
         self._in_flight: set[int] = set()
 
     async def run(self) -> Manifest:
         manifest = Manifest.decode(await self._swarm.fetch_manifest(self._transfer.digest, self._sources))
-        self._missing = set(await asyncio.to_thread(self._store.missing_chunks, manifest))
+        self._missing.update(await asyncio.to_thread(self._store.missing_chunks, manifest))
         self._update_progress(manifest)
         downloads: set[asyncio.Task[None]] = set()
         bitmap_requests: set[asyncio.Task[None]] = set()

@@ -143,3 +143,5 @@ class Timeouts:
 
 
 DEFAULT_TIMEOUTS: Final = Timeouts()
+LAPTOP_TIMEOUTS = Timeouts(transfer_request_timeout_s=30.0)
+"""Four concurrent chunks take this long over a VPN of about 1 Mbit/s."""

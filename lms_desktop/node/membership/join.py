@@ -136,6 +136,8 @@ async def join_cluster(
     identity: MachineIdentity,
     name: str,
     address: tuple[str, int, int],
+    *,
+    laptop: bool = False,
 ) -> ClusterInfo:
     """Try each seed in turn until one enrols this machine. Safe to retry.
 
@@ -145,6 +147,7 @@ async def join_cluster(
         identity: This machine's own keys.
         name: Its display name.
         address: Its (host, consensus port, files port).
+        laptop: See `MachineJoin`.
 
     Returns:
         The assigned machine ID and the peers' addresses.
@@ -155,7 +158,7 @@ async def join_cluster(
     failure: PeerError | None = None
     for seed in credentials.seeds:
         try:
-            return await _join_through(context, credentials, seed, identity, name, address)
+            return await _join_through(context, credentials, seed, identity, name, address, laptop)
         except PeerError as error:
             _log.info("cannot join through %s:%d: %s", seed.host, seed.files_port, error)
             if failure is None or not error.is_unanswered:
@@ -189,6 +192,7 @@ async def _join_through(
     identity: MachineIdentity,
     name: str,
     address: tuple[str, int, int],
+    laptop: bool,
 ) -> ClusterInfo:
     cluster_id = credentials.cluster_id
     header = Header(
@@ -207,7 +211,9 @@ async def _join_through(
     try:
         sponsor = await client.request(header, GetSponsor(), CONNECT_TIMEOUT_S)
         facts = MachineRegistration.from_machine(identity.describe(name, *address))
-        command = MachineJoin(facts, identity.signing.sign(machines.join_message(cluster_id, sponsor, facts)))
+        command = MachineJoin(
+            facts, identity.signing.sign(machines.join_message(cluster_id, sponsor, facts)), laptop
+        )
         envelope = Envelope(sponsor, random_bytes(16), 0, MachineJoin.KIND, command.body()).sign(
             cluster_id, credentials.signing
         )

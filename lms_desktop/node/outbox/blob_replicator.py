@@ -5,6 +5,8 @@ signs an attestation once all of them are fsynced. The requester collects as man
 requires, and waits up to five seconds for one more, which makes the submission durable. Chunks and
 attestations are on disk, so replication resumes after a restart.
 
+A requester that accepts no connections pushes the chunks instead, one with each poll.
+
 With fewer than three voters nothing can become durable. An accepted item then finishes once every storage
 node has it, and is resumed when the cluster grows. Accepted items wait for changes instead of polling, so the
 work of an idle node does not depend on their number.
@@ -13,9 +15,12 @@ work of an idle node does not depend on their number.
 import asyncio
 import contextlib
 import logging
+import random
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from functools import partial
+
+from msgspec.structs import replace
 
 from lms_desktop.errors import as_text
 from lms_desktop.node.blobs.store import BlobStore
@@ -50,6 +55,8 @@ from lms_desktop.wire import InvalidDataError
 REJECTED = "rejected"
 POLL_INTERVAL_S = 0.25
 REQUEST_TIMEOUT_S = 5.0
+PUSH_TIMEOUT_S = 120.0
+"""Long enough for one chunk at 100 kbit/s."""
 RETRY_DELAYS_S = (0.2, 0.5, 1.0, 2.0, 5.0)
 REJECTED_RETRY_DELAY_S = 30.0
 MAX_CONCURRENT_UPLOADS = 32
@@ -88,6 +95,7 @@ class BlobReplicator:
         self._on_change = on_change
         self._jobs: dict[Item, _ReplicationJob] = {}
         self._receiving: set[bytes] = set()
+        self._pushing = asyncio.Lock()  # a home uplink is slow, and also carries the log
         self._backfill: defaultdict[int, asyncio.Semaphore] = defaultdict(
             partial(asyncio.Semaphore, MAX_CONCURRENT_BACKFILLS)
         )
@@ -218,6 +226,18 @@ class BlobReplicator:
                     )
         return await self._outbox.receipt(key)
 
+    async def _request_storage(
+        self, storage_node: int, request: StoreBlob, wanted: int | None
+    ) -> bytes | FetchProgress:
+        """Poll a storage node, adding the chunk at `wanted` if it cannot download it. Raises `PeerError`."""
+        if wanted is None or self._transport.is_reachable:
+            return await self._transport.request(storage_node, request, REQUEST_TIMEOUT_S)
+        hashes = Manifest.decode(request.manifest).hashes
+        async with self._pushing:
+            if wanted < len(hashes) and (data := await asyncio.to_thread(self._store.chunk, hashes[wanted])):
+                request = replace(request, chunk=(wanted, data))
+            return await self._transport.request(storage_node, request, PUSH_TIMEOUT_S)
+
     async def _watch(self) -> None:
         host = self._host
         topology: object = None
@@ -259,7 +279,8 @@ class BlobReplicator:
     async def _handle_store_blob(self, sender: Sender, request: StoreBlob) -> bytes | FetchProgress:
         digest = manifest_hash(request.manifest)
         envelope = Envelope.parse(request.envelope)
-        self._validate(envelope, Manifest.decode(request.manifest), digest, request.arrival)
+        manifest = Manifest.decode(request.manifest)
+        self._validate(envelope, manifest, digest, request.arrival)
         if digest not in self._receiving and len(self._receiving) >= MAX_CONCURRENT_UPLOADS:
             raise PeerError("busy", "Too many uploads are in progress")
         self._receiving.add(digest)
@@ -270,9 +291,14 @@ class BlobReplicator:
                 partial(self._sources, sender.machine),
                 essential=not has_trait(envelope.kind, Trait.COURSE_FILES),
             )
-            await asyncio.wait({transfer.task}, timeout=POLL_INTERVAL_S)
+            if request.chunk is not None:
+                await self._swarm.accept_chunk(manifest, *request.chunk, transfer)
+            if request.chunk is None or not transfer.missing:
+                await asyncio.wait({transfer.task}, timeout=POLL_INTERVAL_S)
             if not transfer.task.done():
-                return FetchProgress(transfer.done_bytes)
+                # A random choice lets the storage nodes get most pushed chunks from each other.
+                wanted = random.choice(tuple(transfer.missing)) if transfer.missing else None
+                return FetchProgress(transfer.done_bytes, wanted)
             transfer.task.result()
         except NodeError as error:
             raise PeerError(error.code, as_text(error)) from error
@@ -461,12 +487,14 @@ class _ReplicationJob:
         replicator, item = self._replicator, self._item
         total, failures = Manifest.decode(raw_manifest).total_size, 0
         request = StoreBlob(item.envelope.raw, raw_manifest, item.arrival)
+        wanted: int | None = None
         while True:
             # The slot is held during the back-off: that bounds the retries to a node that is switched off.
             async with contextlib.nullcontext() if item.is_pending else replicator._backfill[storage_node]:
                 try:
-                    response = await replicator._transport.request(storage_node, request, REQUEST_TIMEOUT_S)
+                    response = await replicator._request_storage(storage_node, request, wanted)
                 except PeerError as error:
+                    wanted = None
                     if not failures:
                         _log.info("storage node %d has not accepted a blob yet: %s", storage_node, error)
                     if error.code == DiskFullError.code:
@@ -486,6 +514,7 @@ class _ReplicationJob:
                     continue
             failures = 0
             if isinstance(response, FetchProgress):
+                wanted = response.wanted
                 self._report_progress(storage_node, min(response.done, total), total)
             elif replicator.verify_attestation(item.envelope, storage_node, response):
                 item.attestations[storage_node] = response

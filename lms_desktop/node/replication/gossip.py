@@ -179,8 +179,17 @@ class Gossip:
     def tick(self) -> None:
         """Compare state with peers and send this node's status. Call once a second."""
         self._compare()
+        status = self.local_status()
+        for machine in self._recipients():
+            if machine != self._self_id:
+                # Only forks detected locally.
+                is_forked = machine in self._forked and self.has_recent_report(machine)
+                self._transport.send(machine, replace(status, forked=True) if is_forked else status)
+
+    def local_status(self) -> MachineStatus:
+        """Return what this node tells its peers."""
         local, ledger = self._describe(), self._ledger
-        status = MachineStatus(
+        return MachineStatus(
             ledger.applied,
             ledger.head,
             ledger.digest,
@@ -195,11 +204,6 @@ class Gossip:
             local.survivor,
             storage_alarms=tuple(alarm for alarm in STORAGE_ALARMS if alarm in self._host.alarms),
         )
-        for machine in self._recipients():
-            if machine != self._self_id:
-                # Only forks detected locally.
-                is_forked = machine in self._forked and self.has_recent_report(machine)
-                self._transport.send(machine, replace(status, forked=True) if is_forked else status)
 
     def _recipients(self) -> Iterable[int]:
         """Return the machines to send this tick's status to."""

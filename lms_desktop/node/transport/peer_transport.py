@@ -396,6 +396,7 @@ class PeerTransport:
         self._header_cache: dict[bytes, tuple[bytes, Header]] = {}
         self._last_seen: dict[int, tuple[Header, float]] = {}
         self._superseded_at: dict[int, float] = {}
+        self._reached_at = self._loop.time()
         self._active_requests: Counter[bytes] = Counter()
         self._tasks: set[asyncio.Task[None]] = set()
         self.dropped = DropCounter()
@@ -532,6 +533,24 @@ class PeerTransport:
     @property
     def peers(self) -> Mapping[int, Peer]:
         return self._peers
+
+    @property
+    def header(self) -> Header:
+        """The header that identifies this node. `set_header` must have been called."""
+        assert self._header is not None
+        return self._header
+
+    @property
+    def is_reachable(self) -> bool:
+        """False if nothing has arrived on this node's ports for `ONLINE_TIMEOUT_MS`, as behind a firewall."""
+        return self._loop.time() - self._reached_at <= ONLINE_TIMEOUT_MS / 1000
+
+    def deliver_polled(self, machine: int, header: Header, message: Message) -> None:
+        """Handle a message that came in a peer's response as if the peer had sent it."""
+        if header.machine == machine:
+            self.versions.record_peer_range(machine, (header.lowest, header.highest))
+            if self._observe_boot(machine, header):
+                self._message_handlers[type(message)](Sender(machine, 0, header), message)
 
     def last_header(self, machine: int) -> Header | None:
         """Return the last header accepted from a machine since this node started, if any."""
@@ -782,6 +801,7 @@ class PeerTransport:
         elif (header.epoch, header.epoch_id) != (self._header.epoch, self._header.epoch_id) and not token:
             self.dropped.record(WRONG_EPOCH, machine)
         else:
+            self._reached_at = self._loop.time()
             is_superseded = bool(machine) and not self._observe_boot(machine, header)
             return Sender(machine, token, header, is_superseded, frame[0])
         return None

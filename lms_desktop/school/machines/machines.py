@@ -85,10 +85,14 @@ class TokenRevoke(Command):
 
 
 class MachineJoin(Command):
-    """Admit a machine, signed by a join token. ``proof`` is the machine's signature of `join_message`."""
+    """Admit a machine, signed by a join token. ``proof`` is the machine's signature of `join_message`.
+
+    A ``laptop`` leaves the building, so only an administrator can make it a storage node.
+    """
 
     info: MachineRegistration
     proof: Signature
+    laptop: bool = False
 
 
 class MachineUpdate(Command):
@@ -166,6 +170,7 @@ CREATE TABLE IF NOT EXISTS school_machines (
     storage_node INTEGER NOT NULL,
     storage_confirmed INTEGER NOT NULL DEFAULT 0,
     gpu_host INTEGER NOT NULL,
+    laptop INTEGER NOT NULL,
     token INTEGER,
     timestamp INTEGER NOT NULL,
     room INTEGER,
@@ -175,7 +180,7 @@ CREATE INDEX IF NOT EXISTS school_machines_guests ON school_machines (room, expi
 CREATE TABLE IF NOT EXISTS school_former_guests (machine INTEGER PRIMARY KEY, name TEXT NOT NULL);
 """)
 INITIAL_STORAGE_NODES = 3
-"""A joining machine becomes a storage node while there are fewer non-guest machines than this."""
+"""A joining machine becomes a storage node while there are fewer than this, besides guests and laptops."""
 
 
 def require_known_machine(db: Database, machine: int) -> None:
@@ -290,7 +295,9 @@ def _apply_machine_join(db: Database, command: MachineJoin, ctx: CommandContext)
     )
     retired = _retire_guests(db, info, ctx) if is_guest else ()
     is_storage_node = (
-        token is not None and not is_guest and _count_permanent_machines(db) < INITIAL_STORAGE_NODES
+        token is not None
+        and not (is_guest or command.laptop)
+        and _count_permanent_machines(db) < INITIAL_STORAGE_NODES
     )
     machine = add_machine(
         db,
@@ -299,6 +306,7 @@ def _apply_machine_join(db: Database, command: MachineJoin, ctx: CommandContext)
         token=ctx.author,
         timestamp=ctx.timestamp,
         guest_until=ctx.timestamp + limits.GUEST_TTL_MS if is_guest else None,
+        laptop=command.laptop,
     )
     return RuleResult((machine, is_storage_node, retired), Changes.MACHINES, subject=info.name)
 
@@ -311,6 +319,7 @@ def add_machine(
     token: int | None,
     timestamp: int,
     guest_until: int | None = None,
+    laptop: bool = False,
 ) -> int:
     """Insert a machine and return its ID. With `guest_until` it is a guest in the token's room."""
     machine = add_principal(db, PrincipalKind.MACHINE, info.signing_public)
@@ -329,6 +338,7 @@ def add_machine(
         reported_at=timestamp,
         storage_node=storage_node,
         gpu_host=0,
+        laptop=laptop,
         token=token,
         timestamp=timestamp,
         room=None if guest_until is None else token,
@@ -387,7 +397,7 @@ def _count_permanent_machines(db: Database) -> int:
     return select_int(
         db,
         "SELECT count(*) FROM school_machines m JOIN school_principals q ON q.number = m.machine "
-        "WHERE q.active AND m.room IS NULL",
+        "WHERE q.active AND m.room IS NULL AND (m.storage_node OR NOT m.laptop)",
     )
 
 

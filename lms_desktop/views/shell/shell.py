@@ -44,6 +44,7 @@ from lms_desktop.views.submissions.sync_status import (
     global_warning_text,
     list_pending_items,
     min_replica_count,
+    offline_badge,
     stored_text,
 )
 from lms_desktop.views.widgets.common import (
@@ -609,7 +610,7 @@ class Shell(QWidget):
         elif self._node_status is not None and self._node_status.is_outdated:
             text, tone = _("Update needed"), "warning"
         elif not self._has_quorum:
-            text, tone = _("Waiting for network"), "warning"
+            text, tone = self._offline_badge() or (_("Waiting for network"), "warning")
         elif self._node_status is not None and self._node_status.catch_up_percent:
             text, tone = _("Syncing ..."), "warning"
         elif self._has_lost_entries or self.lost_changes.text():
@@ -630,6 +631,10 @@ class Shell(QWidget):
         relabel(self.status, text, _("Status: {text}").format(text=text))
         restyle(self.status, tone=tone)
 
+    def _offline_badge(self) -> tuple[str, str] | None:
+        files = None if self._node_status is None else self._node_status.offline_files
+        return None if files is None or self.session.person.role is Role.STUDENT else offline_badge(files)
+
     def _local_work_status(self) -> tuple[str, str]:
         if self._edited_count:
             self._status_is_edited = True
@@ -639,6 +644,8 @@ class Shell(QWidget):
             return _("Syncing ..."), "warning"
         if self._unsubmitted:
             return _("Draft in another assignment"), "accent"
+        if offline := self._offline_badge():
+            return offline
         if self._replica_count:
             return stored_text(self._replica_count), "success" if self._replica_count > 1 else "warning"
         return _("All work synced"), "success"

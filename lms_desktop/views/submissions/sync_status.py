@@ -16,7 +16,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import unsubmitted, working_copies
 from lms_desktop.client.submissions.submit import SubmissionProgress, list_pending_uploads
 from lms_desktop.i18n import N_, _, ngettext
-from lms_desktop.protocol.local import ItemState, NodeStatus, OutboxItem
+from lms_desktop.protocol.local import ItemState, NodeStatus, OfflineFiles, OutboxItem
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import outcome_message
@@ -216,7 +216,23 @@ def global_warning_text(stale_warning: str, status: NodeStatus, role: Role = Rol
         return rollback_warning_text(
             status.majority_rollback.machine, is_local=status.majority_rollback.is_local, role=role
         )
-    return stale_warning if stale_warning and not status.is_outdated else status.offline_message
+    if status.is_outdated:
+        return status.offline_message
+    if status.quorum_shortfall and status.offline_files and role is not Role.STUDENT:
+        return stale_warning or _("You are offline. Your changes will sync when you reconnect to the school.")
+    return stale_warning or status.offline_message
+
+
+def offline_badge(files: OfflineFiles) -> tuple[str, str]:
+    """Return the text and colour that say whether a staff laptop has everything for grading offline."""
+    if files.is_ready:
+        return _("Ready to work offline"), "success"
+    text = (
+        ngettext("{n} file not yet available offline", "{n} files not yet available offline", files.missing)
+        if files.missing
+        else ngettext("No space for {n} offline file", "No space for {n} offline files", files.skipped)
+    )
+    return text.format(n=files.missing or files.skipped), "warning"
 
 
 async def _local_work_text(session: Session) -> str:

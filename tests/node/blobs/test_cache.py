@@ -11,8 +11,8 @@ import pytest
 
 from lms_desktop.node.blobs.cache import BlobCache
 from lms_desktop.node.blobs.chunk_files import chunk_path
+from lms_desktop.node.blobs.recently_used import RecentlyUsed
 from lms_desktop.node.blobs.store import BlobStore
-from lms_desktop.node.blobs.used_courses import UsedCourses
 from lms_desktop.node.errors import DiskFullError
 from lms_desktop.protocol.peers import VerifyBlob
 from lms_desktop.trust.manifest import chunk_hash
@@ -141,8 +141,8 @@ def test_work_displaces_even_files_in_use(tmp_path: Path) -> None:
 
 
 def test_used_courses_survive_a_restart_and_expire(tmp_path: Path) -> None:
-    def on_day(day: int) -> UsedCourses:
-        return UsedCourses(tmp_path, lambda: day * 86_400_000)
+    def on_day(day: int) -> RecentlyUsed:
+        return RecentlyUsed(tmp_path / "used-courses.json", lambda: day * 86_400_000)
 
     asyncio.run(on_day(0).add([1, 2]))
     asyncio.run(on_day(10).add([2, 3]))

@@ -1,4 +1,4 @@
-"""Remembers across restarts which courses were used on this computer, to prefetch their files."""
+"""Remembers across restarts the courses and staff that used this computer, to prefetch their files."""
 
 import asyncio
 import contextlib
@@ -10,30 +10,29 @@ import msgspec
 
 from lms_desktop.system import filesystem
 
-FILE: Final = "used-courses.json"
 RETENTION_DAYS: Final = 30
-MAX_COURSES: Final = 1_000
+MAX_IDS: Final = 1_000
 
 
-class UsedCourses:
-    """The courses used in the last 30 days. Losing the file only delays prefetching until a sign-in."""
+class RecentlyUsed:
+    """The IDs used in the last 30 days. Losing the file only delays prefetching until a sign-in."""
 
-    def __init__(self, folder: Path, now_ms: Callable[[], int]) -> None:
-        self._path = folder / FILE
+    def __init__(self, path: Path, now_ms: Callable[[], int]) -> None:
+        self._path = path
         self._today: Callable[[], int] = lambda: now_ms() // 86_400_000
         self._saving = asyncio.Lock()
-        self._days: dict[int, int] = {}  # course -> day of its latest use, most recent first
+        self._days: dict[int, int] = {}  # ID -> day of its latest use, most recent first
         with contextlib.suppress(OSError, ValueError, msgspec.DecodeError):
             self._days = msgspec.json.decode(filesystem.read(self._path), type=dict[int, int])
 
     def current(self) -> list[int]:
-        """Return the course IDs, most recently used first."""
+        """Return the IDs, most recently used first."""
         return [course for course, day in self._days.items() if self._today() - day <= RETENTION_DAYS]
 
-    async def add(self, courses: Sequence[int]) -> None:
-        """Record that these courses are in use now."""
-        before, used = self._days, dict.fromkeys(courses, self._today())
-        self._days = dict(list((used | before | used).items())[:MAX_COURSES])
+    async def add(self, ids: Sequence[int]) -> None:
+        """Record that these IDs are in use now."""
+        before, used = self._days, dict.fromkeys(ids, self._today())
+        self._days = dict(list((used | before | used).items())[:MAX_IDS])
         if self._days != before:
             async with self._saving:
                 with contextlib.suppress(OSError):

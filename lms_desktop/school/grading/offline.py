@@ -1,0 +1,36 @@
+"""The files that staff need to grade without a network."""
+
+from lms_desktop.school.courses.courses import teaches_student_sql
+from lms_desktop.school.schema import Database
+
+_FILES = f"""
+WITH taught AS (
+    SELECT f.course, f."group" FROM school_staff f JOIN school_courses c ON c.course = f.course
+    WHERE f.person = ? AND NOT c.archived)
+SELECT manifest, size FROM (
+    SELECT i.manifest, i.size, i.position, t.submission IS i.item AND g.submission IS NOT i.item AS urgent
+    FROM taught f CROSS JOIN school_items i ON i.course = f.course AND i.manifest NOT NULL
+    LEFT JOIN school_assignments a ON a.assignment = i.assignment
+    LEFT JOIN school_submission_status t ON t.student = i.student AND t.assignment = i.assignment
+    LEFT JOIN school_grades g ON g.grade = t.released
+    WHERE a.archived IS NOT 1 AND (i.student = 0 OR {teaches_student_sql("i.student")})
+    UNION ALL SELECT r.manifest, r.size, r.position, 0
+    FROM taught f CROSS JOIN school_enrolments e ON e.course = f.course
+    CROSS JOIN school_grade_files r ON r.student = e.student
+    JOIN school_assignments a ON a.assignment = r.assignment AND a.course = f.course
+    WHERE NOT a.archived AND {teaches_student_sql("r.student")}
+    UNION ALL SELECT a.quiz_manifest, 0, a.position, 1
+    FROM taught f JOIN school_assignments a ON a.course = f.course WHERE NOT a.archived
+    UNION ALL SELECT m.manifest, m.size, m.position, 0
+    FROM taught f JOIN school_images m ON m.course = f.course
+) WHERE manifest <> zeroblob(32) ORDER BY urgent DESC, position DESC
+"""
+
+
+def grading_file_sizes(db: Database, person: int) -> dict[bytes, int]:
+    """Return the sizes in bytes, by manifest hash, of the work in the active courses that a person teaches.
+
+    That is their students' submissions and returned files, and the drafts, tests, images and quiz questions.
+    Questions count as empty. Work without a released grade comes first, and then the newest.
+    """
+    return dict(db.execute(_FILES, (person,)))

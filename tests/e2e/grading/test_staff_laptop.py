@@ -1,0 +1,117 @@
+"""A staff laptop works over outbound connections alone, and has everything for grading offline."""
+
+import asyncio
+import random
+from pathlib import Path
+
+from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
+from lms_desktop.client.courses import course, versions
+from lms_desktop.client.files import preflight
+from lms_desktop.client.grading import grades, returned_files, rubrics
+from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.student_assignment import (
+    load_assignment_details,
+    load_released_annotations,
+)
+from lms_desktop.demo.annotations import MARKS, annotate_sample
+from lms_desktop.protocol.local import CatchUp, OfflineFiles
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.machines.machines import list_machines
+from tests.client import pdfs
+from tests.e2e.lab import POINTS, Classroom, read_single_file, sign_in, submit_file
+from tests.e2e.laptop import add_laptop
+from tests.support.polling import eventually
+
+RUBRIC = Rubric((Criterion(1, "Work", CriterionKind.LEVELS, POINTS, (RubricItem(1, "Good", POINTS),)),))
+
+
+async def activate(session: Session) -> None:
+    await course.activate_courses(session, await course.list_courses(session))
+
+
+async def is_ready(session: Session) -> bool:
+    return (await session.status()).offline_files == OfflineFiles(0, 0)
+
+
+async def is_synced(session: Session) -> bool:
+    return not await session.pending()
+
+
+def test_weekend_of_grading_with_inbound_connections_blocked(lab: Classroom, tmp_path: Path) -> None:
+    school, student, assignment = lab.school, lab.students[0], lab.assignment
+    essay, marked, notes = pdfs.sample(tmp_path), pdfs.unique(tmp_path, "marked.pdf", 3), tmp_path / "a.dat"
+    notes.write_bytes(random.Random(1).randbytes(5_000_000))
+
+    async def run() -> None:
+        await laptop.catch_up()
+        staff = await sign_in(school, "omar", laptop.node)
+        await activate(staff)
+        await submit_file(student, assignment, essay)
+        await laptop.catch_up()
+        await eventually(lambda: is_ready(staff))
+
+        for node in school.nodes:
+            node.kill()
+        staff = await laptop.restart_offline()
+        await eventually(lambda: is_ready(staff))
+        (row,) = (await grades.load_grading_roster(staff, assignment=assignment)).rows
+        opened = await grades.open_submission(staff, version=row.versions[0])
+        assert await read_single_file(opened) == essay.read_bytes()
+        await rubrics.save_rubric(staff, course=lab.course, assignment=assignment, rubric=RUBRIC)
+        await annotate_sample(staff, row)
+        returned = await returned_files.upload_returned_files(
+            staff, assignment=assignment, row=row, files=[await preflight.inspect_file(marked)]
+        )
+        await grades.save_grade_draft(
+            staff, assignment=assignment, row=row, points=1500, feedback="", returned=returned
+        )
+        material = await course.add_material(
+            staff, course=lab.course, content=Material("Notes", None), paths=[notes]
+        )
+
+        staff = await laptop.restart_offline()
+        files = await returned_files.open_returned_files(staff, returned)
+        assert await read_single_file(files) == marked.read_bytes()
+        assert await load_rubric(staff, course=lab.course, assignment=assignment) == RUBRIC
+        await asyncio.gather(*(node.restart() for node in school.nodes))
+        await eventually(lambda: is_synced(staff))
+        await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=assignment))
+        await eventually(lambda: is_synced(staff))
+        laptop.node.stop()
+
+        await student.link.call(CatchUp())
+        grade = (await load_assignment_details(student, assignment=assignment)).grade
+        assert grade is not None
+        assert (grade.content.points, grade.content.returned) == (1500, returned)
+        files = await returned_files.open_returned_files(student, returned)
+        assert await read_single_file(files) == marked.read_bytes()
+        annotations = await load_released_annotations(student, course=lab.course, assignment=assignment)
+        assert len(annotations) == len(MARKS)
+        assert await load_rubric(lab.instructor, course=lab.course, assignment=assignment) == RUBRIC
+        published = await course.get_material(student, material.record_id)
+        assert (
+            await read_single_file(versions.get_stored_files(student, published.content))
+            == notes.read_bytes()
+        )
+
+    with add_laptop(lab, is_firewalled=True) as laptop:
+        asyncio.run(run())
+
+
+def test_laptop_is_not_ready_until_it_has_the_submissions(classroom: Classroom, tmp_path: Path) -> None:
+    async def run() -> None:
+        assert [row.storage_node for row in await classroom.admin.query(list_machines)] == [True, False]
+        await submit_file(classroom.students[0], classroom.assignment, pdfs.sample(tmp_path))
+        await laptop.catch_up()
+        for session in (await sign_in(classroom.school, "mia", laptop.node), classroom.instructor):
+            await activate(session)
+            assert (await session.status()).offline_files is None, "only for staff, and only on a laptop"
+        await laptop.leave()
+        await activate(staff := await laptop.restart_offline())
+        assert (await staff.status()).offline_files == OfflineFiles(1, 0)
+        await laptop.sync()
+        await eventually(lambda: is_ready(staff))
+
+    with add_laptop(classroom) as laptop:
+        asyncio.run(run())

@@ -1,0 +1,50 @@
+"""What staff see about working offline, and about work that was sent from home."""
+
+from collections.abc import Callable
+from unittest.mock import patch
+
+from msgspec.structs import replace
+
+from lms_desktop.client.grading import grades
+from lms_desktop.client.session import Session
+from lms_desktop.protocol.local import OfflineFiles, QuorumShortfall
+from lms_desktop.school.deadlines import HOUR
+from lms_desktop.school.submissions.submission_status import list_grading_summaries
+from lms_desktop.views.screen.page import Route
+from tests.views.actor import Actor
+from tests.views.runner import visible_text
+
+
+def test_header_says_whether_the_laptop_is_ready(open_app: Callable[..., Actor]) -> None:
+    omar = open_app("A").sign_in("omar")
+    shell, online = omar.window.shell, omar.run(omar.school.nodes[0].status())
+    assert shell is not None
+    offline = replace(online, quorum=False, quorum_shortfall=QuorumShortfall(1, ("B",)))
+    for status, files, text in (
+        (online, OfflineFiles(3, 0), "3 files not yet available offline"),
+        (online, OfflineFiles(0, 0), "Ready to work offline"),
+        (online, OfflineFiles(0, 1), "No space for 1 offline file"),
+        (offline, OfflineFiles(0, 0), "Ready to work offline"),
+    ):
+        with patch.object(Session, "status", return_value=replace(status, offline_files=files)):
+            shell.refresh_status()
+            omar.settle()
+            assert shell.status.text().strip() == text
+            assert ("You are offline" in shell.status_banner.text()) is (status is offline)
+
+
+def test_grader_sees_when_a_time_rests_on_the_gateway(open_app: Callable[..., Actor]) -> None:
+    omar = open_app("A").sign_in("omar")
+    shell, session = omar.window.shell, omar.window.session
+    assert shell is not None
+    summaries = omar.run(session.query(list_grading_summaries, session.person.number))
+    assignment = next(summary.assignment for summary in summaries if summary.to_grade)
+    roster = omar.run(grades.load_grading_roster(session, assignment=assignment))
+    row = next(row for row in roster.rows if row.current_version)
+    shell.navigate(Route("grading", assignment))
+    omar.settle()
+    form = omar.freeze_page().form
+    for delay, is_noted in ((1, False), (8 * HOUR, True)):
+        versions = tuple(replace(version, committed=version.timestamp + delay) for version in row.versions)
+        form.show_row(replace(row, versions=versions))
+        assert ("Only the gateway confirms" in visible_text(form)) is is_noted
