@@ -250,6 +250,7 @@ class World:
         attestations: tuple[int, ...] = (),
         voters: int = 1,
         attestation_time: int = START,
+        arrival: tuple[int, int] | None = None,
     ) -> AppliedCommand:
         """Advance the clock by a minute and apply a command. `attestations` lists the attesting machines."""
         self.index += 1
@@ -264,6 +265,7 @@ class World:
             tuple((machine, attestation_time) for machine in attestations),
             voters,
             log=FakeLogView(self),
+            arrival=arrival,
         )
         result = apply(self.db, command.KIND, command.body(), context)
         applied = AppliedCommand(command, context, result)

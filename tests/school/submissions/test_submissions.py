@@ -5,6 +5,7 @@ from msgspec.structs import replace
 
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school import limits, rules
+from lms_desktop.school.access.settings import AccessSet, AccessSettings
 from lms_desktop.school.courses import assignments, overrides
 from lms_desktop.school.courses.assignments import (
     Assignment,
@@ -357,3 +358,18 @@ def test_the_most_accommodations_fit_in_one_query() -> None:
     largest = 2**63 - 1
     most = (overrides.Accommodation(largest, largest, START, True, largest),) * overrides.MAX_ACCOMMODATIONS
     assert decode(overrides.Accommodations, encode(most), limit=MAX_MESSAGE_BYTES * 9 // 10) == most
+
+
+def test_remote_work_is_judged_when_it_reached_the_gateway(classroom: Classroom) -> None:
+    world, assignment = classroom.world, classroom.assignment
+    world.accept(ADMIN, AccessSet(AccessSettings(True, "https://school.example", MACHINE_A)))
+    evening = world.now
+    world.accept(classroom.instructor, assignments.AssignmentClose(assignment, True))
+    work = replace(world.make_submission(assignment), machine=MACHINE_A, remote=True)
+    assert world.reject(classroom.ann, work) is Outcome.TOO_FEW_ATTESTATIONS
+    assert world.reject(classroom.instructor, replace(work, collected_from=classroom.ann)) is Outcome.INVALID
+    times = evening - 1, world.now, evening + 1, evening + 2, evening
+    codes = [world.apply(classroom.ann, work, arrival=(MACHINE_A, time)).result.code for time in times]
+    assert codes == [Outcome.ASSIGNMENT_CLOSED] * 2 + [Outcome.ACCEPTED] * 3
+    (status,) = submission_status.get_student_status(world.db, assignment, classroom.ann)
+    assert status.submitted == evening + 2
