@@ -45,6 +45,7 @@ class Step(msgspec.Struct, frozen=True, array_like=True):
     client_session: bytes = b""
     attestations: tuple[tuple[int, int], ...] = ()
     voters: int = 1
+    arrival: tuple[int, int] | None = None
 
 
 class Result(msgspec.Struct, frozen=True, array_like=True):
@@ -111,7 +112,9 @@ def replay(steps: Sequence[Step]) -> Iterator[Result]:
 def _apply(db: sqlite3.Connection, branch: _Branch, cluster_id: bytes) -> Result:
     step = branch[-1]
     origin = step.index, step.timestamp, step.author, step.client_session, 0
-    context = rules.CommandContext(*origin, cluster_id, step.attestations, step.voters, log=branch)
+    context = rules.CommandContext(
+        *origin, cluster_id, step.attestations, step.voters, log=branch, arrival=step.arrival
+    )
     late = rules.apply_command(db, step.kind, step.body, replace(context, timestamp=step.timestamp + YEAR_MS))
     db.execute("ROLLBACK TO step")
     result = rules.apply_command(db, step.kind, step.body, context)
@@ -134,7 +137,7 @@ def record_trace() -> Trace:
         applied = apply(world, *args, **kwargs)
         command, ctx = applied.command, applied.context
         origin = ctx.index, ctx.timestamp, ctx.author, ctx.client_session
-        add(world, command.KIND, command.body(), *origin, ctx.attestations, ctx.voters)
+        add(world, command.KIND, command.body(), *origin, ctx.attestations, ctx.voters, ctx.arrival)
         return applied
 
     def record_epoch(world: World) -> None:
