@@ -218,7 +218,9 @@ class StudentRequests:
         envelope = Envelope.parse(request.envelope)
         require(envelope.author == self.student and envelope.kind in COMMANDS)
         key = envelope.author, envelope.client_session, envelope.seq
-        if await self._call(local.GetEnvelope(*key)) or await self._call(local.GetCommandResult(*key)):
+        queued = await self._call(local.GetEnvelope(*key))
+        result = await self._call(local.GetCommandResult(*key))
+        if queued or result:
             return await self._call(request)
         if envelope.kind == Submission.KIND:
             await self._check_submission(decode(Submission, envelope.body), request.manifest)
@@ -258,11 +260,10 @@ class StudentRequests:
         """Chunks that others uploaded count as missing, so knowing a hash reveals and grants nothing."""
         manifest = Manifest.decode(request.manifest)
         with _spending(self._upload_bytes, MIN_UPLOAD_COST):
-            missing = set(await self._call(request, Lane.UPLOAD))
+            missing = await self._call(request, Lane.UPLOAD)
+        present = self._uploaded_chunks.keys() - missing
         self._uploaded_manifests[manifest_hash(request.manifest)] = manifest
-        return tuple(
-            chunk for chunk in manifest.hashes if chunk in missing or chunk not in self._uploaded_chunks
-        )
+        return tuple(chunk for chunk in manifest.hashes if chunk not in present)
 
     async def _require_blob(self, manifest: bytes) -> None:
         page = await self._query(list_visible_blob_uses, self.student, self._permits, manifest)

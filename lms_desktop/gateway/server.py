@@ -75,15 +75,15 @@ def _create_app(hub: Hub, files: dict[str, Path], limits: GatewayLimits) -> web.
     buckets = AddressBuckets(limits.http_requests)
 
     @web.middleware
-    async def guard(http: web.Request, handler: Handler) -> web.StreamResponse:
-        if not buckets[_address_of(http)].take():
+    async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
+        if not buckets[_address_of(request)].take():
             raise web.HTTPTooManyRequests(headers={hdrs.RETRY_AFTER: "10"})
         try:
             await hub.admission.refresh()
         except (RefusedError, ClientError):
             text = _("Your school cannot answer right now. Try again in a moment.")
             raise web.HTTPServiceUnavailable(text=text) from None
-        return await handler(http)
+        return await handler(request)
 
     async def serve_api(http: web.Request) -> web.StreamResponse:
         return await hub.serve(http, _address_of(http))

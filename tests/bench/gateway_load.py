@@ -68,12 +68,14 @@ async def _compare(
 ) -> dict[str, float]:
     devices = [DeviceKey.generate() for _student in range(count)]
     students = (await _create_students(lab, devices))[: count // 10]
-    path, term, lost = write_work(home.folder, "photo", SIZE), (await lab.admin.status()).term, 0
+    path, lost = write_work(home.folder, "photo", SIZE), 0
+    elections = {"lab_elections": 0, "home_elections": 0}
     latencies: dict[str, list[float]] = {"lab": [], "home": []}
     durations: dict[str, list[float]] = {"lab": [], "home": []}
     for place in ("lab", "home") * rounds:
         assignment = await new_assignment(lab)
         await _catch_up(lab)
+        term = (await lab.admin.status()).term
         sessions = students if place == "lab" else [await home.sign_in(device) for device in devices]
         prepared = await submit.prepare_submission(students[0], assignment=assignment, paths=[path])
         writer.send("start")
@@ -86,6 +88,7 @@ async def _compare(
         assert all(session.link.connected for session in sessions)
         await asyncio.gather(*(link.close() for link in home.links))
         await _catch_up(lab)
+        elections[f"{place}_elections"] += (await lab.admin.status()).term - term
         lost += [await _is_stored_once(each, assignment, path) for each in students].count(False)
     medians = {place: statistics.median(values) for place, values in latencies.items()}
     return {
@@ -94,7 +97,7 @@ async def _compare(
         **{f"{place}_durable_s": round(statistics.median(values), 2) for place, values in durations.items()},
         "write_latency_ratio": round(medians["home"] / medians["lab"], 2),
         "lost": lost,
-        "elections": (await lab.admin.status()).term - term,
+        **elections,
     }
 
 

@@ -8,7 +8,7 @@ import subprocess
 from collections.abc import AsyncIterator, Awaitable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Self
+from typing import Any, Self
 
 import aiohttp
 
@@ -170,7 +170,7 @@ async def open_home(classroom: Classroom, limits: GatewayLimits | None = None) -
         yield home
 
 
-async def refusal_of(call: Awaitable[object]) -> str | None:
+async def refusal_of(call: Awaitable[Any]) -> str | None:
     """Return the code with which a call fails, or None if it succeeds."""
     try:
         await call

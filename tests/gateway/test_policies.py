@@ -32,7 +32,7 @@ from lms_desktop.gateway.requests import COMMANDS
 from lms_desktop.protocol import local
 from lms_desktop.protocol.gateway import PresentPermits, Refusal
 from lms_desktop.protocol.rpc import Reply, Request, encode_call
-from lms_desktop.protocol.tutor import AnswerFailed, AnswerSigned
+from lms_desktop.protocol.tutor import AnswerFailed, AnswerSigned, AnswerUpdate
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment, get_assignment
 from lms_desktop.school.courses.courses import Course
@@ -356,7 +356,7 @@ def test_the_tutor_reveals_neither_a_classmates_questions_nor_their_work(classro
                     student.person.number, number, about, question_id, await phone.now_ms(), text
                 )
                 await phone.link.call(local.AskTutor(question.sign(phone.cluster_id, phone.keys.signing).raw))
-                updates: list[object] = []
+                updates: tuple[AnswerUpdate, ...] = ()
                 while not any(isinstance(update, AnswerSigned | AnswerFailed) for update in updates):
                     updates += await phone.link.call(local.ReadAnswer(question_id, len(updates), 5000))
                 return encode(updates)
