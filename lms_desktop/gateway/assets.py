@@ -81,6 +81,29 @@ ASSETS: Final = (
         },
     ),
     WebAsset(
+        "pdfjs-dist",
+        "6.5.438",
+        "Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND MIT",
+        "7461aefcd27c4ef0dd76f9ca5760f09466eb6b3f934432670c12132e7b3d6faa",
+        {
+            "legacy/build/pdf.min.mjs": "vendor/pdfjs/pdf.mjs",
+            "legacy/build/pdf.worker.min.mjs": "vendor/pdfjs/pdf.worker.mjs",
+            **{
+                f"standard_fonts/{name}": f"vendor/pdfjs/fonts/{name}"
+                for name in ("FoxitDingbats.pfb", "FoxitSymbol.pfb", "LICENSE_FOXIT")
+            },
+            "LICENSE": "licences/pdfjs-dist.txt",
+            **{
+                f"wasm/{name}.wasm": f"vendor/pdfjs/wasm/{name}.wasm"
+                for name in ("jbig2", "openjpeg", "qcms_bg")
+            },
+            **{
+                f"wasm/LICENSE_{name}": f"licences/pdfjs-{name.lower()}.txt"
+                for name in ("JBIG2", "OPENJPEG", "QCMS")
+            },
+        },
+    ),
+    WebAsset(
         "msgspec",
         "0.23.0",
         "BSD-3-Clause",

@@ -5,6 +5,7 @@ The page runs this installation's own sources. `python.bin` concatenates them wi
 """
 
 import base64
+import gettext
 import gzip
 import hashlib
 import importlib.metadata
@@ -19,7 +20,7 @@ from filelock import FileLock
 
 from lms_desktop.config import APP_NAME
 from lms_desktop.gateway.assets import ASSETS, SiteError, read_asset
-from lms_desktop.i18n import _, available_languages
+from lms_desktop.i18n import N_, _, available_languages
 from lms_desktop.resources import resource
 from lms_desktop.system import filesystem
 
@@ -28,8 +29,14 @@ WEB_FOLDER: Final = Path(sys.prefix, "share", "lms-desktop", "web")
 
 _PACKAGE: Final = Path(__file__).parents[1]
 _LAB_ONLY: Final = re.compile(r"(_resources|backup|cli|course_formats|demo|doctor|gateway|node|tutor|views)/")
-_LIBRARIES: Final = ("babel", "latex2mathml", "markdown-it-py", "mdurl", "pathspec", "tzdata")
+_LIBRARIES: Final = ("babel", "latex2mathml", "markdown-it-py", "mdurl", "pathspec", "tzdata", "webvtt-py")
 _RESOURCES: Final = ("translations/*/*/messages.mo", "tutor/*.txt", "words.txt")
+_MESSAGES: Final = {
+    "loading": N_("Loading ... The first visit takes longer."),
+    "crashed": N_("This page could not start. Check your connection and reload it, or update your browser."),
+    "close": N_("Close"),
+}
+"""What the page must be able to say without Python."""
 _MIN_COMPRESSED_BYTES: Final = 50_000
 
 Files = dict[str, bytes]
@@ -102,6 +109,7 @@ def _installed_files() -> Files:
             files[f"python/lms_desktop/{name}"] = data
     for pattern in _RESOURCES:
         files |= _read_folder(resource(), pattern, "python/resources/")
+    files["messages.js"] = _translate_messages()
     locales = {"root", *available_languages()}
     for library in _LIBRARIES:
         for path in importlib.metadata.files(library) or ():
@@ -111,6 +119,14 @@ def _installed_files() -> Files:
             ):
                 files[f"python/{path.as_posix()}"] = path.read_binary()
     return files
+
+
+def _translate_messages() -> bytes:
+    catalogues = {}
+    for tag in available_languages():
+        catalogue = gettext.translation("messages", resource("translations"), [tag], fallback=True)
+        catalogues[tag] = {name: catalogue.gettext(text) for name, text in _MESSAGES.items()}
+    return f"export const catalogues = {json.dumps(catalogues)};\n".encode()
 
 
 def _bundle(files: Files) -> Files:

@@ -11,9 +11,11 @@ import time
 from collections.abc import Collection
 from pathlib import Path
 
-import psutil
-
 from lms_desktop.system import filesystem
+from lms_desktop.system.limited_process import HAS_SUBPROCESSES
+
+if HAS_SUBPROCESSES:
+    import psutil
 
 STALE_LOCK_S = 12 * 3600
 _SWAP_FILE = re.compile(r"^\.(.+)\.(?:sw[nop]|kate-swp)$")

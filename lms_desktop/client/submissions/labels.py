@@ -1,5 +1,6 @@
 """What the app and the web page tell a student about an assignment and their submissions."""
 
+from lms_desktop.assessment.annotations import Annotation, AnnotationKind
 from lms_desktop.client.formatting import (
     format_collected,
     format_datetime,
@@ -80,3 +81,18 @@ def late_policy_notice(details: AssignmentDetails) -> tuple[str, str]:
         return "", "accent"
     is_missing = deadline.accepts_submissions and deadline.is_overdue and current is None
     return deadline.late_policy_text(), "warning" if is_missing else "accent"
+
+
+def describe_annotation(number: int, annotation: Annotation, file_name: str) -> str:
+    """Return an annotation's place and author, and on a second line its numbered comment or its kind."""
+    first, last = (line + 1 for line in annotation.lines)
+    if annotation.kind is not AnnotationKind.LINES:
+        place = _("Page {page}").format(page=annotation.page + 1)
+    elif first == last:
+        place = _("Line {line}").format(line=first)
+    else:
+        place = _("Lines {first} to {last}").format(first=first, last=last)
+    heading = " · ".join(filter(None, (file_name, place, annotation.author_name)))
+    if number:
+        return f"{heading}\n{number}. {annotation.text}"
+    return "\n".join((heading, _("Drawing") if annotation.kind is AnnotationKind.INK else _("Highlight")))

@@ -13,6 +13,16 @@ ANSWER_FILE_NAME = "answer.txt"
 MAX_ANSWER_CHARS = 100_000
 
 
+def check_answer(text: str) -> None:
+    """Raise `InvalidInputError` if an answer is blank or too long."""
+    if not text.strip():
+        raise InvalidInputError(_("Type your answer first."))
+    if len(text) > MAX_ANSWER_CHARS:
+        raise InvalidInputError(
+            _("Shorten your answer to {limit} characters.").format(limit=format_integer(MAX_ANSWER_CHARS))
+        )
+
+
 async def prepare_typed_answer(
     session: Session, *, assignment: int, text: str, folder: Path
 ) -> PreparedSubmission:
@@ -22,12 +32,7 @@ async def prepare_typed_answer(
         InvalidInputError: It is blank, too long, or the same as the current submission.
         FileWriteError: The folder cannot be written.
     """
-    if not text.strip():
-        raise InvalidInputError(_("Type your answer first."))
-    if len(text) > MAX_ANSWER_CHARS:
-        raise InvalidInputError(
-            _("Shorten your answer to {limit} characters.").format(limit=format_integer(MAX_ANSWER_CHARS))
-        )
+    check_answer(text)
     path = folder / ANSWER_FILE_NAME
     try:
         await asyncio.to_thread(path.write_bytes, text.encode(errors="replace"))

@@ -35,8 +35,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import psutil
-
 from lms_desktop.client.errors import FileWriteError, SignedOutError
 from lms_desktop.client.files import open_files
 from lms_desktop.client.files.archives import is_link
@@ -47,9 +45,13 @@ from lms_desktop.client.session import Session
 from lms_desktop.documents.archives import is_os_metadata
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
+from lms_desktop.system.limited_process import HAS_SUBPROCESSES
 from lms_desktop.trust.file_encryption import decrypt_file, encrypt_file
 from lms_desktop.trust.primitives import EncryptionKey, domain_tag, keyed_hash
 from lms_desktop.wire import InvalidDataError
+
+if HAS_SUBPROCESSES:
+    import psutil
 
 PREFIX = "edit-"
 EMPTY_LIFETIME_S = 30 * 24 * 3600

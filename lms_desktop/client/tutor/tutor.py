@@ -194,18 +194,7 @@ class TutorRequest:
         )
         if setting.mode is TutorMode.OFF:
             raise tutor_settings.build_disabled_error(session, setting)
-        if not self._text.strip():
-            raise InvalidInputError(
-                _("The message is empty."), location="question", hint=_("Enter a message.")
-            )
-        if len(self._text) > MAX_QUESTION_LENGTH:
-            raise InvalidInputError(
-                _("The text is longer than {limit} characters.").format(
-                    limit=format_integer(MAX_QUESTION_LENGTH)
-                ),
-                location="question",
-                hint=_("Shorten it and try again."),
-            )
+        check_question(self._text)
         self._documents = {
             document.document: document for document in await list_documents(session, course=self._course)
         }
@@ -474,6 +463,20 @@ async def run_study_task(session: Session, *, course: int, task: StudyTask, text
     if exchange.status is AnswerStatus.UNFINISHED:
         raise ClientError(exchange.reason, hint=_("Try again in a few minutes."))
     return exchange
+
+
+def check_question(text: str) -> None:
+    """Raise `InvalidInputError` if a question is blank or too long."""
+    if not text.strip():
+        raise InvalidInputError(_("The message is empty."), location="question", hint=_("Enter a message."))
+    if len(text) > MAX_QUESTION_LENGTH:
+        raise InvalidInputError(
+            _("The text is longer than {limit} characters.").format(
+                limit=format_integer(MAX_QUESTION_LENGTH)
+            ),
+            location="question",
+            hint=_("Shorten it and try again."),
+        )
 
 
 def new_conversation_id() -> bytes:

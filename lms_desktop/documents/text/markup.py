@@ -18,7 +18,7 @@ from lms_desktop.documents.text.layout import (
 )
 from lms_desktop.formats.csv_table import csv_reader
 from lms_desktop.formats.file_types import FileType, file_type
-from lms_desktop.formats.markdown import markdown_to_html
+from lms_desktop.formats.markdown import is_hidden_element, markdown_to_html
 from lms_desktop.formats.subtitles import Cue, is_subtitle, parse_cues
 
 _MAX_OUTPUT_CHARS: Final = 500  # longer notebook outputs are data or logs
@@ -29,7 +29,6 @@ _NOT_TEXT: Final = re.compile(
     r"head|title|script|style|template|noscript|svg|iframe|object|annotation(-xml)?"
 )
 _OBJECT_REPR: Final = re.compile(r"\[?<(Figure size .*|.* at 0x\w+|[\w.]+ object)>\]?")
-_HIDING_STYLE: Final = re.compile(r"display\s*:\s*none|visibility\s*:\s*hidden", re.IGNORECASE)
 
 
 def read_text_document(name: str, text: str) -> str:
@@ -133,13 +132,8 @@ def parse_html(html: str) -> Any:
 
 
 def is_hidden(element: Any) -> bool:
-    """Return whether an HTML element's own attributes hide it, in a browser or in reveal.js slides."""
-    return (
-        "hidden" in element.attrib
-        or element.get("data-visibility") == "hidden"
-        or (element.tag == "aside" and "notes" in element.classes)
-        or bool(_HIDING_STYLE.search(element.get("style", "")))
-    )
+    """Apply `is_hidden_element` to an lxml element."""
+    return is_hidden_element(element.tag, element.attrib)
 
 
 def _read_html(html: str) -> str:

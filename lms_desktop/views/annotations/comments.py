@@ -9,6 +9,7 @@ from PySide6.QtGui import QKeyEvent, QKeySequence, QTextCursor
 from PySide6.QtWidgets import QListWidget, QWidget
 
 from lms_desktop.assessment.annotations import MAX_COMMENT_LENGTH, Annotation, AnnotationKind
+from lms_desktop.client.submissions.labels import describe_annotation
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import Card, ElidedLabel, button, hbox, label, named
 from lms_desktop.views.widgets.dialogs import text_edit
@@ -117,7 +118,7 @@ class AnnotationList(QListWidget):
         self._annotations = [annotation for _number, annotation in entries.values()]
         show_files = any(annotation.path != open_path for annotation in self._annotations)
         texts = [
-            _describe(number, annotation, format_name(annotation.path[-1]) if show_files else "")
+            describe_annotation(number, annotation, format_name(annotation.path[-1]) if show_files else "")
             for number, annotation in entries.values()
         ]
         if texts != [self.item(row).text() for row in range(self.count())]:
@@ -125,17 +126,3 @@ class AnnotationList(QListWidget):
             self.clear()
             self.addItems(texts)
             self.setCurrentRow(current)
-
-
-def _describe(number: int, annotation: Annotation, file_name: str) -> str:
-    first, last = (line + 1 for line in annotation.lines)
-    if annotation.kind is not AnnotationKind.LINES:
-        place = _("Page {page}").format(page=annotation.page + 1)
-    elif first == last:
-        place = _("Line {line}").format(line=first)
-    else:
-        place = _("Lines {first} to {last}").format(first=first, last=last)
-    heading = " · ".join(filter(None, (file_name, place, annotation.author_name)))
-    if number:
-        return f"{heading}\n{number}. {annotation.text}"
-    return "\n".join((heading, _("Drawing") if annotation.kind is AnnotationKind.INK else _("Highlight")))

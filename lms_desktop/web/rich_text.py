@@ -1,0 +1,209 @@
+"""Converts untrusted Markdown to elements.
+
+The tree is built from scratch with allow-listed tags and attributes, and the browser never parses it as HTML.
+`documents.preview.sanitizer` does the same for Qt, but needs lxml, which the page does not have.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from html.parser import HTMLParser
+from typing import Final
+
+from latex2mathml.converter import convert
+
+from lms_desktop.formats.markdown import (
+    IMAGE_URL,
+    ITEM_URL,
+    TEX,
+    content_to_html,
+    is_hidden_element,
+    markdown_to_html,
+    read_tex,
+)
+from lms_desktop.i18n import _
+from lms_desktop.web.elements import Content, Element, banner, call, h, link
+
+MAX_CHARS: Final = 200_000
+MAX_ELEMENTS: Final = 10_000
+MAX_DEPTH: Final = 40
+
+_HTML: Final = re.compile(
+    r"b|blockquote|br|caption|code|d[dlt]|del|details|div|em|figcaption|figure|hr|i|ins|kbd|li|mark|[ou]l|p|s"
+    r"|small|strong|su[bp]|summary|t(body|head|foot|[dhr])|u"
+)
+_MATHML: Final = re.compile(
+    r"m(ath|[inos]|frac|multiscripts|over|padded|phantom|prescripts|root|row|space|sqrt|style|su[bp]|subsup"
+    r"|table|t[dr]|text|under|underover)"
+)
+_DROPPED: Final = re.compile(r"annotation(-xml)?|head|noscript|script|style|template|title")
+_OMITTED: Final = re.compile(r"audio|canvas|iframe|object|svg|video")
+_VOID: Final = re.compile(r"area|base|br|col|embed|hr|img|input|link|meta|source|track|wbr")
+_CLOSES: Final = {
+    "li": ("li",),
+    "p": ("p",),
+    "td": ("td", "th"),
+    "th": ("td", "th"),
+    "tr": ("td", "th", "tr"),
+}
+_ATTRIBUTES: Final = {
+    "align": "left|center|right",
+    "colspan": "[12]?[0-9]",
+    "rowspan": "[0-9]{1,2}",
+    "start": "[0-9]{1,9}",
+    "type": "[1aAiI]",
+    "data-suffix": r"\)",
+    "display": "block",
+    "mathvariant": "normal",
+    **dict.fromkeys(("accent", "displaystyle", "fence", "stretchy"), "true|false"),
+    **dict.fromkeys(("linethickness", "width"), r"0|[0-9](\.[0-9]+)?em"),
+}
+_EXTERNAL_URL: Final = re.compile(r"(https?://|mailto:)\S{1,2000}", re.IGNORECASE)
+
+
+def render_content(text: str, course: int = 0, files: str = "") -> Element:
+    """Render a page, instructions or an announcement.
+
+    Args:
+        course: Where `item:` links lead.
+        files: The `FileSet` in which images with a relative address are looked up.
+    """
+    return _render(content_to_html(text[:MAX_CHARS]), len(text), course, files)
+
+
+def render_document(text: str, files: str) -> Element:
+    """Render a Markdown file."""
+    return _render(markdown_to_html(text[:MAX_CHARS]), len(text), 0, files)
+
+
+def render_message(text: str) -> Element:
+    """Render feedback, an answer or a quote, in which HTML is shown as typed."""
+    return _render(markdown_to_html(text[:MAX_CHARS], is_message=True), len(text), 0, "")
+
+
+def external_link(selector: str, url: str, *content: Content) -> Element:
+    """Link to a web or mail address in a new tab. Any other kind of address gives plain content."""
+    if not _EXTERNAL_URL.fullmatch(url):
+        return h("span", content)
+    return h(selector, content, href=url, target="_blank", rel="noopener noreferrer")
+
+
+def highlight(element: Element, spans: Sequence[tuple[int, int]], offset: int = 0) -> Element:
+    """Return a copy in which the ordered (start, end) ranges of `element.text` are marked."""
+
+    def split(text: str, first: int) -> Iterator[Element | str]:
+        done = 0
+        for start, end in spans:
+            start, end = max(start - first, done), min(end - first, len(text))
+            if start < end:
+                yield from (text[done:start], h("mark", text[start:end]))
+                done = end
+        yield text[done:]
+
+    children: list[Element | str] = []
+    for child in element.children:
+        if isinstance(child, str):
+            children += split(child, offset)
+        else:
+            children.append(child if child.tag == "math" else highlight(child, spans, offset))
+        offset += len(child if isinstance(child, str) else child.text)
+    return Element(element.tag, element.attrs, children)
+
+
+def truncation_notice() -> Element | None:
+    return banner(_("Only the beginning is shown. Open this on a school computer to see all of it."))
+
+
+def _render(html: str, length: int, course: int, files: str) -> Element:
+    parser = _Parser(html)
+    content = _clean(parser.root, course, files)
+    return h("div.prose", content, (parser.is_full or length > MAX_CHARS) and truncation_notice(), dir="auto")
+
+
+class _Parser(HTMLParser):
+    """Parses HTML into an unfiltered tree, and stops at `MAX_ELEMENTS` or `MAX_DEPTH`."""
+
+    def __init__(self, html: str) -> None:
+        super().__init__()
+        self.root, self.is_full = Element("", {}, []), False
+        self._open, self._count = [self.root], 0
+        self.feed(html.replace("<![", "<!-["))  # html.parser may raise on a marked section
+        self.close()
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        while self._open[-1].tag in _CLOSES.get(tag, ()):
+            self._open.pop()
+        self._count += 1
+        self.is_full |= self._count > MAX_ELEMENTS or len(self._open) > MAX_DEPTH
+        if not self.is_full:
+            element = Element(tag, {name: value or "" for name, value in attrs}, [])
+            self._open[-1].children.append(element)
+            if not _VOID.fullmatch(tag):
+                self._open.append(element)
+
+    def handle_endtag(self, tag: str) -> None:
+        if depths := [depth for depth, element in enumerate(self._open) if depth and element.tag == tag]:
+            del self._open[depths[-1] :]
+
+    def handle_data(self, data: str) -> None:
+        if not self.is_full:
+            self._open[-1].children.append(data)
+
+
+def _clean(node: Element | str, course: int, files: str) -> Content:
+    if isinstance(node, str):
+        return node
+    tag, attrs, classes = node.tag, node.attrs, node.attrs.get("class", "").split()
+    if _DROPPED.fullmatch(tag) or is_hidden_element(tag, attrs) or "katex-html" in classes:
+        return None
+    if _OMITTED.fullmatch(tag):
+        return h("span.omitted", _("Embedded content is not shown."))
+    if tag == "img":
+        return _image(attrs, files)
+    if "math" in classes and (tex := TEX.fullmatch(node.text)):
+        return _formula(read_tex(tex), attrs.get("data-spoken"))
+    children = [_clean(child, course, files) for child in node.children]
+    if tag == "a":
+        if course and (item := ITEM_URL.fullmatch(attrs.get("href", ""))):
+            return h("a", children, href=link("item", course, item[1]))
+        return external_link("a", attrs.get("href", ""), children)
+    if re.fullmatch("h[1-6]", tag):  # the screen has the only h1
+        return h(max(tag, "h2"), children)
+    if tag in ("pre", "table"):
+        return h("div.scroll", h(tag, children), tabindex=0)
+    if alignment := re.search(r"text-align:\s*(\w+)", attrs.get("style", "")):
+        attrs["align"] = alignment[1]
+    return h(tag, children, **_allowed(attrs)) if _HTML.fullmatch(tag) else _clean_math(node, children)
+
+
+def _clean_math(node: Element, children: Content) -> Content:
+    return h(node.tag, children, **_allowed(node.attrs)) if _MATHML.fullmatch(node.tag) else children
+
+
+def _allowed(attrs: dict[str, str]) -> dict[str, str]:
+    return {k: v for k, v in attrs.items() if k in _ATTRIBUTES and re.fullmatch(_ATTRIBUTES[k], v)}
+
+
+def _image(attrs: dict[str, str], files: str) -> Element:
+    url, description, width = (attrs.get(name, "") for name in ("src", "alt", "width"))
+    if not (IMAGE_URL.fullmatch(url) or (files and ":" not in url)):
+        return h("span.omitted", description or _("Image"))
+    width = width if re.fullmatch("[0-9]{1,4}", width) else ""
+    return h("span", part=call("files.image", url=url, files=files, description=description, width=width))
+
+
+def _formula(tex: str, spoken: str | None) -> Element:
+    """Convert TeX to MathML, which browsers typeset and screen readers speak. Invalid TeX stays as typed."""
+
+    def clean(node: Element | str) -> Content:
+        return node if isinstance(node, str) else _clean_math(node, list(map(clean, node.children)))
+
+    is_block = tex.startswith("$$")
+    if re.search(r"\\(def|(re)?new(command|environment))\b", tex):  # macros can expand without bound
+        return h("code", tex)
+    try:
+        source = (tex[2:-2] if is_block else tex[1:-1]).replace("{aligned}", "{align*}")
+        parser = _Parser(convert(source, display="block" if is_block else "inline"))
+    except Exception:  # latex2mathml has no common base class for its errors
+        return h("code", tex)
+    math = tex if parser.is_full else clean(parser.root)
+    return h("span.formula.scroll" if is_block else "span", math, role=spoken and "img", aria_label=spoken)

@@ -1,0 +1,118 @@
+"""The list of courses, a course's plan, and its pages, files and links."""
+
+from lms_desktop.client.courses.course import get_material, list_courses, open_material
+from lms_desktop.client.courses.plan import PlanItem, count_progress, load_plan
+from lms_desktop.client.courses.versions import get_stored_files
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.home.plan_labels import PlanLabels, format_progress, item_icon, link_host
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.web.app import App
+from lms_desktop.web.elements import (
+    Content,
+    Element,
+    card,
+    course_class,
+    empty,
+    h,
+    icon,
+    joined,
+    link,
+    link_button,
+    not_found_error,
+    part,
+    pill,
+    row,
+    rows,
+    screen,
+)
+from lms_desktop.web.rich_text import external_link, render_content
+from lms_desktop.web.screens import assignment
+from lms_desktop.web.screens.due import list_received
+from lms_desktop.web.screens.files import FileSet, Origin, list_or_preview
+
+
+async def show_all(app: App) -> Element:
+    courses = await list_courses(await app.session(), archived=True)
+    current = rows("", (course_row(course) for course in courses if not course.archived))
+    archived = rows(_("Archived"), (course_row(course) for course in courses if course.archived))
+    return screen(_("Courses"), current or empty("book", _("No courses yet")), archived)
+
+
+def course_row(course: CourseRow, route: str = "course", symbol: str = "book") -> Element:
+    content, colour = course.content, course_class(course.course, course.content.colour)
+    return row(content.title, content.code, link(route, course.course), symbol, colour=colour)
+
+
+async def show(app: App, course: int) -> Element:
+    session = await app.session()
+    plan, received = await load_plan(session, course), await list_received(session)
+    labels, content = PlanLabels(plan, session.zone, True, plan.next_item(now_ms())), plan.course.content
+    groups: list[tuple[Content, list[Element]]] = [(None, [])]
+    for item in plan.items:
+        if item.is_heading:
+            summary = item.summary.text and render_content(item.summary.text, course)
+            groups.append(((h("h2" if item.row.is_section else "h3", item.title), summary), []))
+            continue
+        badges = [(_("Submitted"), "success")] if item.record in received else labels.badges(item)
+        if item.is_done and not badges:
+            badges = [(_("Done"), "success")]
+        text, colour = joined(*labels.details(item)), course_class(course, content.colour)
+        pills = [pill(*badge) for badge in badges]
+        groups[-1][1].append(row(item.title, text, _link(item), item_icon(item), pills, colour=colour))
+    done, total = count_progress(plan.items)
+    shortcuts = (
+        link_button(_("Announcements"), link("announcements", course), "comment"),
+        link_button(_("Grades"), link("course-grades", course), "grades"),
+        link_button(_("Tutor"), link("tutor", course), "tutor"),
+    )
+    return screen(
+        content.title,
+        content.description and render_content(content.description, course),
+        h("div.actions", shortcuts),
+        [h("div.group", heading, rows("", entries)) for heading, entries in groups if heading or entries]
+        or empty("book", _("Nothing has been published yet.")),
+        subtitle=joined(content.code, format_progress(done, total) if total else ""),
+        back=link("courses"),
+    )
+
+
+def _link(item: PlanItem) -> str:
+    return link("assignment" if item.is_coursework else "material", item.record)
+
+
+async def show_item(app: App, course: int, plan_id: int) -> Element:
+    """Show the target of an `item:` link."""
+    item = (await load_plan(await app.session(), course)).find(plan_id)
+    if item is None:
+        raise not_found_error()
+    if item.is_heading:
+        return await show(app, course)
+    return await (assignment.show if item.is_coursework else show_material)(app, item.record)
+
+
+async def show_material(app: App, material: int) -> Element:
+    session = await app.session()
+    item = await get_material(session, material)
+    content, plan = item.content, await load_plan(session, item.course)
+    stored, files = get_stored_files(session, content), FileSet(Origin.MATERIAL, material)
+    label = _("Link to {host}").format(host=link_host(content.link))
+    before, after = plan.neighbours(material)
+    steps = (
+        before and row(before.title, _("Previous"), _link(before), "chevron-left"),
+        after and row(after.title, _("Next"), _link(after), "chevron-right"),
+    )
+    return screen(
+        content.title,
+        content.text and card("", render_content(content.text, item.course, str(files))),
+        content.link and external_link("a.button.primary", content.link, icon("open"), label),
+        content.files is not None and list_or_preview(files, stored.files),
+        rows("", filter(None, steps)),
+        h("div", part("courses.mark_read", material=material), hidden=True),
+        subtitle=plan.course.content.title,
+        back=link("course", item.course),
+    )
+
+
+async def mark_read(app: App, *, material: str) -> None:
+    await open_material(await app.session(), material=int(material))

@@ -1,0 +1,116 @@
+"""The first screen: what is due, new grades and announcements."""
+
+import asyncio
+
+from lms_desktop.client.courses.announcements import list_recent_announcements
+from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.formatting import format_due, format_full_date, now_ms
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.courses.courses import list_courses
+from lms_desktop.school.courses.plan_items import ItemKind, list_plan_items
+from lms_desktop.school.deadlines import NO_DUE_DATE, DeadlineSource, has_passed, to_local
+from lms_desktop.school.submissions.submission_status import (
+    SubmissionStatusRow,
+    list_graded_assignments,
+    list_outstanding_assignments,
+)
+from lms_desktop.school.submissions.submissions import Submission
+from lms_desktop.web.app import App
+from lms_desktop.web.elements import (
+    Content,
+    Element,
+    course_class,
+    empty,
+    h,
+    link,
+    link_button,
+    part,
+    pill,
+    row,
+    rows,
+    screen,
+)
+from lms_desktop.web.screens.announcements import announcement_rows
+
+MAX_NEW_GRADES = 3
+_PERIODS = ((0, N_("Today")), (1, N_("Tomorrow")), (7, N_("Next 7 days")))
+
+
+async def show(app: App) -> Element:
+    session = await app.session()
+    student, now, zone = session.person.number, now_ms(), session.zone
+    accommodations, received = await load_accommodations(session), await list_received(session)
+    courses = await session.query(list_courses, student)
+    colours = {entry.course: course_class(entry.course, entry.content.colour) for entry in courses}
+
+    def entry(status: SubmissionStatusRow, detail: str, symbol: str, *badges: Content) -> Element:
+        href, colour = link("assignment", status.assignment), colours.get(status.course, "")
+        return row(
+            status.title, f"{status.course_title}\n{detail}".strip(), href, symbol, badges, colour=colour
+        )
+
+    groups: dict[str, list[Element]] = {}
+    outstanding = await session.query(list_outstanding_assignments, student, now, accommodations)
+    quizzes = await _list_quizzes(session, {status.course for status in outstanding})
+    for status in outstanding:
+        if status.assignment not in received:
+            due = format_due(status.due, zone, now)
+            if status.reason is DeadlineSource.EXTENSION:
+                due += " " + _("(extended)")
+            badge = has_passed(status.due, now) and pill(_("Missing"), "danger")
+            if status.needs_resubmission:
+                badge = pill(_("Returned"), "warning")
+            groups.setdefault(_period(status.due, now, zone), []).append(
+                entry(status, due, "quiz", badge, pill(_("At school")))
+                if status.assignment in quizzes
+                else entry(status, due, "assignment", badge)
+            )
+    graded = [
+        entry(status, "", "grades", pill(_("New grade"), "accent"))
+        for status in await session.query(list_graded_assignments, student, accommodations)
+        if status.has_unread_grade
+    ]
+    work = [rows(*group) for group in groups.items()] or [
+        empty("check-circle", _("Nothing is due right now."))
+    ]
+    recent = await list_recent_announcements(session)
+    unread = announcement_rows(session, (item for item in recent if item.new))
+    news = rows(_("What's new"), [*graded[:MAX_NEW_GRADES], *unread])
+    earlier = rows(_("Announcements"), announcement_rows(session, (item for item in recent if not item.new)))
+    more = link_button(_("All announcements"), link("announcements"), "comment")
+    return screen(
+        _("To do"),
+        part("shell.unsent", "uploads"),
+        h(
+            "div.columns",
+            h("div.stack", news, h("div.stack", work, data_testid="due")),
+            h("div.stack", earlier, more),
+        ),
+        subtitle=format_full_date(now, zone),
+    )
+
+
+async def list_received(session: Session) -> set[int | None]:
+    """Return the assignments whose submission is at school but not yet in the ledger, as at night."""
+    items = [item for item in await session.pending() if item.kind == Submission.KIND]
+    return {await get_outbox_assignment(session, item) for item in items if not item.state.is_settled}
+
+
+async def _list_quizzes(session: Session, courses: set[int]) -> set[int]:
+    plans = await asyncio.gather(
+        *(session.query(list_plan_items, course, session.person.number) for course in courses)
+    )
+    return {
+        item.record for plan in plans for item in plan if item.summary and item.summary.kind is ItemKind.QUIZ
+    }
+
+
+def _period(due: int, now: int, zone: str) -> str:
+    if due == NO_DUE_DATE:
+        return _("No due date")
+    if has_passed(due, now):
+        return _("Overdue")
+    days = (to_local(due, zone).date() - to_local(now, zone).date()).days
+    return next((_(name) for limit, name in _PERIODS if days <= limit), _("Due later"))

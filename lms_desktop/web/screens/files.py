@@ -1,0 +1,255 @@
+"""Previews and downloads of course files, submissions and returned files, with graders' annotations.
+
+A file reaches the browser as a raster image, a recording, a PDF for PDF.js, or bytes to save. HTML and SVG
+files are shown as source code, because they could run scripts in the page's origin.
+"""
+
+from collections.abc import Callable, Sequence
+from enum import IntEnum
+from html import escape
+from pathlib import PurePosixPath
+from typing import Final, NamedTuple, Self
+from urllib.parse import unquote
+
+from lms_desktop.assessment.annotations import Annotation, AnnotationKind, number_annotations
+from lms_desktop.client.courses.course import get_material, open_assignment
+from lms_desktop.client.courses.images import read_image
+from lms_desktop.client.courses.versions import MarkdownPageFiles, get_stored_files
+from lms_desktop.client.errors import InvalidFileError
+from lms_desktop.client.files.blobs import FileEntry, StoredFiles
+from lms_desktop.client.files.recordings import read_subtitles, recording_of
+from lms_desktop.client.formatting import format_size
+from lms_desktop.client.grading.returned_files import open_returned_files
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.labels import describe_annotation
+from lms_desktop.client.submissions.student_assignment import (
+    load_assignment_details,
+    load_released_annotations,
+)
+from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.documents.text.encoding import decode_text
+from lms_desktop.formats.file_types import FileType, file_extension, file_type
+from lms_desktop.formats.markdown import IMAGE_URL
+from lms_desktop.formats.subtitles import parse_cues
+from lms_desktop.i18n import _
+from lms_desktop.web import rich_text
+from lms_desktop.web.app import App
+from lms_desktop.web.elements import (
+    Content,
+    Effect,
+    Element,
+    banner,
+    button,
+    call,
+    card,
+    h,
+    link,
+    not_found_error,
+    part,
+    pill,
+    row,
+    rows,
+    screen,
+)
+
+MAX_FILE_BYTES: Final = 200_000_000  # a file is held in memory
+MAX_AUTOMATIC_BYTES: Final = 15_000_000  # a larger one is not downloaded until it is chosen
+MAX_LINES: Final = 3_000
+IMAGE_TYPE: Final = "image/png"
+"""Browsers detect any raster format under this type, but never SVG or HTML (WHATWG MIME Sniffing, 8.2)."""
+
+_ICONS: Final = {FileType.IMAGE: "image", FileType.MEDIA: "video", FileType.CODE: "code"}
+_AUDIO: Final = ("mp3", "m4a", "aac", "ogg", "oga", "opus", "wav", "flac", "wma")
+
+Marks = Sequence[tuple[int, Annotation]]
+Progress = Callable[[float], object]
+
+
+class Origin(IntEnum):
+    MATERIAL = 1
+    ATTACHMENTS = 2
+    SUBMISSION = 3
+    RETURNED = 4
+
+
+class FileSet(NamedTuple):
+    """Names the files of a material or assignment in addresses. `version` is a submission's ID."""
+
+    origin: int
+    record: int
+    version: int = 0
+
+    def __str__(self) -> str:
+        return f"{self.origin:d}/{self.record}/{self.version}"
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        return cls(*map(int, text.split("/")))
+
+    async def open(self, session: Session) -> tuple[StoredFiles, Marks]:
+        """Return the files and their released annotations, numbered as in the app."""
+        if self.origin == Origin.MATERIAL:
+            return get_stored_files(session, (await get_material(session, self.record)).content), ()
+        if self.origin == Origin.ATTACHMENTS:
+            return await open_assignment(session, assignment=self.record), ()
+        details = await load_assignment_details(session, assignment=self.record)
+        if self.origin == Origin.RETURNED and details.grade and details.grade.content.returned:
+            return await open_returned_files(session, details.grade.content.returned), ()
+        for version in details.versions:
+            if version.submission == self.version:
+                marks = await load_released_annotations(
+                    session, course=version.course, assignment=self.record
+                )
+                numbered = number_annotations(mark for mark in marks if mark.submission == self.version)
+                return await open_own_submission(session, version=version), numbered
+        raise not_found_error()
+
+
+def file_icon(name: str) -> str:
+    return _ICONS.get(file_type(name), "file")
+
+
+def list_files(files: FileSet, entries: Sequence[FileEntry], marks: Marks = ()) -> Element | None:
+    """List files as links to their previews."""
+    annotated = {mark.path[0] for _number, mark in marks}
+
+    def entry(index: int, file: FileEntry) -> Element:
+        badge = file.name in annotated and pill(_("Annotations"), "accent")
+        return row(file.name, format_size(file.size), link("file", files, index), file_icon(file.name), badge)
+
+    return rows("", (entry(*pair) for pair in enumerate(entries)))
+
+
+def list_or_preview(files: FileSet, entries: Sequence[FileEntry], marks: Marks = ()) -> Content:
+    """Preview the only file, or the annotated ones, if they are small. Several files are also listed."""
+    listed = [file for file in entries if recording_of(entries, file.name) is None]
+    annotated = {mark.path[0] for _number, mark in marks}
+    shown = [file for file in listed if len(listed) == 1 or file.name in annotated]
+    if sum(file.size for file in shown) > MAX_AUTOMATIC_BYTES:
+        shown = []
+    previews = [(h("h2", file.name), _viewer(files, entries.index(file), file, marks)) for file in shown]
+    return previews, shown != listed and list_files(files, entries, marks)
+
+
+async def show(app: App, origin: int, record: int, version: int, index: int, position: int = 0) -> Element:
+    """Show a file. `position` is a 1-based page, or milliseconds into the recording of a subtitle file."""
+    files = FileSet(origin, record, version)
+    stored, marks = await files.open(await app.session())
+    file = _entry(stored, index)
+    file = recording_of(stored.files, file.name) or file
+    back = link("material" if origin == Origin.MATERIAL else "assignment", record)
+    return screen(file.name, _viewer(files, stored.files.index(file), file, marks, position), back=back)
+
+
+def _viewer(files: FileSet, index: int, file: FileEntry, marks: Marks, position: int = 0) -> Content:
+    marks = [(number, mark) for number, mark in marks if mark.path[0] == file.name]
+    comments = [h("li.verbatim", describe_annotation(n, mark, "/".join(mark.path[1:]))) for n, mark in marks]
+    label = _("Download ({size})").format(size=format_size(file.size))
+    content = part("files.preview", files=str(files), index=index, position=position)
+    download = button(label, call("files.save", files=str(files), index=index), "download")
+    download.attrs["data-cancellable"] = True  # by leaving the screen
+    return (
+        bool(comments) and card(_("Annotations"), h("ul.comments", comments)),
+        h("div.actions", download),
+        h("div.preview", content, id=f"preview{hash((file, *marks))}"),  # reloads if either changes
+    )
+
+
+def _entry(stored: StoredFiles, index: int) -> FileEntry:
+    if index >= len(stored.files):
+        raise not_found_error()
+    return stored.files[index]
+
+
+async def _read(stored: StoredFiles, file: FileEntry, progress: Progress) -> bytes:
+    if file.size > MAX_FILE_BYTES:
+        raise InvalidFileError(
+            _("This file is too large for the browser."), hint=_("Open it on a school computer.")
+        )
+    data = bytearray()
+    async for block in stored.stream(file):
+        data += block
+        progress(len(data) / file.size)
+    return bytes(data)
+
+
+async def save(app: App, *, files: str, index: str, progress: Progress) -> Effect:
+    stored, _marks = await FileSet.parse(files).open(await app.session())
+    file = _entry(stored, int(index))
+    return Effect(download=(PurePosixPath(file.name).name, await _read(stored, file, progress)))
+
+
+async def image(app: App, *, url: str, files: str, description: str, width: str) -> Element:
+    """Load an image of a text, from the image store or from the text's attachments."""
+    session = await app.session()
+    if IMAGE_URL.fullmatch(url):
+        data = await read_image(session, url)
+    else:
+        stored, _marks = await FileSet.parse(files).open(session)
+        file = next((file for file in stored.files if file.name == unquote(url).removeprefix("./")), None)
+        if file is None or file.size > MAX_AUTOMATIC_BYTES:
+            return h("span.omitted", description or _("Image"))
+        data = await stored.read(file)
+    return h("img", file={"data": data, "type": IMAGE_TYPE}, alt=description, width=width or None)
+
+
+async def preview(app: App, *, files: str, index: str, position: str, progress: Progress) -> Element | None:
+    stored, marks = await FileSet.parse(files).open(await app.session())
+    file = _entry(stored, int(index))
+    kind, marks = file_type(file.name), [pair for pair in marks if pair[1].path == (file.name,)]
+    unavailable = _("This file cannot be shown here. Download it to open it in another app.")
+    if kind in (FileType.OFFICE, FileType.OTHER, FileType.NOTEBOOK):
+        kind, data = FileType.PDF, await stored.read_preview(file)
+    else:
+        data = await _read(stored, file, progress)
+    if data is None:
+        return banner(unavailable)
+    source = {"data": data, "position": int(position), "failure": unavailable}
+    if kind is FileType.MEDIA:
+        tag = "audio" if file_extension(file.name) in _AUDIO else "video"
+        source |= {"type": f"{tag}/mp4", "tracks": await _load_tracks(stored, file)}
+        return h(tag, file=source, controls=True, playsinline=True, aria_label=file.name)
+    if kind in (FileType.PDF, FileType.IMAGE):
+        source |= {
+            "type": "application/pdf" if kind is FileType.PDF else IMAGE_TYPE,
+            "label": _("Page {page}") if kind is FileType.PDF else file.name,
+            "marks": [(mark.page, _draw(number, mark)) for number, mark in marks],
+        }
+        return h("div.pages", file=source)
+    if (text := decode_text(data)) is None:
+        return banner(unavailable)
+    if isinstance(stored, MarkdownPageFiles):
+        return card("", rich_text.render_content(text))
+    if kind is FileType.MARKDOWN and not marks:
+        return card("", rich_text.render_document(text, files))
+    return _lines(text, marks)
+
+
+async def _load_tracks(stored: StoredFiles, recording: FileEntry) -> dict[str, list[tuple[int, int, str]]]:
+    return {
+        name: [(start, end, escape(text)) for start, end, text in parse_cues(decode_text(data) or "")]
+        for name, data in (await read_subtitles(stored, recording.name)).items()
+    }
+
+
+def _lines(text: str, marks: Marks) -> Element:
+    lines, ranges = text[: rich_text.MAX_CHARS].split("\n"), [mark.lines for _number, mark in marks]
+    shown = (
+        h("li", h("mark", line) if any(first <= index <= last for first, last in ranges) else line)
+        for index, line in enumerate(lines[:MAX_LINES])
+    )
+    is_cut = len(text) > rich_text.MAX_CHARS or len(lines) > MAX_LINES
+    return card("", h("ol.lines", shown), is_cut and rich_text.truncation_notice())
+
+
+def _draw(number: int, mark: Annotation) -> Element:
+    """Draw an annotation in its own units, as `documents.annotation_shapes` does."""
+    points, shape = mark.points, None
+    if mark.kind is AnnotationKind.HIGHLIGHT:
+        corners = zip(points[::2], points[1::2], strict=False)
+        shape = h("path.highlight", d="".join(f"M{x} {y}H{x2}V{y2}H{x}Z" for (x, y), (x2, y2) in corners))
+    elif mark.kind is AnnotationKind.INK:
+        shape = h("polyline", points=" ".join(f"{x},{y}" for x, y in (*points, points[-1])))
+    x, y = max(x for x, _y in points), min(y for _x, y in points)
+    pin = number > 0 and (h("circle", cx=x, cy=y, r="2.6%"), h("text", str(number), x=x, y=y))
+    return h(f"g.{mark.colour.name.lower()}", shape, pin)

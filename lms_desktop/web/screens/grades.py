@@ -1,0 +1,144 @@
+"""Released grades with their feedback and rubrics, and course totals."""
+
+from lms_desktop.assessment.rubrics import RubricAssessment
+from lms_desktop.assessment.scaling import UNSCALED
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.gradebook.explanation import (
+    explain_items,
+    explain_scheme,
+    explain_total,
+    format_total,
+)
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import own_grades
+from lms_desktop.client.grading.points import format_points, format_points_with_unit
+from lms_desktop.client.grading.rubric_text import (
+    describe_adjustment,
+    format_criterion_score,
+    format_item_points,
+)
+from lms_desktop.client.submissions.student_assignment import ReleasedGrade
+from lms_desktop.formats.tex_text import replace_tex
+from lms_desktop.i18n import _
+from lms_desktop.web.app import App
+from lms_desktop.web.elements import (
+    Element,
+    banner,
+    card,
+    course_class,
+    empty,
+    facts,
+    h,
+    joined,
+    link,
+    link_button,
+    not_found_error,
+    part,
+    pill,
+    row,
+    rows,
+    screen,
+)
+from lms_desktop.web.rich_text import render_message
+from lms_desktop.web.screens.due import list_received
+from lms_desktop.web.screens.files import FileSet, Origin, list_files
+
+
+async def show_all(app: App) -> Element:
+    session = await app.session()
+    entries, received = await own_grades.load_own_grades(session), await list_received(session)
+
+    def grade_row(entry: own_grades.StudentGradeEntry) -> Element:
+        badge = (
+            pill(_("Submitted")) if entry.assignment in received else pill(*own_grades.status_badge(entry))
+        )
+        score = entry.released is not None and h("strong", own_grades.format_score(entry))
+        return row(
+            entry.title, entry.course_title, link("assignment", entry.assignment), "assignment", score, badge
+        )
+
+    newest = sorted(entries, key=lambda entry: entry.released_at or 0, reverse=True)
+    listed = rows(_("Assignments"), map(grade_row, newest))
+    listed = listed or empty("grades", _("Grades will appear here once released."))
+    return screen(_("Grades"), part("grades.totals", "changed"), listed)
+
+
+async def totals(app: App) -> Element | None:
+    session, entries = await app.session(), []
+    for course in await list_courses(session):
+        book = await load_gradebook(session, course=course.course)
+        href, colour = (
+            link("course-grades", course.course),
+            course_class(course.course, course.content.colour),
+        )
+        for line in book.lines:
+            total = h("strong", format_total(book.scheme, line.percent))
+            entries.append(row(book.title, "", href, "grades", total, colour=colour))
+    return rows(_("Course totals"), entries)
+
+
+async def show_course(app: App, course: int) -> Element:
+    book = await load_gradebook(await app.session(), course=course, former=True)
+    if not book.lines:
+        raise not_found_error()
+    line, entries = book.lines[0], []
+    for item, category, score, note in explain_items(book, line):
+        href = link("assignment", item.assignment.assignment) if item.assignment else ""
+        entries.append(row(item.title, joined(category, note), href, "assignment", h("strong", score)))
+    total = card(
+        _("Course total"),
+        h("p.score", format_total(book.scheme, line.percent)),
+        facts(explain_total(book, line)),
+        h("p.muted", explain_scheme(book.scheme)),
+    )
+    content = h("div.columns", total, rows("", entries))
+    return screen(_("Grades"), content, subtitle=book.title, back=link("grades"))
+
+
+def grade_card(grade: ReleasedGrade, zone: str) -> Element:
+    content, assignment, annotations = grade.content, grade.row.assignment, []
+    for version in grade.annotated_versions:
+        text = _("View annotations") if version.is_current else _("View annotations on version {number}")
+        href = link("version", assignment, version.submission)
+        annotations.append(link_button(text.format(number=version.number), href, "highlighter", "primary"))
+    too_high = _("This grade exceeds the maximum points. Contact your instructor.")
+    return card(
+        _("Grade"),
+        h(
+            "p.score",
+            own_grades.format_released_grade(grade),
+            grade.is_regraded and pill(_("Regraded"), "accent"),
+        ),
+        banner(own_grades.describe_late_deduction(grade), "warning"),
+        content.feedback and render_message(content.feedback),
+        h("p.muted", joined(grade.row.author_name, format_datetime(grade.row.released or 0, zone, now_ms()))),
+        h("div.actions", annotations),
+        content.returned is not None
+        and list_files(FileSet(Origin.RETURNED, assignment), content.returned.files),
+        (content.points or 0) > grade.max_points and banner(too_high, "warning"),
+        id="grade",
+    )
+
+
+def rubric_card(assessment: RubricAssessment) -> Element:
+    rubric, content = assessment.rubric, []
+    for criterion in rubric.criteria:
+        selection = assessment.selection(criterion)
+        score = format_points_with_unit(criterion.points) if criterion.points else ""
+        if assessment.scores:
+            score = format_criterion_score(criterion, assessment.score(criterion))
+        lines = [h("h3.line", h("span", replace_tex(criterion.title)), score)]
+        for item in criterion.items:
+            mark = selection is not None and item.id in selection.items and pill(_("Applied"), "accent")
+            text, points = h("span", replace_tex(item.text)), format_item_points(criterion, item)
+            lines.append(h("p.line" if mark else "p.line.muted", text, mark, points))
+        content.append(
+            h("div.criterion", lines, selection is not None and h("p.verbatim", selection.comment))
+        )
+    if rubric.factor != UNSCALED:
+        old, new = format_points(rubric.points), format_points(rubric.factor.apply(rubric.points))
+        content.append(h("strong", _("Rescaled from {old} to {new} points").format(old=old, new=new)))
+    if assessment.adjustment and assessment.points is not None:
+        content.append(h("strong", describe_adjustment(assessment.adjustment)))
+    return card(_("Rubric"), content)

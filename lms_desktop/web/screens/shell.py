@@ -1,0 +1,182 @@
+"""Routing, navigation, pairing, and what the page shows when it cannot reach the school."""
+
+import inspect
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+from lms_desktop.client.formatting import set_cluster_clock_offset
+from lms_desktop.i18n import N_, _
+from lms_desktop.web.app import App
+from lms_desktop.web.elements import (
+    Effect,
+    Element,
+    banner,
+    button,
+    call,
+    card,
+    disclosure,
+    h,
+    icon,
+    link,
+    not_found_error,
+    part,
+    pill,
+    row,
+    rows,
+    screen,
+)
+from lms_desktop.web.screens import announcements, assignment, courses, due, files, grades, tutor
+
+_TABS: Final = (
+    (N_("To do"), "today", ("", "announcements", "announcement")),
+    (N_("Courses"), "book", ("courses", "course", "item", "material", "assignment", "version", "file")),
+    (N_("Grades"), "grades", ("grades", "course-grades")),
+    (N_("Tutor"), "tutor", ("tutor", "conversations", "message")),
+    (N_("Account"), "person", ("device",)),
+)
+
+
+async def show(app: App, *, route: str) -> Element:
+    """Return the screen at `route`, such as "course/12"."""
+    name, *parts = route.split("/")
+    try:
+        function = ROUTES[name]
+        arguments = inspect.signature(function).bind(app, *map(_parse_id, parts)).args
+    except (KeyError, TypeError, ValueError):
+        raise not_found_error() from None
+    set_cluster_clock_offset((await (await app.session()).status()).ahead_ms)
+    return await function(*arguments)
+
+
+def _parse_id(text: str) -> int:
+    if not 0 <= int(text) < 1 << 63:
+        raise ValueError(text)
+    return int(text)
+
+
+async def navigation(app: App) -> Element:
+    tabs = (
+        h("a", icon(symbol), h("span", _(label)), href=link(routes[0]), data_routes=",".join(routes))
+        for label, symbol, routes in _TABS
+    )
+    return h("nav", h("span.brand", h("img", src="icons/lms-desktop.svg", alt=""), "LMS Desktop"), tabs)
+
+
+async def unsent(app: App) -> Element | None:
+    """List the work that is only on this device. Needs no connection."""
+    entries = (
+        row(
+            upload.title,
+            upload.error or (_("Draft") if upload.held else _("Keep this page open until it is sent.")),
+            link("assignment", upload.assignment),
+            "upload",
+            pill(_("Not submitted"), "danger"),
+        )
+        for upload in await app.uploads.list()
+    )
+    return rows(_("Saved on this device"), entries)
+
+
+async def failure(app: App, *, message: str, route: str | None = None) -> Element:
+    """Replace a part that could not be loaded, or the whole screen at `route`."""
+    content = banner(message, "warning"), h("div.actions", button(_("Try again"), call("shell.retry")))
+    if route is None:
+        return h("div.stack", content)
+    return screen(
+        _("Not available"),
+        content,
+        _local_work(route),
+        route in ("", "device") and _sign_out(),
+        back=route and link(""),
+    )
+
+
+def _local_work(route: str) -> Element:
+    """Keep unsent work within reach, even if its assignment no longer exists."""
+    name, _slash, key = route.partition("/")
+    if name == "assignment" and key.isdecimal():
+        return part("submission.leftovers", "uploads", assignment=key)
+    return part("shell.unsent", "uploads")
+
+
+async def retry(app: App) -> Effect:
+    app.wake()
+    return Effect()
+
+
+async def unpaired(app: App, *, message: str, route: str) -> Element:
+    """Explain how to pair. `message` says why the device is not paired."""
+    steps = (
+        _("Sign in to LMS Desktop on a school computer."),
+        _("Open Settings and choose Pair a device."),
+        _("Scan the QR code with this device, or paste the link below."),
+    )
+    address = h(
+        "input", name="link", inputmode="url", required=True, autocomplete="off", autocapitalize="off"
+    )
+    form = h(
+        "form.stack",
+        h("label.field", h("span", _("Pairing link")), address),
+        h("button.button.primary", _("Pair this device")),
+        action=call("pair"),
+    )
+    note = _(
+        "If the browser's data was cleared, pair again. Your submitted work and grades are safe at school."
+    )
+    return screen(
+        _("Pair this device"),
+        banner(message),
+        _local_work(route),
+        card("", h("ol.steps", (h("li", step) for step in steps)), form),
+        h("p.muted", note),
+    )
+
+
+async def show_device(app: App) -> Element:
+    session = await app.session()
+    advice = _("Add this page to your home screen, so that the browser keeps your pairing and unsent work.")
+    return screen(
+        session.person.name,
+        card(
+            _("This device"),
+            h("p", _("Anyone who uses this browser can see your grades and submit work as you.")),
+            h("p", advice),
+            h("p.muted", _("Times are in the school's time zone, {zone}.").format(zone=session.zone)),
+        ),
+        part("shell.unsent", "uploads"),
+        _sign_out(),
+        subtitle=session.school,
+    )
+
+
+def _sign_out() -> Element:
+    warning = _(
+        "Unsent work on this device will be deleted. To sign in again, you need a new code from school."
+    )
+    sign_out = button(_("Remove this device"), call("forget"), "sign-out", "danger")
+    return card("", disclosure(_("Sign out"), h("p", warning), h("div.actions", sign_out)))
+
+
+async def save_draft(app: App, *, name: str, text: str) -> None:
+    await app.save_draft(name, text)
+
+
+ROUTES: Final[dict[str, Callable[..., Awaitable[Element]]]] = {
+    "": due.show,
+    "announcements": announcements.show_all,
+    "announcement": announcements.show,
+    "assignment": assignment.show,
+    "version": assignment.show_version,
+    "courses": courses.show_all,
+    "course": courses.show,
+    "item": courses.show_item,
+    "material": courses.show_material,
+    "file": files.show,
+    "grades": grades.show_all,
+    "course-grades": grades.show_course,
+    "tutor": tutor.show,
+    "conversations": tutor.show_history,
+    "message": tutor.show_message,
+    "device": show_device,
+}
+"""The function for each address, as in #/course/12."""

@@ -1,0 +1,262 @@
+"""The form for submitting text, files and photos. Everything in it is saved at once and works offline."""
+
+from collections.abc import Sequence
+from itertools import count
+from pathlib import PurePosixPath
+from typing import Final
+
+from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
+from lms_desktop.client.submissions.selection_messages import validation_messages
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.client.submissions.typed_answers import ANSWER_FILE_NAME, check_answer, load_typed_answer
+from lms_desktop.formats.file_types import FileType, file_type
+from lms_desktop.i18n import _
+from lms_desktop.web.app import App
+from lms_desktop.web.elements import (
+    Effect,
+    Element,
+    banner,
+    button,
+    call,
+    card,
+    disclosure,
+    h,
+    icon,
+    part,
+    pill,
+    rows,
+    text_field,
+)
+from lms_desktop.web.screens.files import IMAGE_TYPE, file_icon
+from lms_desktop.web.uploads import ChosenFile, UploadStatus
+
+MAX_THUMBNAILS: Final = 12
+
+
+async def _uploads(app: App, assignment: str) -> list[UploadStatus]:
+    return [upload for upload in await app.uploads.list() if upload.assignment == int(assignment)]
+
+
+async def _selection(app: App, assignment: str) -> list[ChosenFile]:
+    held = [upload for upload in await _uploads(app, assignment) if upload.held]
+    return await app.uploads.files(held[0].id) if held else []
+
+
+async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -> Element:
+    uploads, key = await _uploads(app, assignment), {"assignment": assignment, "title": title}
+    if sent := [upload for upload in uploads if not upload.held]:
+        return _status(sent[0], call("submission.edit_files", upload=sent[0].id, note=sent[0].note, **key))
+
+    def picker(text: str, symbol: str, **attrs: object) -> Element:
+        field = h("input.unseen", type="file", action=call("submission.add_files", **key), **attrs)
+        return h("label.button", field, icon(symbol), text)
+
+    pickers = h(
+        "div.pickers",
+        picker(_("Take a photo"), "image", accept="image/*", capture="environment"),
+        picker(_("Add files"), "paperclip", multiple=True),
+    )
+    reuse = can_reuse and button(
+        _("Add the files of your last version"), call("submission.reuse_files", **key), kind="quiet"
+    )
+    if not uploads:
+        return h("form.stack", pickers, reuse)
+    draft = f"note/{assignment}"
+    return h(
+        "form.stack",
+        pickers,
+        reuse,
+        part("submission.chosen", upload=uploads[0].id, **key),
+        part("submission.warnings", upload=uploads[0].id),
+        text_field(
+            _("Comment for your instructor (optional)"), "note", draft, await app.load_draft(draft), rows=2
+        ),
+        h("p.muted", _("Not submitted yet. Press Submit when your files are ready."), data_announce=True),
+        h("button.button.primary", icon("send"), _("Submit")),
+        action=call("submission.submit_files", **key),
+    )
+
+
+async def chosen(app: App, *, upload: str, assignment: str, title: str) -> Element | None:
+    entries = []
+    for index, file in enumerate(await app.uploads.files(upload)):
+        picture = h("span.avatar", icon(file_icon(file.name)))
+        if file_type(file.name) is FileType.IMAGE and index < MAX_THUMBNAILS:
+            picture = h("img.thumbnail", file={"data": file.data, "type": IMAGE_TYPE}, alt="")
+        remove = h(
+            "button.icon-button",
+            icon("close"),
+            type="button",
+            aria_label=_("Remove {name}").format(name=file.name),
+            action=call("submission.remove_file", assignment=assignment, title=title, name=file.name),
+        )
+        entries.append(h("li.row", picture, h("span.body", file.name), remove))
+    return rows("", entries)
+
+
+async def warnings(app: App, *, upload: str) -> Element | None:
+    """Run the app's checks on the chosen files. Without a connection, they run when the work is sent."""
+    try:
+        messages = validation_messages(await app.uploads.prepare(upload))
+    except (InvalidFileError, InvalidInputError) as error:
+        messages = iter([("", "danger", str(error))])
+    except ClientError:
+        return None
+    lines = (h("p.muted", text) if tone == "muted" else banner(text, tone) for _icon, tone, text in messages)
+    return h("div.group", lines, data_announce=True)
+
+
+async def add_files(app: App, *, assignment: str, title: str, files: Sequence[ChosenFile]) -> Effect:
+    """Add to the selection. A file replaces its namesake, but a photo never does: cameras reuse names."""
+    selection = {file.name: file for file in await _selection(app, assignment)}
+    for file in files:
+        name, path = file.name, PurePosixPath(file.name)
+        if file_type(name) is FileType.IMAGE and selection.get(name, file) != file:
+            names = (f"{path.stem} ({number}){path.suffix}" for number in count(2))
+            name = next(other for other in names if other not in selection)
+        selection[name] = ChosenFile(name, file.data)
+    await app.uploads.add(int(assignment), title, list(selection.values()), hold=True)
+    return Effect()
+
+
+async def remove_file(app: App, *, assignment: str, title: str, name: str) -> Effect:
+    if files := [file for file in await _selection(app, assignment) if file.name != name]:
+        await app.uploads.add(int(assignment), title, files, hold=True)
+    else:
+        for upload in await _uploads(app, assignment):
+            if upload.held:
+                await app.uploads.discard(upload.id)
+    return Effect()
+
+
+async def reuse_files(app: App, *, assignment: str, title: str) -> Effect:
+    session = await app.session()
+    details = await load_assignment_details(session, assignment=int(assignment))
+    stored = await open_own_submission(session, version=details.versions[0])
+    if any("/" in file.name for file in stored.files):
+        raise InvalidInputError(
+            _("Your last version contains folders."), hint=_("Open it on a school computer.")
+        )
+    newer = {
+        file.name for file in await _selection(app, assignment) if file_type(file.name) is not FileType.IMAGE
+    }
+    files = [
+        ChosenFile(file.name, await stored.read(file)) for file in stored.files if file.name not in newer
+    ]
+    return await add_files(app, assignment=assignment, title=title, files=files)
+
+
+async def submit_files(app: App, *, assignment: str, title: str, note: str) -> Effect:
+    await app.uploads.add(int(assignment), title, await _selection(app, assignment), note)
+    await app.save_draft(f"note/{assignment}", "")
+    return Effect()
+
+
+async def edit_files(app: App, *, assignment: str, title: str, upload: str, note: str) -> Effect:
+    """Stop sending, and put the files back in the form."""
+    await add_files(app, assignment=assignment, title=title, files=await app.uploads.files(upload))
+    await app.save_draft(f"note/{assignment}", note)
+    return await discard(app, upload=upload)
+
+
+async def answer_form(app: App, *, assignment: str, title: str, can_reuse: bool) -> Element:
+    if uploads := await _uploads(app, assignment):
+        edit = call("submission.edit_answer", assignment=assignment, upload=uploads[0].id)
+        return _status(uploads[0], edit if uploads[0].names == (ANSWER_FILE_NAME,) else None)
+    draft, reuse = f"answer/{assignment}", call("submission.reuse_answer", assignment=assignment)
+    return h(
+        "form.stack",
+        text_field(_("Your answer"), "text", draft, await app.load_draft(draft), rows=10),
+        can_reuse and button(_("Insert your last answer"), reuse, kind="quiet"),
+        h("p.muted", _("Your text is saved on this device. It is not submitted until you press Submit.")),
+        h("button.button.primary", icon("send"), _("Submit")),
+        action=call("submission.submit_answer", assignment=assignment, title=title),
+    )
+
+
+async def submit_answer(app: App, *, assignment: str, title: str, text: str) -> Effect:
+    check_answer(text)
+    await app.uploads.add(
+        int(assignment), title, [ChosenFile(ANSWER_FILE_NAME, text.encode(errors="replace"))]
+    )
+    await app.save_draft(f"answer/{assignment}", "")
+    return Effect(fields={f"answer/{assignment}": ""})
+
+
+async def reuse_answer(app: App, *, assignment: str) -> Effect:
+    session = await app.session()
+    details = await load_assignment_details(session, assignment=int(assignment))
+    return await _prepend_answer(app, assignment, await load_typed_answer(session, details.versions[0]))
+
+
+async def edit_answer(app: App, *, assignment: str, upload: str) -> Effect:
+    """Stop sending, and put the text back in the form."""
+    effect = await _prepend_answer(
+        app, assignment, (await app.uploads.files(upload))[0].data.decode(errors="replace")
+    )
+    await app.uploads.discard(upload)
+    return effect
+
+
+async def _prepend_answer(app: App, assignment: str, text: str) -> Effect:
+    draft = f"answer/{assignment}"
+    typed = await app.load_draft(draft)
+    text = typed if text in typed else "\n\n".join(filter(None, (text, typed)))
+    await app.save_draft(draft, text)
+    return Effect(fields={draft: text})
+
+
+async def leftovers(app: App, *, assignment: str) -> Element:
+    """Show unsent work for an assignment that is closed or cannot be loaded."""
+    text = await app.load_draft(f"answer/{assignment}")
+    uploads = [card(upload.title, _status(upload, None)) for upload in await _uploads(app, assignment)]
+    return h("div.stack", uploads, text and card(_("Not submitted"), h("p.verbatim", text)))
+
+
+def _status(upload: UploadStatus, edit: dict[str, object] | None) -> Element:
+    if upload.held or upload.failed:
+        advice = _("Your work is saved on this device.")
+    elif upload.sending:
+        advice = _("Sending ... Keep this page open.")
+    else:
+        advice = _("Your work is saved on this device. It will be sent when this page is open and online.")
+    downloads = (
+        button(name, call("submission.save_file", upload=upload.id, index=index), "download")
+        for index, name in enumerate(upload.names)
+    )
+    delete = button(_("Delete from this device"), call("submission.discard", upload=upload.id), kind="danger")
+    retry_button = button(
+        _("Submit") if upload.held else _("Try again"),
+        call("submission.retry", upload=upload.id),
+        kind="primary",
+    )
+    return h(
+        "div.stack",
+        h("p", pill(_("Not submitted"), "danger"), " ", advice, data_announce=True),
+        banner(upload.error, "danger"),
+        upload.sending
+        and h("progress", value=upload.done, max=upload.total or 1, aria_label=_("Submitting")),
+        h(
+            "div.actions",
+            not upload.sending and retry_button,
+            edit is not None and button(_("Cancel and edit"), edit),
+        ),
+        disclosure(_("Files"), downloads, delete),
+    )
+
+
+async def retry(app: App, *, upload: str) -> Effect:
+    await app.uploads.retry(upload)
+    app.wake()
+    return Effect()
+
+
+async def discard(app: App, *, upload: str) -> Effect:
+    await app.uploads.discard(upload)
+    return Effect()
+
+
+async def save_file(app: App, *, upload: str, index: str) -> Effect:
+    file = (await app.uploads.files(upload))[int(index)]
+    return Effect(download=(file.name, file.data))

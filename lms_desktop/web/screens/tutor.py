@@ -1,0 +1,358 @@
+"""The tutor: conversations with citations, the safety message, and messages to the instructor."""
+
+import asyncio
+from collections.abc import Coroutine
+from dataclasses import dataclass, field
+from functools import lru_cache
+from typing import Final
+
+from lms_desktop.client.courses.course import get_assignment, get_course, list_courses
+from lms_desktop.client.courses.sources import Source
+from lms_desktop.client.discussions.discussions import ask_instructor
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.session import Session
+from lms_desktop.client.tutor.chat import (
+    OFFER_REASONS,
+    SEQUENCE_REASONS,
+    Chat,
+    ExchangeState,
+    map_spans,
+    progress_text,
+    relevance_label,
+)
+from lms_desktop.client.tutor.conversations import list_own_conversations, load_conversation
+from lms_desktop.client.tutor.exchanges import AnswerStatus, has_supported_text
+from lms_desktop.client.tutor.record_answers import LinkTarget, RecordAnswer
+from lms_desktop.client.tutor.safety import get_safety_message
+from lms_desktop.client.tutor.tutor import StudyKind, StudyTask, check_question
+from lms_desktop.client.tutor.tutor_settings import describe_restriction, get_effective_setting
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.protocol.tutor import RelevanceReason
+from lms_desktop.safety.phrases import contains_risk_phrase
+from lms_desktop.school.tutor.tutor import DocumentKind
+from lms_desktop.web.app import App
+from lms_desktop.web.elements import (
+    Content,
+    Effect,
+    Element,
+    banner,
+    button,
+    call,
+    card,
+    disclosure,
+    empty,
+    h,
+    icon,
+    joined,
+    link,
+    link_button,
+    part,
+    pill,
+    rows,
+    screen,
+    text_field,
+)
+from lms_desktop.web.rich_text import highlight, render_message
+from lms_desktop.web.screens.courses import course_row
+from lms_desktop.web.screens.files import FileSet, Origin
+
+_CACHED_EXCHANGES: Final = 100
+
+
+@dataclass
+class _Chats:
+    """The open conversations by topic, which is "course/assignment". They outlive their screens."""
+
+    session: Session | None = None
+    by_topic: dict[str, Chat] = field(default_factory=dict)
+    tasks: set[asyncio.Task[None]] = field(default_factory=set)
+
+
+@lru_cache(maxsize=1)
+def _chats(app: App) -> _Chats:
+    return _Chats()
+
+
+async def _open_chat(app: App, topic: str, chat: Chat | None = None) -> Chat:
+    """Return a topic's conversation, after replacing it with `chat` if given."""
+    session, chats = await app.session(), _chats(app)
+    if chats.session is not session:  # the device may now belong to another student
+        chats.session, chats.by_topic = session, {}
+    course, assignment = map(int, topic.split("/"))
+    chat = chats.by_topic[topic] = (
+        chat or chats.by_topic.get(topic) or Chat(session, course, assignment or None)
+    )
+    chat.on_change = lambda _index: app.emit("tutor")
+    return chat
+
+
+async def _start(app: App, work: Coroutine[object, object, None]) -> None:
+    tasks = _chats(app).tasks
+    tasks.add(task := asyncio.create_task(work))
+    task.add_done_callback(tasks.discard)
+    await asyncio.sleep(0)  # so that the next refresh shows that it has begun
+
+
+async def show(app: App, course: int = 0, assignment: int = 0) -> Element:
+    session = await app.session()
+    if not course:
+        entries = [course_row(entry, "tutor", "tutor") for entry in await list_courses(session)]
+        return screen(_("Tutor"), rows(_("Choose a course"), entries) or empty("tutor", _("No courses yet")))
+    subject = await (get_assignment(session, assignment) if assignment else get_course(session, course))
+    setting = await get_effective_setting(session, course=course, assignment=assignment)
+    topic = f"{course}/{assignment}"
+    await (await _open_chat(app, topic)).refresh_record_answers()
+    text, on_input = await app.load_draft(f"ask/{topic}"), call("tutor.save_question", topic=topic)
+    question = text_field(
+        _("Your question"), "text", f"ask/{topic}", text, input=on_input, required=True, enterkeyhint="send"
+    )
+    return screen(
+        _("Tutor"),
+        h(
+            "div.actions",
+            button(_("New conversation"), call("tutor.restart", topic=topic), "plus"),
+            link_button(_("History"), link("conversations", course), "history"),
+        ),
+        part("tutor.transcript", "tutor", topic=topic),
+        banner(describe_restriction(setting, session.zone), "warning"),
+        part("tutor.draft_help", "question", topic=topic, message=get_safety_message(session)),
+        h(
+            "form.composer",
+            question,
+            h("button.button.primary", _("Ask")),
+            action=call("tutor.ask", topic=topic),
+        ),
+        h("p.muted", _("Course staff can read your conversations with the tutor.")),
+        disclosure(_("Get help now"), _help(get_safety_message(session), topic, "")),
+        subtitle=subject.content.title,
+        back=link("tutor"),
+    )
+
+
+async def save_question(app: App, *, topic: str, text: str) -> None:
+    await app.save_draft(f"ask/{topic}", text)
+    app.emit("question")
+
+
+async def draft_help(app: App, *, topic: str, message: str) -> Element | None:
+    """Show the safety message as soon as a risk phrase is typed. The text does not leave the device."""
+    text = await app.load_draft(f"ask/{topic}")
+    return _help(message, topic, text) if text and contains_risk_phrase(text) else None
+
+
+def _help(message: str, topic: str, question: str) -> Element:
+    text = "\n\n".join((_("I need help. Please talk to me in private."), question))
+    return h(
+        "section.card.help",
+        h("p.verbatim", message, data_announce=bool(question)),
+        h("p.muted", _("Nobody is notified unless you choose to tell an instructor.")),
+        button(_("Tell an instructor"), call("tutor.compose", topic=topic, text=text), kind="primary"),
+    )
+
+
+async def _idle_chat(app: App, topic: str) -> Chat:
+    chat = await _open_chat(app, topic)
+    if chat.is_running:
+        raise InvalidInputError(_("Wait for the answer, or stop it first."))
+    return chat
+
+
+async def ask(app: App, *, topic: str, text: str) -> Effect:
+    check_question(text)
+    await _start(app, (await _idle_chat(app, topic)).ask(text.strip()))
+    await save_question(app, topic=topic, text="")
+    return Effect(fields={f"ask/{topic}": ""})
+
+
+async def ask_again(app: App, *, topic: str, index: str, confirm: bool = False, document: str = "") -> Effect:
+    """Repeat a question, to retry it, to confirm that it is on topic, or to choose one of its sources."""
+    chat = await _idle_chat(app, topic)
+    state = chat.states[int(index)]
+    study, confirmed = state.study, confirm or state.confirmed
+    if document:
+        source = state.sources[int(document)]
+        study = StudyTask(StudyKind.SUMMARY, source.document, source.file)
+    await _start(
+        app, chat.ask(state.question, attached_text=state.attached_text, confirmed=confirmed, study=study)
+    )
+    return Effect()
+
+
+async def stop(app: App, *, topic: str) -> Effect:
+    await _chats(app).by_topic[topic].cancel()
+    return Effect()
+
+
+async def restart(app: App, *, topic: str) -> Effect:
+    old = await _open_chat(app, topic)
+    await old.cancel()
+    await _open_chat(app, topic, Chat(await app.session(), old.course, old.assignment))
+    app.emit("tutor")
+    return Effect()
+
+
+async def transcript(app: App, *, topic: str) -> Element:
+    chat = _chats(app).by_topic[topic]
+    if not chat.states:
+        return empty("tutor", _("The tutor answers from your course materials and shows its sources."))
+    return h(
+        "div.stack", (_exchange(state, chat.course, topic, index) for index, state in enumerate(chat.states))
+    )
+
+
+@lru_cache(maxsize=_CACHED_EXCHANGES)  # while one answer streams, the others need not be parsed again
+def _exchange(state: ExchangeState, course: int, topic: str, index: int) -> Element:
+    exchange, key = state.exchange, {"topic": topic, "index": index}
+    is_refused = state.status in (AnswerStatus.BORDERLINE, AnswerStatus.DECLINED) and not state.hides_refusal
+    actions = []
+    if state.is_running:
+        actions.append(button(_("Stop"), call("tutor.stop", topic=topic), "stop"))
+    elif state.failure and state.retryable:
+        actions.append(button(_("Try again"), call("tutor.ask_again", **key)))
+    elif state.status is AnswerStatus.BORDERLINE:
+        actions.append(button(_("Yes, answer it"), call("tutor.ask_again", confirm=True, **key)))
+    elif state.reason_code == RelevanceReason.WHICH_DOCUMENT:
+        for number, source in enumerate(state.sources):
+            actions.append(
+                button(joined(source.title, source.name), call("tutor.ask_again", document=number, **key))
+            )
+    if is_refused or state.failure not in ("", "cancelled") or (exchange and exchange.may_need_instructor):
+        actions.append(
+            button(_("Ask the instructor"), call("tutor.compose", topic=topic, text=state.question))
+        )
+    unsaved = state.save_error and _("This answer could not be saved: {error}").format(error=state.save_error)
+    ending = state.problem or state.failure_message or _("The answer is complete")
+    return h(
+        "article.exchange",
+        state.help_text and _help(state.help_text, topic, state.question),
+        h("h2.question.verbatim", state.question or "…", dir="auto"),
+        state.attached_text and disclosure(_("Attached work"), h("p.verbatim", state.attached_text)),
+        not state.hides_refusal and _answer(state, course),
+        banner(state.problem or state.failure_message or unsaved, "warning"),
+        h("p.muted" if state.is_running else "p.unseen", progress_text(state) or ending, data_announce=True),
+        h("div.actions", actions),
+        data_reveal=state.is_running,
+    )
+
+
+def _answer(state: ExchangeState, course: int) -> Content:
+    if state.exchange and state.exchange.records:
+        return _records(state.exchange.records)
+    if state.reason_code == RelevanceReason.PRACTICE:
+        return h("p", _("Practice questions are available on school computers."))
+    introduction = h("p.muted", relevance_label(state)), h("p", state.reason)
+    if state.nearest and state.status is not AnswerStatus.ANSWERED:
+        question = _("Are you asking about “{place}”?").format(place=state.nearest.location)
+        heading = question if state.status is AnswerStatus.BORDERLINE else _("Closest match")
+        return introduction, h("h3", heading), _source(state.nearest, 0, course)
+    sources = () if state.reason_code in OFFER_REASONS else state.sources
+    cards = [_source(source, number, course) for number, source in enumerate(sources, 1)]
+    if (more := len(cards) - 1) > 0 and state.reason_code not in SEQUENCE_REASONS:
+        cards[1:] = [
+            disclosure(ngettext("{n} more source", "{n} more sources", more).format(n=more), cards[1:])
+        ]
+    quotes = bool(cards) and (h("h3", _("From the course materials")), cards)
+    if has_supported_text(state.generated_text, state.unsupported):
+        return introduction, _generated(state, _("Generated answer")), quotes
+    return introduction, quotes, state.generated_text and _generated(state, _("Not confirmed by the course"))
+
+
+def _generated(state: ExchangeState, title: str) -> Element:
+    text, warning = render_message(state.generated_text), ""
+    if count := len(state.unsupported):
+        text = highlight(text, map_spans(state.generated_text, text.text, state.unsupported))
+        warning = ngettext(
+            "{n} highlighted sentence was not found in the course materials.",
+            "{n} highlighted sentences were not found in the course materials.",
+            count,
+        ).format(n=count)
+    notice = h("p.muted", _("Generated by AI. It may be wrong, so check the sources."))
+    return card("", h("h3", title), text, banner(warning, "warning"), notice)
+
+
+def _records(answer: RecordAnswer) -> Element:
+    text, href = _("View assignment"), link("assignment", answer.number)
+    if answer.target is LinkTarget.COURSE:
+        text, href = _("View course"), link("course", answer.number)
+    elif answer.target in (LinkTarget.GRADES, LinkTarget.SUBMISSIONS):
+        text, href = _("View my grades"), link("grades")
+    lines = [h("p", line) for line in answer.lines]
+    return card(
+        "",
+        h("h3", _("From the school's records")),
+        lines,
+        answer.target is not None and link_button(text, href),
+    )
+
+
+def _source(source: Source, number: int, course: int) -> Element:
+    is_material = source.kind is DocumentKind.MATERIAL
+    if source.kind is DocumentKind.SECTION:
+        href = link("course", course)
+    elif source.page:
+        files = FileSet(Origin.MATERIAL if is_material else Origin.ATTACHMENTS, source.document)
+        href = link("file", files, source.file, source.page if source.start_ms is None else source.start_ms)
+    else:
+        href = link("material" if is_material else "assignment", source.document)
+    location = h("a", number > 0 and pill(str(number), "accent"), source.location, href=href)
+    return h("div.card.source", render_message(source.quote), location)
+
+
+async def show_history(app: App, course: int) -> Element:
+    session, entries = await app.session(), []
+    for conversation in await list_own_conversations(session, course=course):
+        detail = joined(
+            conversation.assignment_title, format_datetime(conversation.last_asked_ms, session.zone, now_ms())
+        )
+        label = h("span.label", h("strong", conversation.first_question[:200]), h("span.muted", detail))
+        action = call("tutor.resume", conversation=conversation.first_exchange.conversation.hex())
+        entries.append(h("li", h("button.row", label, type="button", action=action)))
+    listed = rows("", entries) or empty("history", _("No conversations yet"))
+    return screen(_("Conversation history"), listed, back=link("tutor", course))
+
+
+async def resume(app: App, *, conversation: str) -> Effect:
+    session = await app.session()
+    chat = Chat.resume(session, await load_conversation(session, conversation=bytes.fromhex(conversation)))
+    topic = f"{chat.course}/{chat.assignment or 0}"
+    await _start(app, (await _open_chat(app, topic, chat)).recheck_safety())
+    return Effect(go=link("tutor", topic))
+
+
+async def compose(app: App, *, topic: str, text: str) -> Effect:
+    """Open the message form with `text`, after anything that is already in it."""
+    await app.session()  # Offline, stay on the screen that has the safety message.
+    if text.strip() not in (draft := await app.load_draft(f"message/{topic}")):
+        await app.save_draft(f"message/{topic}", f"{draft}\n\n{text}".strip())
+    return Effect(go=link("message", topic))
+
+
+async def show_message(app: App, course: int, assignment: int) -> Element:
+    topic, title = f"{course}/{assignment}", (await get_course(await app.session(), course)).content.title
+    draft = f"message/{topic}"
+    form = h(
+        "form.card",
+        text_field(_("Your message"), "text", draft, await app.load_draft(draft), rows=7),
+        h(
+            "p.muted",
+            _("Your instructors and teaching assistants can see this message. Other students cannot."),
+        ),
+        banner(
+            _("They may not see it today. If you need help now, go to an adult or call the emergency number.")
+        ),
+        h("button.button.primary", icon("send"), _("Send")),
+        action=call("tutor.send_message", course=course, assignment=assignment),
+    )
+    return screen(_("Message to the instructor"), form, subtitle=title, back=link("tutor", topic))
+
+
+async def send_message(app: App, *, course: str, assignment: str, text: str) -> Effect:
+    sent = await ask_instructor(
+        await app.session(), course=int(course), assignment=int(assignment) or None, text=text
+    )
+    await app.save_draft(f"message/{course}/{assignment}", "")
+    message = _("Message sent. Replies appear under Discussions on school computers.")
+    if sent.is_pending:
+        message = _("Your message will be delivered later. If you need help now, go to an adult.")
+    return Effect(message, go=link("tutor", course, assignment))

@@ -1,0 +1,212 @@
+// Connects the screens that Python builds to the address bar, the user's input and the runtime's events.
+// See lms_desktop/web/elements.py for the attributes `part`, `action`, `input` and `file`.
+
+import { call, subscribe } from "./runtime.js";
+import { catalogues } from "./messages.js";
+import { attrsOf, h, patch } from "./render.js";
+import { saveFile, showFile } from "./viewer.js";
+
+const byId = (id) => document.getElementById(id);
+const preferred = navigator.language.split("-")[0].toLowerCase();
+const language = preferred in catalogues ? preferred : "en";
+const messages = catalogues[language];
+const parts = new Map(); // node -> its loading state
+const lifetimes = new Map(); // node -> AbortController
+const announced = new WeakMap();
+let status = { state: "connecting" };
+let formActions = Promise.resolve();
+
+const route = () => (location.hash.startsWith("#/") ? location.hash.slice(2) : "");
+const part = (name, args, ...refresh) => h("div", { class: "part", part: { name, args, refresh } });
+const describe = ({ code, message, location, hint }) =>
+  code === "runtime" ? messages.crashed : [message, location && `(${location})`, hint].filter(Boolean).join(" ");
+
+/** Return a signal that aborts when the node has left the page. */
+function lifetime(node) {
+  if (!lifetimes.has(node)) lifetimes.set(node, new AbortController());
+  return lifetimes.get(node).signal;
+}
+
+function render(parent, content) {
+  const hadFocus = parent.contains(document.activeElement);
+  patch(parent, content ? [content] : [], (node) => {
+    const attrs = attrsOf(node);
+    if (attrs.file) showFile(node, attrs.file, lifetime(node));
+    if (attrs["data-reveal"]) node.scrollIntoView({ block: "start" });
+    if (attrs.part) {
+      parts.set(node, {});
+      load(node);
+    }
+  });
+  for (const [node, controller] of lifetimes) {
+    if (node.isConnected) continue;
+    controller.abort();
+    lifetimes.delete(node);
+    parts.delete(node);
+  }
+  if (hadFocus && document.activeElement === document.body) {
+    parent.tabIndex = -1;
+    parent.focus({ preventScroll: true });
+  }
+  announce(parent);
+  markCurrentTab();
+}
+
+/** Screen readers often miss a live region that appears together with its text, so there is a permanent one. */
+function announce(parent) {
+  const nodes = [...parent.querySelectorAll("[data-announce]")];
+  const changed = nodes.filter((node) => announced.get(node) !== node.textContent);
+  for (const node of changed) announced.set(node, node.textContent);
+  const announcer = byId("announcer");
+  for (const text of new Set(changed.map((node) => node.innerText))) announcer.append(`${text} `);
+  while (announcer.childNodes.length > 5) announcer.firstChild.remove();
+}
+
+function markCurrentTab() {
+  for (const tab of document.querySelectorAll("[data-routes]")) {
+    tab.ariaCurrent = tab.dataset.routes.split(",").includes(route().split("/")[0]) ? "page" : null;
+  }
+}
+
+const progressOf = (node) => (fraction) => node.style.setProperty("--progress", `${100 * fraction}%`);
+
+/** Load a part. Requests that arrive meanwhile cause one more load. Offline, it keeps its last content. */
+async function load(node) {
+  const state = parts.get(node);
+  state.isStale = state.isLoading;
+  if (state.isLoading) return;
+  const { name, args } = attrsOf(node).part;
+  const signal = lifetime(node);
+  const isFirst = !("hasFailed" in state);
+  state.isLoading = true;
+  if (isFirst) node.ariaBusy = "true";
+  try {
+    render(node, await call(name, args, { signal, onProgress: progressOf(node) }));
+    state.hasFailed = false;
+  } catch (error) {
+    if (signal.aborted) return;
+    if (isFirst || (error.code !== "offline" && status.state !== "offline")) await showFailure(node, error);
+    state.hasFailed = true;
+  }
+  state.isLoading = false;
+  node.ariaBusy = null;
+  if (signal.aborted) return;
+  if (node.parentNode === byId("screen")) enterScreen(node, isFirst);
+  if (state.isStale) load(node);
+}
+
+async function showFailure(node, error) {
+  const message = describe(error);
+  const fallback = h("p", { class: "banner danger", role: "alert" }, message);
+  const args = { message, route: attrsOf(node).part.args.route ?? null };
+  const content = await call("shell.failure", args).catch(() => fallback);
+  if (node.isConnected && node.parentNode !== byId("navigation")) render(node, content);
+}
+
+function enterScreen(node, isFirst) {
+  byId("splash").hidden = true;
+  const heading = node.querySelector("h1");
+  document.title = [heading?.textContent, "LMS Desktop"].filter(Boolean).join(" – ");
+  if (!isFirst) return;
+  heading?.focus({ preventScroll: true });
+  scrollTo(0, history.state?.scroll ?? 0);
+}
+
+function refresh(event) {
+  for (const [node, state] of parts) {
+    if (attrsOf(node).part.refresh?.includes(event) || (state.hasFailed && event === "changed")) load(node);
+  }
+}
+
+function showScreen() {
+  const blocked = { unpaired: "shell.unpaired", refused: "shell.failure" }[status.state];
+  const [message, args] = [describe(status), { route: route() }];
+  byId("announcer").replaceChildren();
+  byId("status").textContent = blocked ? "" : message;
+  render(byId("navigation"), !blocked && part("shell.navigation", {}));
+  render(byId("screen"), blocked ? part(blocked, { message, ...args }) : part("shell.show", args, "changed"));
+}
+
+/** Show a message until it is closed or the user does something else. */
+function toast(text, tone = "accent") {
+  const close = h("button", { class: "button quiet" }, messages.close);
+  patch(byId("toast"), text ? [h("p", { class: `banner ${tone}` }, h("span", {}, text), close)] : []);
+}
+
+/** Run a node's action. Those of forms run in order, so that Submit waits for a photo that is being added. */
+async function act(node, values = {}) {
+  const control = node.matches("form") ? node.querySelector(".primary") : (node.closest("label") ?? node);
+  if (control.ariaDisabled && !values.files) return;
+  const { name, args } = attrsOf(node).action;
+  const signal = "cancellable" in node.dataset ? lifetime(node) : undefined;
+  const run = () => call(name, { ...args, ...values }, { signal, onProgress: progressOf(control) });
+  control.ariaDisabled = "true";
+  toast("");
+  try {
+    const effect = (await (node.closest("form") ? (formActions = formActions.then(run, run)) : run())) ?? {};
+    for (const [id, value] of Object.entries(effect.fields ?? {})) if (byId(id)) byId(id).value = value;
+    if (effect.download) saveFile(...effect.download);
+    if (effect.go) location.hash = effect.go;
+    toast(effect.message);
+    refresh("changed");
+  } catch (error) {
+    if (!signal?.aborted) toast(describe(error), "danger");
+  }
+  control.ariaDisabled = null;
+  control.style.removeProperty("--progress");
+}
+
+document.addEventListener("click", (event) => {
+  const control = event.target.closest("a, button");
+  if (!control) return;
+  toast("");
+  history.replaceState({ ...history.state, scroll: scrollY }, "");
+  if (attrsOf(control).action) act(control);
+  if ("back" in control.dataset && !history.state.isFirst) {
+    event.preventDefault();
+    history.back();
+  }
+});
+
+document.addEventListener("submit", (event) => {
+  event.preventDefault();
+  act(event.target, Object.fromEntries(new FormData(event.target)));
+});
+
+document.addEventListener("change", ({ target }) => {
+  if (!target.files?.length) return;
+  act(target, { files: [...target.files] });
+  target.value = "";
+});
+
+document.addEventListener("dragover", (event) => event.dataTransfer.types.includes("Files") && event.preventDefault());
+document.addEventListener("drop", (event) => {
+  const [picker, files] = [document.querySelector("input[multiple]"), [...event.dataTransfer.files]];
+  if (files.length) event.preventDefault();
+  if (files.length && picker) act(picker, { files });
+});
+
+document.addEventListener("input", ({ target }) => {
+  const { input } = attrsOf(target);
+  if (input) call(input.name, { ...input.args, text: target.value }).catch((error) => toast(describe(error), "danger"));
+});
+
+document.addEventListener("keydown", (event) => {
+  if (event.key !== "Enter" || event.shiftKey || event.isComposing || event.target.enterKeyHint !== "send") return;
+  event.preventDefault();
+  event.target.form.requestSubmit();
+});
+
+document.documentElement.lang = language;
+document.querySelector("#splash p").textContent = messages.loading;
+history.scrollRestoration = "manual";
+history.replaceState({ isFirst: true }, "");
+addEventListener("hashchange", showScreen);
+for (const event of ["changed", "uploads", "tutor", "question"]) subscribe(event, () => refresh(event));
+subscribe("status", (current) => {
+  status = current;
+  showScreen();
+});
+const refreshIfVisible = () => document.hidden || refresh("changed"); // due dates pass without any event
+document.addEventListener("visibilitychange", refreshIfVisible);
+setInterval(refreshIfVisible, 60_000);

@@ -1,0 +1,57 @@
+"""Course content is untrusted in the page's origin."""
+
+import pytest
+
+from lms_desktop.web.elements import Element
+from lms_desktop.web.rich_text import MAX_ELEMENTS, highlight, render_content, render_message
+
+
+def find(root: Element, tag: str) -> list[Element]:
+    return [element for element in root.walk() if element.tag == tag]
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "<script>steal()</script><style>steal</style>",
+        '<div id="steal" class="steal" style="color: steal" onclick="steal()" data-icon="steal">a</div>',
+        '<div part="steal" action="steal" input="steal" file="steal">a</div>',
+        '<div><a href="javascript:steal()">a</a><a href="#pair=steal">b</a><a href="blob:steal">c</a></div>',
+        '<div><img src="https://example.org/steal" onerror="steal()"><iframe src="steal"></iframe></div>',
+        '<div><svg onload="steal()"><a href="steal">a</a></svg><form action="steal"></div>',
+        '<math href="steal"><mtext><p.steal>a</p.steal></mtext></math>',
+        r"$\href{steal}{x}$",
+        "::: notes\nsteal\n:::\n\n<p hidden>steal</p><!-- steal -->",
+    ],
+)
+def test_content_cannot_add_scripts_links_or_actions(source: str) -> None:
+    assert "steal" not in repr(render_content(source, course=1))
+
+
+def test_formatting_links_and_formulas_are_kept() -> None:
+    page = render_content(
+        "# Title\n\na) $x^2 < 4$\nb) [Next](item:9007199254740993), [web](https://a.org)", 7
+    )
+    assert find(page, "h2")[0].text == "Title"
+    assert find(page, "ol")[0].attrs["type"] == "a"
+    assert (find(page, "math")[0].text, find(page, "msup")[0].text) == ("x2<4", "x2")
+    assert [link.attrs["href"] for link in find(page, "a")] == ["#/item/7/9007199254740993", "https://a.org"]
+
+
+def test_invalid_formulas_and_html_in_feedback_are_shown_as_typed() -> None:
+    text = r"Use <b> in $x^2^3$"
+    assert render_message(text).text.strip() == text
+
+
+@pytest.mark.parametrize("unit", ["<div>", "<p>a</p>"])
+def test_oversized_content_is_cut_with_a_notice(unit: str) -> None:
+    page = render_content(unit * (MAX_ELEMENTS + 100))
+    assert len(list(page.walk())) < MAX_ELEMENTS + 10
+    assert "Only the beginning is shown" in page.text
+
+
+def test_highlights_span_formatting() -> None:
+    answer = render_message("Ice **is very** hot.")
+    marked = highlight(answer, [(7, 15)])
+    assert marked.text == answer.text
+    assert [mark.text for mark in find(marked, "mark")] == ["very", " hot"]

@@ -1,0 +1,225 @@
+"""The page's screens, run natively against a real gateway."""
+
+import importlib
+import inspect
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
+from lms_desktop.client.courses import announcements, course, extensions
+from lms_desktop.client.discussions.discussions import list_course_threads
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook.settings import save_scheme
+from lms_desktop.client.tutor.safety import get_safety_message
+from lms_desktop.demo.rubric import grade_sample
+from lms_desktop.school.courses.announcements import Announcement
+from lms_desktop.school.courses.assignments import Assignment, SubmissionType
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.trust.receipts import FileReceipt
+from lms_desktop.web.app import App
+from lms_desktop.web.elements import Effect, Element, call
+from lms_desktop.web.uploads import ChosenFile
+from tests.client import pdfs
+from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
+from tests.support.polling import eventually
+from tests.web.test_app import ESSAY, Phone, with_phone
+
+
+class Tab:
+    """Follows links, loads parts and runs actions, as main.js does."""
+
+    def __init__(self, app: App) -> None:
+        self.app, self.route, self.root = app, "", Element("", {}, [])
+
+    async def run(self, target: dict[str, Any], **values: object) -> Any:
+        module, name = target["name"].split(".")
+        function = getattr(importlib.import_module(f"lms_desktop.web.screens.{module}"), name)
+        if "progress" in inspect.signature(function).parameters:
+            values["progress"] = lambda _fraction: None
+        return await function(self.app, **target["args"], **values)
+
+    async def open(self, route: str | None = None) -> str:
+        self.route = self.route if route is None else route.removeprefix("#/")
+        self.root = await self.run(call("shell.show", route=self.route))
+        return await self.refresh()
+
+    async def refresh(self, event: str = "") -> str:
+        for element in self.root.walk():
+            if (part := element.attrs.get("part")) and (
+                not element.attrs.get("loaded") or event in part["refresh"]
+            ):
+                element.children = list(filter(None, [await self.run(part)]))
+                element.attrs["loaded"] = True
+        return self.root.text
+
+    def find(self, attribute: str, text: str = "") -> Any:
+        """Return an attribute of the last element that has it and contains `text`."""
+        matches = [each for each in self.root.walk() if attribute in each.attrs and text in each.text]
+        assert matches, self.root.text
+        return matches[-1].attrs[attribute]
+
+    async def follow(self, text: str) -> str:
+        return await self.open(self.find("href", text))
+
+    async def press(self, label: str, /, **values: object) -> Effect:
+        effect: Effect = await self.run(self.find("action", label), **values)
+        await (self.open(effect.go) if effect.go else self.refresh("uploads"))
+        return effect
+
+    async def choose(self, *files: ChosenFile) -> str:
+        picker = next(each for each in self.root.walk() if "multiple" in each.attrs)
+        await self.run(picker.attrs["action"], files=files)
+        return await self.refresh("uploads")
+
+    async def wait_for(self, text: str) -> None:
+        async def is_shown() -> bool:
+            return text in await self.open()
+
+        await eventually(is_shown, text)
+
+
+async def go_offline(phone: Phone, app: App) -> None:
+    phone.is_online = False
+    app.wake()
+    await eventually(lambda: app.status.state == "offline")
+
+
+def test_grades_follow_the_late_policy_and_extensions(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario(phone: Phone) -> None:
+        staff, student = classroom.instructor, phone.student.person.number
+        scheme = GradingScheme(late=LatePolicy(1000, 5000))
+        await save_scheme(staff, course=classroom.course, scheme=scheme, replaces=None)
+        work = await new_assignment(classroom, due_in_ms=-HOUR_MS)
+        async with phone.tab() as app:
+            tab = Tab(app)
+            assert "Overdue" in await tab.open("")
+            await submit_file(phone.student, work, path := pdfs.sample(tmp_path))
+            await grade_sample(staff, classroom.course, work, student)
+            assert "Overdue" not in await tab.open()
+            text = await tab.follow("New")
+            assert "16 of 20 after the late deduction" in text
+            assert "No reason why the loop endsApplied" in text
+            assert "2. Say why the loop must end" in await tab.follow("View annotations")
+            assert (tab.find("file")["data"], len(tab.find("file")["marks"])) == (path.read_bytes(), 3)
+            assert "New grade" not in await tab.open("")
+            assert "16 / 20 (late)" in await tab.open("grades")
+            assert "1 day late: 18 − 2" in await tab.follow("80%")
+
+            due = await staff.now_ms() + DAY_MS
+            await extensions.grant_extension(
+                staff, assignment=work, students=[student], due_ms=due, reason="Flu"
+            )
+            assert "90%" in await tab.open()
+            assert "Reason: Flu" in await tab.open(f"assignment/{work}")
+
+    with_phone(classroom, scenario)
+
+
+def test_announcements_pages_and_files_are_read(classroom: Classroom, tmp_path: Path) -> None:
+    (svg := tmp_path / "map.svg").write_text("<svg><script>steal()</script></svg>")
+
+    async def scenario(phone: Phone) -> None:
+        staff, number = classroom.instructor, classroom.course
+        await announcements.publish(staff, course=number, content=Announcement("Trip", "Bring **boots**."))
+        await course.add_material(staff, course=number, content=Material("Ice", text="It *floats*."))
+        await course.add_material(staff, course=number, content=Material("Map"), paths=[svg])
+        async with phone.tab() as app:
+            await (tab := Tab(app)).open("")
+            assert "Bring boots." in await tab.follow("Trip")
+            assert "Trip" in await tab.open(f"announcements/{number}")
+            await tab.open("courses")
+            assert "0 of 3 done" in await tab.follow("Testing")
+            assert "It floats." in await tab.follow("Ice")
+            assert svg.read_text() in await tab.follow("Next"), "shown as source code"
+            assert (await tab.press("Download")).download == (svg.name, svg.read_bytes())
+            await tab.open(f"course/{number}")
+            await tab.wait_for("2 of 3 done")
+            assert not (await announcements.list_own_announcements(phone.student))[0].new
+            for route in ("nowhere", "course", "course/x", "course/-1", "grades/1", f"item/{number}/5"):
+                with pytest.raises(InvalidInputError, match="not available"):
+                    await tab.open(route)
+
+    with_phone(classroom, scenario)
+
+
+def test_chosen_photos_survive_a_closed_tab_and_are_sent_after_an_outage(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        async with phone.tab() as app:
+            await (tab := Tab(app)).open(f"assignment/{classroom.assignment}")
+            for photo in (b"one", b"two"):
+                await tab.choose(ChosenFile("image.jpg", photo))
+        async with phone.tab() as app:
+            await (tab := Tab(app)).open("")
+            assert "2 files" in await tab.follow("Not submitted")
+            await go_offline(phone, app)
+            await tab.press("Submit", note="Page 2 is blurred")
+            assert "Not submitted Your work is saved on this device" in tab.root.text
+            await tab.press("Cancel and edit")
+            await tab.press("Submit", note=tab.find("value"))
+            phone.is_online = True
+            photos = [ChosenFile("image (2).jpg", b"two"), ChosenFile("image.jpg", b"one")]
+            assert await phone.submitted() == [photos]
+
+            assert "Not submitted" not in await tab.open()
+            receipt = (
+                await tab.run(next(e.attrs["action"] for e in tab.root.walk() if e.tag == "button"))
+            ).download
+            assert FileReceipt.parse(receipt[1]).signed.code in tab.root.text
+            assert "Removed since your last version" in await tab.choose(ESSAY)
+            await tab.press("Add the files of your last version")
+            assert "3 files" in tab.root.text
+            await tab.press("Unsubmit")
+            await tab.open()
+            assert "Page 2 is blurred" in await tab.follow("Unsubmitted")
+
+    with_phone(classroom, scenario)
+
+
+def test_a_typed_answer_is_kept_when_the_assignment_closes(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        staff = classroom.instructor
+        content = Assignment(
+            "Essay", "Write.", None, NO_DUE_DATE, staff.zone, 100, submission_type=SubmissionType.TEXT
+        )
+        work = (await course.add_assignment(staff, course=classroom.course, content=content)).record_id
+        async with phone.tab() as app:
+            await (tab := Tab(app)).open(f"assignment/{work}")
+            with pytest.raises(InvalidInputError, match="Type your answer"):
+                await tab.press("Submit", text=" ")
+            await tab.press("Submit", text="Un été")
+            await tab.wait_for("Version 1")
+            await tab.run(tab.find("input"), text="chaud")
+            await tab.press("Insert your last answer")
+            await extensions.close_assignment(staff, assignment=work)
+            await tab.press("Submit", text=tab.find("value"))
+
+            async def has_failed() -> bool:
+                return any(upload.failed for upload in await app.uploads.list())
+
+            await eventually(has_failed)
+            assert "Not submitted" in await tab.open()
+            assert (await tab.press("answer.txt")).download == ("answer.txt", "Un été\n\nchaud".encode())
+
+    with_phone(classroom, scenario)
+
+
+def test_the_safety_message_needs_no_connection_and_leads_to_an_instructor(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        message = get_safety_message(phone.student)
+        async with phone.tab() as app:
+            tab = Tab(app)
+            assert (await tab.open(f"tutor/{classroom.course}")).count(message) == 1, "under Get help now"
+            await go_offline(phone, app)
+            await tab.run(tab.find("input"), text="I want to kill myself")
+            assert (await tab.refresh("question")).count(message) == 2
+            phone.is_online = True
+            await eventually(lambda: app.status.state == "online")
+            await tab.press("Tell an instructor")
+            await tab.press("Send", text=tab.find("value"))
+            (thread,) = await list_course_threads(classroom.instructor)
+            assert thread.text.startswith("I need help.")
+
+    with_phone(classroom, scenario)
