@@ -19,17 +19,20 @@ from lms_desktop import __version__
 from lms_desktop.errors import Text, translatable
 from lms_desktop.node.blobs import small_objects
 from lms_desktop.node.consensus.apply_queue import ApplyQueue
-from lms_desktop.node.errors import DataVersionError, DiskFullError, corruption_error
+from lms_desktop.node.errors import DataVersionError, DiskFullError, NodeError, corruption_error
 from lms_desktop.node.latest_values import store as value_store
 from lms_desktop.node.ledger import tables
 from lms_desktop.node.ledger.integrity import first_corrupt_index
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.outbox import outbox_db
 from lms_desktop.node.outbox.hinted_handoff import HANDOFF_DIR
+from lms_desktop.node.outbox.orphan_reader import may_have_orphans
+from lms_desktop.node.recovery.archive import archive_folders
 from lms_desktop.node.snapshots.producer import last_snapshot_point, stage_snapshot
 from lms_desktop.node.storage import database, migrations
 from lms_desktop.node.storage.log_storage import BULK_CACHE_KIB, LEDGER_FILE, LogStorage
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
+from lms_desktop.node.transport.cluster_file import load_cluster_info
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.school.machines.lifecycle import is_rules_version_unsupported
 
@@ -45,6 +48,7 @@ _DAMAGED_LOG: Final = translatable(
     "this computer's copy is damaged or incomplete, and must be repaired first"
 )
 _CHANGED_RULES: Final = translatable("it would change the school's records")
+_NO_SNAPSHOTS: Final = 1 << 62
 _log = logging.getLogger(__name__)
 
 
@@ -129,6 +133,21 @@ async def open_storage(
         if is_full and check_versions(folder):
             raise _no_space_error(folder) from error
         raise
+
+
+async def update_archives(folder: Path, on_progress: Callable[[int], None]) -> None:
+    """Update the archives of earlier epochs, from which orphans are read. One that fails is left as it is."""
+    for archive in archive_folders(folder):
+        try:
+            cluster = load_cluster_info(folder)
+            if cluster is None or not may_have_orphans(archive, cluster) or not check_versions(archive):
+                continue
+            if (archive / LEDGER_FILE).exists():
+                (await open_storage(archive, _NO_SNAPSHOTS, on_progress)).close()
+            else:
+                outbox_db.connect(archive / outbox_db.FILE_NAME).close()
+        except (NodeError, OSError, sqlite3.Error) as error:
+            _log.warning("could not update %s: %s", archive.name, error)
 
 
 def _migrate_unless_corrupt(db: sqlite3.Connection, path: Path, scripts: Sequence[str]) -> None:

@@ -55,12 +55,17 @@ def read_orphans(data_dir: Path, cluster: ClusterInfo) -> list[Orphan]:
     orphans: list[Orphan] = []
     for folder in sorted(data_dir.glob("before-*")):
         try:
-            former = cluster_file.load_cluster_info(folder)
-            if former is None or (former.cluster_id == cluster.cluster_id and former.epoch < cluster.epoch):
+            if may_have_orphans(folder, cluster):
                 orphans.extend(_read_folder(data_dir, folder))
         except (NodeError, InvalidDataError, OSError, sqlite3.Error):
             _log.exception("orphaned commands in %s cannot be read", folder.name)
     return orphans
+
+
+def may_have_orphans(archive: Path, cluster: ClusterInfo) -> bool:
+    """Return whether an archive folder can be from an earlier epoch of this school. Raises `NodeError`."""
+    former = cluster_file.load_cluster_info(archive)
+    return former is None or (former.cluster_id == cluster.cluster_id and former.epoch < cluster.epoch)
 
 
 def _read_folder(data_dir: Path, folder: Path) -> Iterator[Orphan]:

@@ -127,7 +127,7 @@ def restore_archived_outbox(folder: Path, cluster: ClusterInfo) -> None:
     archived.
     """
     joined = cluster.cluster_id, cluster.epoch, cluster.epoch_id
-    for archive_folder in _archive_folders(folder):
+    for archive_folder in archive_folders(folder):
         if (folder / outbox_db.FILE_NAME).exists():
             return
         try:
@@ -150,11 +150,11 @@ def count_unsynced_work(folder: Path) -> int:
     """
     joined = (folder / cluster_file.CLUSTER_FILE).exists()
     return sum(
-        outbox_db.count_unsynced(path) for path in (folder, *(() if joined else _archive_folders(folder)))
+        outbox_db.count_unsynced(path) for path in (folder, *(() if joined else archive_folders(folder)))
     )
 
 
-def _archive_folders(folder: Path) -> list[Path]:
+def archive_folders(folder: Path) -> list[Path]:
     """Return the archive folders, newest first."""
     return sorted(folder.glob(f"{ARCHIVE_PREFIX}-*"), reverse=True)
 
