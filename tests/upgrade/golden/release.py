@@ -1,0 +1,198 @@
+"""The files of a golden school, and what its users must see.
+
+`school.zip` has the data and user folders of computer A, a backup and signed documents. As an archive, it is
+out of reach of ignore patterns and line-ending conversion. `expected.json` is a `GoldenSchool`.
+"""
+
+import asyncio
+import hashlib
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from lms_desktop.assessment.items import BODY_TYPES
+from lms_desktop.client import signin
+from lms_desktop.client.courses import course, drafts
+from lms_desktop.client.discussions import discussions
+from lms_desktop.client.drafts import TextDraft
+from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import grades, returned_files
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.people.people import list_accounts
+from lms_desktop.client.quizzes.attempt import resume_attempt
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.review import load_own_review
+from lms_desktop.client.records import load_records
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions import working_copies
+from lms_desktop.client.submissions.answer_drafts import load_local_answers
+from lms_desktop.client.tutor.conversations import list_course_exchanges
+from lms_desktop.client.workspaces.workspace import Workspace
+from lms_desktop.demo.nodes import DemoNode
+from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.school.machines.lifecycle import RulesUpgrade
+from lms_desktop.school.records import RECORD_TYPES
+from lms_desktop.school.rules import COMMAND_SPECS, active_rules_version
+from lms_desktop.trust.envelope import Envelope, ErasedPayload, decode_payload
+from lms_desktop.wire import encode
+
+RELEASES = Path(__file__).parents[1] / "releases"
+ARCHIVE_FILE, EXPECTED_FILE = "school.zip", "expected.json"
+UNSENT_TEXT = b"Submitted just before the power failed."
+
+
+class GoldenSchool(msgspec.Struct):
+    """A golden school's test credentials and expected results. New fields need defaults.
+
+    Attributes:
+        written_ms: UTC time, not before the last log entry.
+        ids: Courses and assignments, by their part in the story.
+        seen: What `observe` returned in that release.
+    """
+
+    written_ms: int
+    passphrases: dict[str, str]
+    recovery_key: str
+    device_secret: bytes
+    ids: dict[str, int]
+    seen: dict[str, Any] = {}
+
+    async def sign_in(self, node: DemoNode, username: str) -> Session:
+        return await signin.sign_in(
+            node.link, username=username, passphrase=self.passphrases[username], user_data=node.user_data
+        )
+
+
+async def observe(node: DemoNode, golden: GoldenSchool) -> dict[str, Any]:
+    """Return as JSON values what the instructor and a student see, whatever the date.
+
+    Later releases may add keys, but must keep the meaning of these.
+    """
+    staff, student = [await golden.sign_in(node, username) for username in ("omar", "mia")]
+    seen = (
+        await _course_content(staff, golden.ids)
+        | await _graded_work(staff, student, golden.ids)
+        | await _unfinished_work(student, golden.ids)
+    )
+    for reader, session in {"staff": staff, "student": student}.items():
+        book = await load_gradebook(session, course=golden.ids["course"])
+        seen[f"totals for {reader}"] = {
+            line.username: [line.total and line.total.percent, line.percent] for line in book.lines
+        }
+        seen[f"grades for {reader}"] = {
+            f"{line.username}: {column.title}": [
+                cell.latest.points,
+                cell.released.points,
+                cell.latest.days_late,
+                cell.latest.exempt,
+            ]
+            for line in book.lines
+            for column, cell in zip(book.columns, line.cells, strict=True)
+            if cell.latest.points is not None or cell.latest.exempt
+        }
+        session.sign_out()
+    return seen
+
+
+def _hash(data: bytes) -> str:
+    return hashlib.sha256(data).hexdigest()[:16]
+
+
+async def _hash_files(stored: StoredFiles) -> dict[str, str]:
+    return {file.name: _hash(await stored.read(file)) for file in stored.files}
+
+
+async def _course_content(staff: Session, ids: dict[str, int]) -> dict[str, Any]:
+    bank = ItemBank(staff, ids["course"])
+    await bank.load()
+    seen: dict[str, Any] = {
+        "people": sorted(account.name for account in await list_accounts(staff)),
+        "material": await _hash_files(await course.open_material(staff, material=ids["material"])),
+        "course drafts": sorted(
+            draft.content.title for draft in await drafts.list_drafts(staff, course=ids["course"])
+        ),
+        "questions": {item.body.kind(): _hash(encode(item)) for item in bank.items.values()},
+        "thread": [
+            post.text for post in (await discussions.load_thread(staff, question=ids["thread"])).posts
+        ],
+        "tutor": [exchange.text for exchange in await list_course_exchanges(staff, course=ids["course"])],
+    }
+    for name, kind in RECORD_TYPES.items():
+        seen[f"records: {name}"] = sorted(
+            [
+                _hash(encode(record.content))
+                for key in ("course", "next course")
+                for record in await load_records(staff, kind, course=ids[key])
+            ]
+        )
+    return seen
+
+
+async def _graded_work(staff: Session, student: Session, ids: dict[str, int]) -> dict[str, Any]:
+    results = await QuizScorer(staff, ids["exam"]).load()
+    review = await load_own_review(student, results.quiz)
+    seen: dict[str, Any] = {
+        "quiz scores": {
+            str(person): {response.prompt.kind: response.points for response in attempt.responses}
+            for person, attempt in results.all_counted().items()
+        },
+        "quiz review": [response.points for response in review.responses],
+    }
+    for row in (await grades.load_grading_roster(staff, assignment=ids["essay"])).rows:
+        seen[f"essays of {row.name}"] = [
+            await _hash_files(await grades.open_submission(staff, version=version))
+            for version in row.versions
+        ]
+        if grade := row.latest_grade:
+            returned = grade.returned and await _hash_files(
+                await returned_files.open_returned_files(staff, grade.returned)
+            )
+            seen[f"feedback for {row.name}"] = [grade.feedback, returned]
+    return seen
+
+
+async def _unfinished_work(student: Session, ids: dict[str, int]) -> dict[str, Any]:
+    await asyncio.to_thread(working_copies.restore, student)
+    edited = {file.name: _hash(file.path.read_bytes()) for file in working_copies.list_edited_files(student)}
+    attempt = await resume_attempt(student, ids["open quiz"])
+    workspace = Workspace(student, await course.get_assignment(student, ids["program"]))
+    await workspace.open()
+    return {
+        "open attempt": [value for response in attempt.responses.values() for value in response.values],
+        "drafts": [draft.text for draft in (await student.drafts.load_all("golden", TextDraft)).values()],
+        "typed answers": [local.answer.text for local in (await load_local_answers(student)).values()],
+        "working copies": edited,
+        "workspace": _hash((workspace.folder.path / "main.py").read_bytes()),
+    }
+
+
+def find_uncovered(storage: LogStorage, golden: GoldenSchool) -> list[str]:
+    """Name what the school's rules version has, but the school does not use."""
+    db, rules = storage.db, active_rules_version(storage.db)
+    accepted, rejected = set[int](), set[int]()
+    for index, code in db.execute("SELECT idx, code FROM ledger_outcomes WHERE length(envelope)").fetchall():
+        entry = storage.entry(index)
+        assert entry is not None
+        if ErasedPayload.parse(entry.payload) is None:
+            (rejected if code else accepted).add(Envelope.parse(decode_payload(entry.payload)[0]).kind)
+    accepted |= rejected & {RulesUpgrade.KIND}  # A new school already has the latest rules.
+    scored = {kind for scores in golden.seen["quiz scores"].values() for kind in scores}
+    is_covered = {
+        **{
+            spec.command.__name__: kind in accepted
+            for kind, spec in COMMAND_SPECS.items()
+            if spec.rules[0][0] <= rules
+        },
+        **{
+            name: golden.seen.get(f"records: {name}")
+            for name, kind in RECORD_TYPES.items()
+            if kind.POLICY.since <= rules
+        },
+        **{name: name in scored for name, body in BODY_TYPES.items() if rules >= body.SINCE},
+        "a rejected command": rejected,
+        "an erasure": db.execute("SELECT 1 FROM school_erased").fetchone(),
+        "a segment": storage.base.index,
+    }
+    return [name for name, value in (is_covered | golden.seen).items() if not value]

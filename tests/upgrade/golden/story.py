@@ -1,0 +1,444 @@
+"""What happens in a golden school. It must use every command, record type and question type.
+
+Due dates are in the past or absent wherever they count, so that grades do not depend on today's date.
+"""
+
+import json
+from contextlib import closing, suppress
+from io import BytesIO
+from pathlib import Path
+
+from msgspec.structs import replace
+from PIL import Image
+
+from lms_desktop.assessment.attempt_scores import ResponseMark
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan
+from lms_desktop.client import records
+from lms_desktop.client.access import devices
+from lms_desktop.client.audit import erasure
+from lms_desktop.client.cohorts import cohorts, year_end
+from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
+from lms_desktop.client.courses.staff import save_group, set_staff
+from lms_desktop.client.discussions import discussions
+from lms_desktop.client.drafts import TextDraft
+from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, encrypt_item
+from lms_desktop.client.errors import CommandRejectedError
+from lms_desktop.client.gradebook import reports, transfers
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import comment_bank, grades, regrade_requests, returned_files
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.machines import machines, setup
+from lms_desktop.client.people import people
+from lms_desktop.client.quizzes import proctoring, publishing, timing
+from lms_desktop.client.quizzes.attempt import start_attempt
+from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
+from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
+from lms_desktop.client.quizzes.submitting import upload_response_file
+from lms_desktop.client.session import CommandRef, Role, Session
+from lms_desktop.client.submissions import claims, receipts, student_assignment, submit, working_copies
+from lms_desktop.client.submissions.answer_drafts import AnswerDraft
+from lms_desktop.client.tutor import tutor_settings
+from lms_desktop.demo.gradebook import seed_gradebook
+from lms_desktop.demo.nodes import create_demo_nodes
+from lms_desktop.demo.programming import seed_programming, start_workspace
+from lms_desktop.demo.rubric import grade_sample
+from lms_desktop.demo.school import submit_file, wait_for_voters
+from lms_desktop.node.machine.identity import KEY_FILE
+from lms_desktop.protocol.local import ItemState
+from lms_desktop.resources import resource
+from lms_desktop.school.access.devices import DeviceKind, DeviceRenew
+from lms_desktop.school.audit.audit import Checkpoint
+from lms_desktop.school.courses.announcements import Announcement, AnnouncementSeen
+from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.courses.sections import Section
+from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
+from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride
+from lms_desktop.school.machines.lifecycle import RulesUpgrade, Void
+from lms_desktop.school.machines.machines import list_machines
+from lms_desktop.school.people.appearance import AppearanceSet
+from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
+from lms_desktop.school.tutor.tutor import TutorExchange, TutorMode
+from lms_desktop.school.workspaces.workspaces import LoweredHand
+from lms_desktop.trust.devices import DeviceKey
+from lms_desktop.trust.primitives import SigningKey, random_bytes
+from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, TutorAnswer, TutorQuestion
+from lms_desktop.wire import encode
+from tests.e2e import lab
+from tests.e2e.access.devices import enable_access
+from tests.e2e.remote import submit_from_home
+from tests.support.exams import EXAM, write_essay
+from tests.support.orphans import abandoned_history
+from tests.support.polling import eventually
+from tests.support.quiz_items import ITEMS, sample_quiz
+
+
+class Story:
+    """Acts through the client API. Receipts and reports are saved in the new folder `documents`."""
+
+    def __init__(self, room: lab.Classroom, documents: Path) -> None:
+        self.room, self.course, self.documents = room, room.course, documents
+        self.admin, self.staff = room.admin, room.instructor
+        self.mia, self.yusuf, self.zofia = room.students
+        (self.node,) = room.school.nodes
+        self.phone = DeviceKey.generate()
+        self.ids = {"course": room.course}
+        documents.mkdir(parents=True)
+
+    async def first_term(self) -> None:
+        """The part of the log that ends up in a segment."""
+        await self._recover_from_disaster()
+        await self._manage_school()
+        await self._publish_materials()
+        await self._pair_devices()
+        await self._submit_essays()
+        await self._grade_essays()
+        await self._discuss()
+        await self._ask_tutor()
+
+    async def second_term(self) -> None:
+        await self._sit_exam()
+        await self._leave_work_unfinished()
+        await self._reset_keys()
+        await self._end_year()
+        await self._manage_computers()
+
+    def file(self, name: str, content: bytes = b"Some text.\r\n") -> Path:
+        path = self.room.school.folder / name
+        path.write_bytes(content)
+        return path
+
+    def _assignment(self, title: str, due: int = NO_DUE_DATE) -> Assignment:
+        return Assignment(title, "Work on your **own**.", None, due, self.staff.zone, lab.POINTS)
+
+    async def _publish(self, title: str, due: int = NO_DUE_DATE) -> int:
+        sent = await course.add_assignment(
+            self.staff, course=self.course, content=self._assignment(title, due)
+        )
+        self.ids[title] = sent.record_id
+        return sent.record_id
+
+    async def _submit(self, student: Session, assignment: int, path: Path) -> SubmissionRow:
+        await submit_file(student, assignment, path)
+        return (await student.query(list_submission_versions, assignment, student.person.number))[0]
+
+    async def _recover_from_disaster(self) -> None:
+        """Lose a submission, which its receipt proves, and an announcement, which stays an orphan."""
+        room = self.room
+        async with abandoned_history(room):
+            version = await self._submit(self.mia, room.assignment, self.file("lost.txt"))
+            receipt = await receipts.load_receipt(self.mia, version=version)
+            await announcements.publish(self.staff, course=self.course, content=Announcement("Lost", "Text"))
+            self.node.stop()
+            for path in self.node.data.glob("outbox.db*"):  # or it would send the submission again
+                path.unlink()
+            await self.node.restart()
+        await wait_for_voters(room.school.nodes)
+        self.admin, self.staff, self.mia = [
+            await lab.sign_in(room.school, name) for name in ("ines", "omar", "mia")
+        ]
+        await claims.send_claim(self.mia, receipt.raw)
+        await extensions.close_assignment(self.staff, assignment=room.assignment)
+        await course.archive_assignment(self.staff, assignment=room.assignment)
+
+    async def _manage_school(self) -> None:
+        admin, status = self.admin, await self.admin.status()
+        await admin.send(Checkpoint(2, status.applied, status.head), label="Checkpoint")
+        await admin.send(Void(), label="Cancelled")
+        with suppress(CommandRejectedError):
+            await admin.send(RulesUpgrade(1), label="Rejected")
+        await self.mia.send(AppearanceSet("dark", 125), label="Appearance")
+        cohort = await cohorts.save_cohort(admin, title="10A", added=[self.mia.person.number])
+        await cohorts.link_cohort(self.staff, course=self.course, cohort=cohort)
+        await cohorts.delete_cohort(admin, cohort=await cohorts.save_cohort(admin, title="10B"))
+        await set_staff(
+            self.staff, course=self.course, people=[self.staff.person.number, admin.person.number]
+        )
+        row = await course.get_course(self.staff, self.course)
+        await course.edit_course(
+            self.staff,
+            course=self.course,
+            replaces=row.revision,
+            content=replace(row.content, title="Géométrie 幾何"),
+        )
+
+    async def _publish_materials(self) -> None:
+        staff, here = self.staff, self.course
+        paths = [self.file("notes.txt"), self.file("large.bin", bytes(66_000))]  # too large for small.db
+        material = self.ids["material"] = (
+            await course.add_material(staff, course=here, content=Material("Notes"), paths=paths)
+        ).record_id
+        row = await course.get_material(staff, material)
+        await course.edit_material(
+            staff, material=material, replaces=row.revision, content=replace(row.content, title="Reading")
+        )
+        for archived in (True, False):
+            await course.archive_material(staff, material=material, archived=archived)
+        await course.open_material(self.mia, material=material)
+        Image.new("RGB", (8, 8)).save(image := BytesIO(), "PNG")
+        await images.store_image(staff, course=here, data=image.getvalue())
+        kept, removed = [
+            (await materials.add_section(staff, course=here, title=title)).record_id for title in "AB"
+        ]
+        section = await materials.get_section(staff, course=here, section=kept)
+        await materials.edit_section(staff, section=section, content=Section("Week 1"))
+        await materials.remove_section(staff, section=removed)
+        await placement.move(staff, course=here, items=[material], section=section.plan_id)
+        for title in ("Idea", "Another idea"):
+            await drafts.save_draft(staff, course=here, content=self._assignment(title))
+        await drafts.delete_draft(staff, draft=(await drafts.list_drafts(staff, course=here))[0])
+        news = (
+            await announcements.publish(staff, course=here, content=Announcement("Trip", "Monday"))
+        ).record_id
+        await announcements.edit(
+            staff, announcement=news, replaces=news, content=Announcement("Trip", "Friday")
+        )
+        await self.mia.send(AnnouncementSeen(news), label="Seen")
+        await announcements.withdraw(staff, announcement=news)
+
+    async def _pair_devices(self) -> None:
+        await enable_access(self.admin, self.mia)
+        lost = DeviceKey.generate()
+        for device in (self.phone, lost):
+            await devices.grant_device(self.mia, device, DeviceKind.BROWSER, "Phone")
+        await self.mia.send(DeviceRenew(self.phone.public, 30), label="Renewal")
+        await devices.revoke_device(self.mia, lost.public)
+
+    async def _submit_essays(self) -> None:
+        """Mia is two days late, Yusuf has an extension and submits from home, and Zofia is exempt."""
+        staff, mia, now = self.staff, self.mia, await self.staff.now_ms()
+        essay = await self._publish("essay", now - 3 * DAY)
+        await lab.edit_from_revision(
+            staff, await course.get_assignment(staff, essay), "Essay", now - 3 * DAY // 2
+        )
+        await mia.send(AssignmentSeen(essay), label="Seen")
+        await extensions.grant_extension(
+            staff, assignment=essay, students=[self.yusuf.person.number], due_ms=now + DAY, reason="Ill"
+        )
+        await self._submit(self.zofia, essay, self.file("erased.txt"))
+        await extensions.set_exemption(
+            staff, assignment=essay, students=[self.zofia.person.number], exempt=True, reason="Moving"
+        )
+        version = await self._submit(mia, essay, resource("courses", "sample-halving-1.pdf"))
+        receipt = await receipts.load_receipt(mia, version=version)
+        (self.documents / "receipt.pdf").write_bytes(await receipts.render_receipt_pdf(mia, receipt=receipt))
+        await student_assignment.unsubmit(
+            self.yusuf, version=await self._submit(self.yusuf, essay, self.file("wrong.txt"))
+        )
+        item = await submit_from_home(self.yusuf, essay, self.file("from home.txt"))
+        await submit.wait_for_submission(self.yusuf, item=item, until=ItemState.ACCEPTED)
+        arrival = await receipts.load_arrival_receipt(self.yusuf, item=item)
+        assert arrival is not None
+        (self.documents / "arrival.lms").write_bytes(encode(arrival))
+
+    async def _grade_essays(self) -> None:
+        staff, here, essay, mia = self.staff, self.course, self.ids["essay"], self.mia
+        await seed_gradebook(staff, here, [mia.person.number, self.yusuf.person.number])
+        await grade_sample(staff, here, essay, mia.person.number)
+        await student_assignment.mark_grade_seen(mia, assignment=essay)
+        await regrade_requests.request_regrade(
+            mia, course=here, assignment=essay, criterion=None, text="Why?"
+        )
+        roster = await grades.load_grading_roster(staff, assignment=essay)
+        await regrade_requests.reply_to_request(staff, roster.regrades.threads[0], "See my notes.")
+        hers, his, _ = roster.rows
+        assert hers.latest_grade is not None
+        await grades.regrade(
+            staff,
+            assignment=essay,
+            row=hers,
+            points=hers.latest_grade.points,
+            feedback="Checked again.",
+            rubric=hers.latest_grade.rubric,
+        )
+        await grades.save_grade_draft(staff, assignment=essay, row=his, points=1250, feedback="Not released.")
+        row = (await grades.load_grading_roster(staff, assignment=essay)).rows[1]
+        marked = await drafts.validate_files([self.file("marked.txt")])
+        await returned_files.return_files(staff, assignment=essay, row=row, files=marked)
+        await comment_bank.save_comment(staff, course=here, text="Cite your sources.", points=-50)
+        typo = await comment_bank.save_comment(staff, course=here, text="Typo")
+        await comment_bank.delete_comment(staff, course=here, comment=typo.record_id)
+
+    async def _discuss(self) -> None:
+        staff = self.staff
+        thread = self.ids["thread"] = (
+            await discussions.ask_instructor(self.mia, course=self.course, text="By hand?")
+        ).record_id
+        reply = await discussions.post_reply(staff, question=thread, text="Yes.")
+        await discussions.mark_read(self.mia, item=reply.record_id)
+        await discussions.set_resolved(staff, question=thread)
+        answer = await discussions.publish_class_answer(
+            staff, course=self.course, title="By hand?", text="Yes."
+        )
+        await discussions.unpublish_class_answer(staff, answer=answer.record_id)
+
+    async def _ask_tutor(self) -> None:
+        """Sign the answer in the node's place, so that no model is needed."""
+        setting, *_ = await tutor_settings.list_settings(self.staff, course=self.course)
+        await tutor_settings.update_setting(self.staff, setting=setting, mode=TutorMode.HINTS)
+        mia, cluster, now = self.mia, self.mia.cluster_id, await self.mia.now_ms()
+        machine = (await self.node.link.hello()).machine or 0
+        key = SigningKey(bytes.fromhex(json.loads((self.node.data / KEY_FILE).read_bytes())["ed25519"]))
+        question = TutorQuestion(
+            mia.person.number, self.course, 0, random_bytes(16), now, "What is it?"
+        ).sign(cluster, mia.keys.signing)
+        answer = TutorAnswer(
+            machine=machine,
+            question_digest=question.digest(cluster),
+            time_ms=now,
+            status=AnswerStatus.ANSWERED,
+            score=512,
+            engine="extractive",
+            text="Some text.",
+            sources=(QuotedPassage(self.ids["material"], 1, "Some text.", 512),),
+        ).sign(cluster, key)
+        staff = await mia.decryptor.staff_recipient(self.course, mia.person.number)
+
+        def exchange(command_id: CommandRef) -> TutorExchange:
+            content, context = (
+                ExchangeContent(question.raw, answer.raw, "", ""),
+                command_id.context(EXCHANGE, self.course, 0),
+            )
+            item = encrypt_item(content, context, staff=staff, student=mia.decryptor.own_recipient())
+            return TutorExchange(self.course, None, random_bytes(16), now, machine, answer.status, item)
+
+        await mia.send(exchange, label="Tutor")
+
+    async def _sit_exam(self) -> None:
+        """Mia gives every solution. Yusuf changes the first part of each."""
+        staff, key, students = self.staff, sample_quiz(settings=EXAM), (self.mia, self.yusuf)
+        numbers = [student.person.number for student in students]
+        bank = ItemBank(staff, self.course)
+        items, _ = await bank.add(list(ITEMS.values()))
+        await save_quiz_draft(
+            bank,
+            random_id(),
+            QuizDraft("Resit", due=NO_DUE_DATE, plan=QuizPlan(tuple(map(FixedQuestion, items)))),
+        )
+        exam = self.ids["exam"] = await publishing.publish_quiz(
+            staff, self.course, self._assignment("Exam"), key
+        )
+        quiz = await publishing.load_quiz(staff, exam)
+        await publishing.edit_quiz_settings(staff, quiz, replace(EXAM, minutes=45))
+        await timing.set_extra_time(staff, self.course, {numbers[0]: 25})
+        await proctoring.start_sitting(staff, quiz, numbers)
+        for student in students:
+            attempt = await start_attempt(student, exam)
+            await proctoring.add_time(staff, quiz, [student.person.number], 5)
+            for prompt in attempt.questions:
+                if values := key.items[prompt.item].body.solution():
+                    attempt.answer(
+                        Response(prompt.item, values if student is self.mia else ("1", *values[1:]))
+                    )
+                elif prompt.kind == "file_upload":
+                    upload = await upload_response_file(student, quiz, self.file("drawing.txt"), ())
+                    attempt.answer(Response(prompt.item, files=(upload,)))
+            write_essay(attempt, "The axis is tilted.")
+            await attempt.save()
+            await attempt.checkpoint()
+            await submit.wait_for_submission(student, item=await attempt.submit(), until=ItemState.ACCEPTED)
+        await proctoring.reopen_attempts(staff, quiz, numbers[:1], 5)
+        attempt = await start_attempt(self.mia, exam)
+        await submit.wait_for_submission(self.mia, item=await attempt.submit(), until=ItemState.ACCEPTED)
+        await proctoring.end_sitting(staff, quiz, numbers)
+        await proctoring.grant_attempt(staff, quiz, numbers[1])
+        for withdrawn in (True, False):
+            await proctoring.withdraw_question(staff, quiz, 0, withdrawn=withdrawn)
+        scorer = QuizScorer(staff, exam)
+        for scored in (await scorer.load()).all_counted().values():
+            for response in scored.responses:
+                if response.points is None:
+                    await scorer.save_mark(scored, response.response, ResponseMark(150, "Good"))
+        await scorer.score()
+        await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=exam))
+
+    async def _leave_work_unfinished(self) -> None:
+        staff, mia = self.staff, self.mia
+        program = self.ids["program"] = await seed_programming(
+            staff, (), self.course, NO_DUE_DATE, submit_file
+        )
+        for student in (mia, self.yusuf):
+            await start_workspace(student, program)
+        await records.save_record(
+            staff, LoweredHand(1), course=self.course, assignment=program, student=mia.person.number
+        )
+        quiz = self.ids["open quiz"] = await publishing.publish_quiz(
+            staff, self.course, self._assignment("Quiz"), sample_quiz("essay")
+        )
+        attempt = await start_attempt(mia, quiz)
+        write_essay(attempt, "Half a thought")
+        await attempt.save()
+        await self._publish("unsent")
+        typed = AnswerDraft(mia, await self._publish("typed"))
+        await typed.load()
+        typed.edit("Half an answer")
+        await typed.sync()
+        typed.stop()
+        await mia.drafts.save("golden", TextDraft("Half a message"))
+        await mia.drafts.flush()
+        copy = working_copies.create(mia, random_bytes(32))
+        working_copies.add_file(copy, "sheet.txt", b"Blank")
+        (copy / "sheet.txt").write_bytes(b"Filled in")
+
+    async def _reset_keys(self) -> None:
+        """Yusuf forgets his passphrase and joins an assistant's group, so his work is encrypted anew."""
+        admin, school, yusuf = self.admin, self.room.school, self.yusuf.person.number
+        account = next(row for row in await people.list_accounts(admin) if row.person == yusuf)
+        self.yusuf = await school.first_sign_in(self.node, await people.reinvite(admin, person=account))
+        invitation = await people.add_person(admin, person=people.NewPerson("tariq", "Tariq Aziz"))
+        assistant = (await school.first_sign_in(self.node, invitation)).person.number
+        await people.set_role(admin, person=assistant, role=Role.INSTRUCTOR)
+        await save_group(
+            self.staff, course=self.course, group=None, title="Lab", students=[yusuf], assistants=[assistant]
+        )
+        rewrapper = Rewrapper(self.staff)
+        for approval in await rewrapper.pending_approvals():
+            await rewrapper.approve(approval)
+        await rewrapper.run()
+
+    async def _end_year(self) -> None:
+        admin, staff, here = self.admin, self.staff, self.course
+        yusuf, zofia = self.yusuf.person.number, self.zofia.person.number
+        await records.save_record(
+            staff, FinalOverride(8800), course=here, student=yusuf, slot=FINAL_OVERRIDE, release=True
+        )
+        following = self.ids["next course"] = (
+            await course.create_course(staff, Course("Next", "N", ""))
+        ).record_id
+        await course.enrol(staff, course=following, students=(yusuf,))
+        await seed_gradebook(staff, following, ())
+        await transfers.offer_grades(staff, course=here, student=yusuf, target=following)
+        transfer = await transfers.open_offer(staff, (await transfers.list_offers(staff))[0])
+        await transfers.accept_offer(staff, transfer, transfer.mapping)
+        await year_end.end_year(admin, courses=[following])
+        await course.archive_course(staff, course=following, archived=False)
+        await course.unenrol(staff, course=here, student=zofia)
+        await people.set_active(admin, person=zofia, active=False)
+        content = await erasure.find_personal_content(admin, person=zofia)
+        await erasure.erase(admin, entries=content.own, reason="Left", person=zofia)
+        await erasure.erase_names(admin, person=zofia, entries=content.names, reason="Left")
+        book = await load_gradebook(staff, course=here)
+        (self.documents / "report.pdf").write_bytes(await reports.create_report(staff, book, book.lines[0]))
+
+    async def _manage_computers(self) -> None:
+        async def has_moved() -> bool:
+            return (await admin.query(list_machines))[0].host == self.node.host
+
+        admin, folder = self.admin, self.room.school.folder
+        self.node.stop()
+        self.node.host = "127.0.0.3"
+        await self.node.restart()
+        await eventually(has_moved)
+        await machines.create_provisioning_file(admin, destination=folder / "guests.json", guests=True)
+        file = await machines.create_provisioning_file(admin, destination=folder / "members.json")
+        with closing(create_demo_nodes(folder, ("B",))[0]) as other:
+            await other.restart()
+            await setup.join_school(other.link, provisioning=file, timeout_s=lab.WAIT_S)
+            machine = (await other.link.hello()).machine or 0
+        await machines.remove_machine(admin, machine=machine)
+        token = max(row.token for row in await machines.list_provisioning_tokens(admin))
+        await machines.revoke_provisioning_token(admin, token=token)
