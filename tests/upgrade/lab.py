@@ -12,7 +12,7 @@ from lms_desktop.client.machines.updates import load_update_progress
 from lms_desktop.client.session import Session
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
-from lms_desktop.protocol.local import ItemState, NodeStatus
+from lms_desktop.protocol.local import CatchUp, ItemState, NodeStatus
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementPublish, get_announcement
 from tests.e2e.gradebook.test_gradebook import paste, release, set_scheme
 from tests.e2e.lab import DAY_MS, HOUR_MS, WAIT_S, Classroom, new_assignment, sign_in, submit_file
@@ -29,6 +29,7 @@ async def grade_late_work(room: Classroom) -> None:
     overdue = await new_assignment(room, due_in_ms=-DAY_MS - HOUR_MS)
     (essay := room.school.folder / "essay.txt").write_text("An essay.")
     await submit_file(room.students[0], overdue, essay)
+    await room.instructor.link.call(CatchUp())
     await set_scheme(room, GradingScheme(late=LatePolicy(1000)))
     await paste(room, "18")
     await release(room, overdue)

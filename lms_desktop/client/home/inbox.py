@@ -443,7 +443,7 @@ async def _administrator_items(session: Session) -> list[InboxItem]:
         items.append(InboxItem(InboxKind.YEAR_END, InboxKind.YEAR_END, title, _("People")))
     cluster = await load_overview(session, include_tutors=False)
     if cluster.status.alarm_text:
-        subtitle = _("Data mismatch")
+        subtitle = _("Update needed") if cluster.status.is_outdated else _("Data mismatch")
         items.append(
             InboxItem(
                 InboxKind.ALARM,
