@@ -97,6 +97,7 @@ async def assert_opens(release: Path, folder: Path, days_later: int) -> None:
             typed = AnswerDraft(phone, golden.ids["typed"])
             await typed.load()
             typed.stop()
+            await phone.drafts.flush()
             assert [typed.answer.text] == golden.seen["typed answers"]
 
 
