@@ -138,7 +138,15 @@ def test_announcements_pages_and_files_are_read(classroom: Classroom, tmp_path: 
             await tab.open(f"course/{number}")
             await tab.wait_for("2 of 3 done")
             assert not (await announcements.list_own_announcements(phone.student))[0].new
-            for route in ("nowhere", "course", "course/x", "course/-1", "grades/1", f"item/{number}/5"):
+            for route in (
+                "nowhere",
+                "course",
+                "course/x",
+                "course/-1",
+                "grades/1",
+                "assignment/5",
+                f"item/{number}/5",
+            ):
                 with pytest.raises(InvalidInputError, match="not available"):
                     await tab.open(route)
 

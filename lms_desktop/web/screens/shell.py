@@ -4,6 +4,7 @@ import inspect
 from collections.abc import Awaitable, Callable
 from typing import Final
 
+from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.formatting import set_cluster_clock_offset
 from lms_desktop.i18n import N_, _
 from lms_desktop.web.app import App
@@ -45,7 +46,10 @@ async def show(app: App, *, route: str) -> Element:
     except (KeyError, TypeError, ValueError):
         raise not_found_error() from None
     set_cluster_clock_offset((await (await app.session()).status()).ahead_ms)
-    return await function(*arguments)
+    try:
+        return await function(*arguments)
+    except InvalidInputError as error:  # The app's advice, to wait for this computer to sync, does not apply.
+        raise not_found_error() from error
 
 
 def _parse_id(text: str) -> int:
@@ -84,15 +88,19 @@ async def failure(app: App, *, message: str, route: str | None = None) -> Elemen
         return h("div.stack", content)
     return screen(
         _("Not available"),
-        content,
-        _local_work(route),
+        h("div.stack.unavailable", content),
+        await _local_work(app, route),
         route in ("", "device") and _sign_out(),
         back=route and link(""),
     )
 
 
-def _local_work(route: str) -> Element:
+async def _local_work(app: App, route: str) -> Element | None:
     """Keep unsent work within reach, even if its assignment no longer exists."""
+    try:
+        await app.uploads.list()
+    except ClientError:  # No student has used this browser, or its storage has failed. The status says which.
+        return None
     name, _slash, key = route.partition("/")
     if name == "assignment" and key.isdecimal():
         return part("submission.leftovers", "uploads", assignment=key)
@@ -126,7 +134,7 @@ async def unpaired(app: App, *, message: str, route: str) -> Element:
     return screen(
         _("Pair this device"),
         banner(message),
-        _local_work(route),
+        await _local_work(app, route),
         card("", h("ol.steps", (h("li", step) for step in steps)), form),
         h("p.muted", note),
     )

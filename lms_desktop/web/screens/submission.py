@@ -72,7 +72,11 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -
         text_field(
             _("Comment for your instructor (optional)"), "note", draft, await app.load_draft(draft), rows=2
         ),
-        h("p.muted", _("Not submitted yet. Press Submit when your files are ready."), data_announce=True),
+        h(
+            "p.muted.unsent",
+            _("Not submitted yet. Press Submit when your files are ready."),
+            data_announce=True,
+        ),
         h("button.button.primary", icon("send"), _("Submit")),
         action=call("submission.submit_files", **key),
     )
@@ -232,7 +236,7 @@ def _status(upload: UploadStatus, edit: dict[str, object] | None) -> Element:
         kind="primary",
     )
     return h(
-        "div.stack",
+        "div.stack.unsent",
         h("p", pill(_("Not submitted"), "danger"), " ", advice, data_announce=True),
         banner(upload.error, "danger"),
         upload.sending
