@@ -51,7 +51,6 @@ _ATTRIBUTES: Final = {
     "rowspan": "[0-9]{1,2}",
     "start": "[0-9]{1,9}",
     "type": "[1aAiI]",
-    "data-suffix": r"\)",
     "display": "block",
     "mathvariant": "normal",
     **dict.fromkeys(("accent", "displaystyle", "fence", "stretchy"), "true|false"),
@@ -65,7 +64,7 @@ def render_content(text: str, course: int = 0, files: str = "") -> Element:
 
     Args:
         course: Where `item:` links lead.
-        files: The `FileSet` in which images with a relative address are looked up.
+        files: The `FilesAddress` in which images with a relative address are looked up.
     """
     return _render(content_to_html(text[:MAX_CHARS]), len(text), course, files)
 
@@ -114,12 +113,12 @@ def truncation_notice() -> Element | None:
 
 
 def _render(html: str, length: int, course: int, files: str) -> Element:
-    parser = _Parser(html)
+    parser = _TreeParser(html)
     content = _clean(parser.root, course, files)
     return h("div.prose", content, (parser.is_full or length > MAX_CHARS) and truncation_notice(), dir="auto")
 
 
-class _Parser(HTMLParser):
+class _TreeParser(HTMLParser):
     """Parses HTML into an unfiltered tree, and stops at `MAX_ELEMENTS` or `MAX_DEPTH`."""
 
     def __init__(self, html: str) -> None:
@@ -202,7 +201,7 @@ def _formula(tex: str, spoken: str | None) -> Element:
         return h("code", tex)
     try:
         source = (tex[2:-2] if is_block else tex[1:-1]).replace("{aligned}", "{align*}")
-        parser = _Parser(convert(source, display="block" if is_block else "inline"))
+        parser = _TreeParser(convert(source, display="block" if is_block else "inline"))
     except Exception:  # latex2mathml has no common base class for its errors
         return h("code", tex)
     math = tex if parser.is_full else clean(parser.root)

@@ -11,7 +11,10 @@ from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.client.courses import announcements, course, extensions
 from lms_desktop.client.discussions.discussions import list_course_threads
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.gradebook.settings import save_scheme
+from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.returned_files import upload_returned_files
 from lms_desktop.client.tutor.safety import get_safety_message
 from lms_desktop.demo.rubric import grade_sample
 from lms_desktop.school.courses.announcements import Announcement
@@ -114,6 +117,19 @@ def test_grades_follow_the_late_policy_and_extensions(classroom: Classroom, tmp_
             )
             assert "90%" in await tab.open()
             assert "Reason: Flu" in await tab.open(f"assignment/{work}")
+
+            roster = await grades.load_grading_roster(staff, assignment=work)
+            row = next(row for row in roster.rows if row.student == student)
+            (notes := tmp_path / "notes.md").write_text("See *chapter 2*.")
+            files = await upload_returned_files(
+                staff, assignment=work, row=row, files=[await inspect_file(notes)]
+            )
+            await grades.save_grade_draft(
+                staff, assignment=work, row=row, points=1900, feedback="", returned=files
+            )
+            await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=work))
+            assert "Regraded" in await tab.open()
+            assert "See chapter 2." in await tab.follow("notes.md")
 
     with_phone(classroom, scenario)
 

@@ -142,7 +142,6 @@ class ExchangeState:
                 return replace(
                     self, phase=ExchangePhase.ENDED, failure=BUSY, failure_message=message, retryable=True
                 )
-        return self
 
     def with_failure(self, message: str) -> ExchangeState:
         """Return the state after a retryable error ended the exchange."""

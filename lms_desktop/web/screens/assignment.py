@@ -44,7 +44,7 @@ from lms_desktop.web.elements import (
     screen,
 )
 from lms_desktop.web.rich_text import render_content
-from lms_desktop.web.screens.files import FileSet, Origin, list_files, list_or_preview
+from lms_desktop.web.screens.files import FilesAddress, Origin, list_files, list_or_preview
 from lms_desktop.web.screens.grades import grade_card, rubric_card
 from lms_desktop.wire import encode
 
@@ -58,7 +58,7 @@ async def show(app: App, assignment: int) -> Element:
         details.deadline,
         details.grade,
     )
-    files, is_quiz = FileSet(Origin.ATTACHMENTS, assignment), details.row.quiz is not None
+    files, is_quiz = FilesAddress(Origin.ATTACHMENTS, assignment), details.row.quiz is not None
     assessment = grade.content.rubric if grade else None
     if assessment is None and (rubric := await load_rubric(session, course=course, assignment=assignment)):
         assessment = RubricAssessment(rubric)
@@ -182,7 +182,7 @@ async def _find_version(session: Session, assignment: int | str, submission: int
 
 
 async def show_version(app: App, assignment: int, submission: int) -> Element:
-    session, files = await app.session(), FileSet(Origin.SUBMISSION, assignment, submission)
+    session, files = await app.session(), FilesAddress(Origin.SUBMISSION, assignment, submission)
     version = await _find_version(session, assignment, submission)
     (stored, marks), note = await files.open(session), (await decrypt_own_details(session, version)).note
     description, badge, tone = labels.describe_submission(version, session.zone)

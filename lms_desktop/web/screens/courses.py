@@ -29,7 +29,7 @@ from lms_desktop.web.elements import (
 from lms_desktop.web.rich_text import external_link, render_content
 from lms_desktop.web.screens import assignment
 from lms_desktop.web.screens.due import list_received
-from lms_desktop.web.screens.files import FileSet, Origin, list_or_preview
+from lms_desktop.web.screens.files import FilesAddress, Origin, list_or_preview
 
 
 async def show_all(app: App) -> Element:
@@ -95,7 +95,7 @@ async def show_material(app: App, material: int) -> Element:
     session = await app.session()
     item = await get_material(session, material)
     content, plan = item.content, await load_plan(session, item.course)
-    stored, files = get_stored_files(session, content), FileSet(Origin.MATERIAL, material)
+    stored, files = get_stored_files(session, content), FilesAddress(Origin.MATERIAL, material)
     label = _("Link to {host}").format(host=link_host(content.link))
     before, after = plan.neighbours(material)
     steps = (

@@ -72,7 +72,7 @@ class Origin(IntEnum):
     RETURNED = 4
 
 
-class FileSet(NamedTuple):
+class FilesAddress(NamedTuple):
     """Names the files of a material or assignment in addresses. `version` is a submission's ID."""
 
     origin: int
@@ -109,7 +109,7 @@ def file_icon(name: str) -> str:
     return _ICONS.get(file_type(name), "file")
 
 
-def list_files(files: FileSet, entries: Sequence[FileEntry], marks: Marks = ()) -> Element | None:
+def list_files(files: FilesAddress, entries: Sequence[FileEntry], marks: Marks = ()) -> Element | None:
     """List files as links to their previews."""
     annotated = {mark.path[0] for _number, mark in marks}
 
@@ -120,7 +120,7 @@ def list_files(files: FileSet, entries: Sequence[FileEntry], marks: Marks = ()) 
     return rows("", (entry(*pair) for pair in enumerate(entries)))
 
 
-def list_or_preview(files: FileSet, entries: Sequence[FileEntry], marks: Marks = ()) -> Content:
+def list_or_preview(files: FilesAddress, entries: Sequence[FileEntry], marks: Marks = ()) -> Content:
     """Preview the only file, or the annotated ones, if they are small. Several files are also listed."""
     listed = [file for file in entries if recording_of(entries, file.name) is None]
     annotated = {mark.path[0] for _number, mark in marks}
@@ -133,7 +133,7 @@ def list_or_preview(files: FileSet, entries: Sequence[FileEntry], marks: Marks =
 
 async def show(app: App, origin: int, record: int, version: int, index: int, position: int = 0) -> Element:
     """Show a file. `position` is a 1-based page, or milliseconds into the recording of a subtitle file."""
-    files = FileSet(origin, record, version)
+    files = FilesAddress(origin, record, version)
     stored, marks = await files.open(await app.session())
     file = _entry(stored, index)
     file = recording_of(stored.files, file.name) or file
@@ -141,7 +141,7 @@ async def show(app: App, origin: int, record: int, version: int, index: int, pos
     return screen(file.name, _viewer(files, stored.files.index(file), file, marks, position), back=back)
 
 
-def _viewer(files: FileSet, index: int, file: FileEntry, marks: Marks, position: int = 0) -> Content:
+def _viewer(files: FilesAddress, index: int, file: FileEntry, marks: Marks, position: int = 0) -> Content:
     marks = [(number, mark) for number, mark in marks if mark.path[0] == file.name]
     comments = [h("li.verbatim", describe_annotation(n, mark, "/".join(mark.path[1:]))) for n, mark in marks]
     label = _("Download ({size})").format(size=format_size(file.size))
@@ -174,7 +174,7 @@ async def _read(stored: StoredFiles, file: FileEntry, progress: Progress) -> byt
 
 
 async def save(app: App, *, files: str, index: str, progress: Progress) -> Effect:
-    stored, _marks = await FileSet.parse(files).open(await app.session())
+    stored, _marks = await FilesAddress.parse(files).open(await app.session())
     file = _entry(stored, int(index))
     return Effect(download=(PurePosixPath(file.name).name, await _read(stored, file, progress)))
 
@@ -185,7 +185,7 @@ async def image(app: App, *, url: str, files: str, description: str, width: str)
     if IMAGE_URL.fullmatch(url):
         data = await read_image(session, url)
     else:
-        stored, _marks = await FileSet.parse(files).open(session)
+        stored, _marks = await FilesAddress.parse(files).open(session)
         file = next((file for file in stored.files if file.name == unquote(url).removeprefix("./")), None)
         if file is None or file.size > MAX_AUTOMATIC_BYTES:
             return h("span.omitted", description or _("Image"))
@@ -194,7 +194,7 @@ async def image(app: App, *, url: str, files: str, description: str, width: str)
 
 
 async def preview(app: App, *, files: str, index: str, position: str, progress: Progress) -> Element | None:
-    stored, marks = await FileSet.parse(files).open(await app.session())
+    stored, marks = await FilesAddress.parse(files).open(await app.session())
     file = _entry(stored, int(index))
     kind, marks = file_type(file.name), [pair for pair in marks if pair[1].path == (file.name,)]
     unavailable = _("This file cannot be shown here. Download it to open it in another app.")

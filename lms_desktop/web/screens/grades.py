@@ -42,7 +42,7 @@ from lms_desktop.web.elements import (
 )
 from lms_desktop.web.rich_text import render_message
 from lms_desktop.web.screens.due import list_received
-from lms_desktop.web.screens.files import FileSet, Origin, list_files
+from lms_desktop.web.screens.files import FilesAddress, Origin, list_files
 
 
 async def show_all(app: App) -> Element:
@@ -115,7 +115,7 @@ def grade_card(grade: ReleasedGrade, zone: str) -> Element:
         h("p.muted", joined(grade.row.author_name, format_datetime(grade.row.released or 0, zone, now_ms()))),
         h("div.actions", annotations),
         content.returned is not None
-        and list_files(FileSet(Origin.RETURNED, assignment), content.returned.files),
+        and list_files(FilesAddress(Origin.RETURNED, assignment), content.returned.files),
         (content.points or 0) > grade.max_points and banner(too_high, "warning"),
         id="grade",
     )

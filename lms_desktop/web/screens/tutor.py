@@ -55,7 +55,7 @@ from lms_desktop.web.elements import (
 )
 from lms_desktop.web.rich_text import highlight, render_message
 from lms_desktop.web.screens.courses import course_row
-from lms_desktop.web.screens.files import FileSet, Origin
+from lms_desktop.web.screens.files import FilesAddress, Origin
 
 _CACHED_EXCHANGES: Final = 100
 
@@ -197,12 +197,13 @@ async def transcript(app: App, *, topic: str) -> Element:
     if not chat.states:
         return empty("tutor", _("The tutor answers from your course materials and shows its sources."))
     return h(
-        "div.stack", (_exchange(state, chat.course, topic, index) for index, state in enumerate(chat.states))
+        "div.stack",
+        (render_exchange(state, chat.course, topic, index) for index, state in enumerate(chat.states)),
     )
 
 
 @lru_cache(maxsize=_CACHED_EXCHANGES)  # while one answer streams, the others need not be parsed again
-def _exchange(state: ExchangeState, course: int, topic: str, index: int) -> Element:
+def render_exchange(state: ExchangeState, course: int, topic: str, index: int) -> Element:
     exchange, key = state.exchange, {"topic": topic, "index": index}
     is_refused = state.status in (AnswerStatus.BORDERLINE, AnswerStatus.DECLINED) and not state.hides_refusal
     actions = []
@@ -291,7 +292,7 @@ def _source(source: Source, number: int, course: int) -> Element:
     if source.kind is DocumentKind.SECTION:
         href = link("course", course)
     elif source.page:
-        files = FileSet(Origin.MATERIAL if is_material else Origin.ATTACHMENTS, source.document)
+        files = FilesAddress(Origin.MATERIAL if is_material else Origin.ATTACHMENTS, source.document)
         href = link("file", files, source.file, source.page if source.start_ms is None else source.start_ms)
     else:
         href = link("material" if is_material else "assignment", source.document)

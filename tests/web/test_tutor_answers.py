@@ -1,0 +1,48 @@
+"""The page presents the tutor's answers by the same rules as the app."""
+
+from dataclasses import replace
+from typing import Any
+
+from lms_desktop.client.courses.sources import Source
+from lms_desktop.client.tutor.chat import ExchangePhase, ExchangeState
+from lms_desktop.client.tutor.exchanges import AnswerStatus
+from lms_desktop.web.elements import Element
+from lms_desktop.web.screens.tutor import render_exchange
+from tests.web.test_rich_text import find
+
+SOURCE = Source(9, 3, "Ice is less dense.", title="Notes", file=1)
+ANSWER = ExchangeState("Why?", phase=ExchangePhase.ENDED, status=AnswerStatus.ANSWERED, sources=(SOURCE,))
+
+
+def render(**changes: Any) -> Element:
+    return render_exchange(replace(ANSWER, **changes), 7, "7/0", 0)
+
+
+def texts(root: Element, tag: str) -> list[str]:
+    return [element.text for element in find(root, tag)]
+
+
+def test_unsupported_sentences_are_marked_and_never_precede_the_quotes_alone() -> None:
+    answer = render(text="**Ice** floats. It is hot.", unsupported=((16, 26),))
+    assert texts(answer, "mark") == ["It is hot."]
+    assert texts(answer, "h3") == ["Generated answer", "From the course materials"]
+    invented = render(text="It is hot.", unsupported=((0, 10),))
+    assert texts(invented, "h3") == ["From the course materials", "Not confirmed by the course"]
+
+
+def test_citations_open_their_page_or_moment() -> None:
+    answer = render(sources=(SOURCE, replace(SOURCE, start_ms=65_000), replace(SOURCE, page=0)))
+    links = [link.attrs["href"] for link in find(answer, "a")]
+    assert links == ["#/file/1/9/0/1/3", "#/file/1/9/0/1/65000", "#/material/9"]
+
+
+def test_a_borderline_question_can_be_confirmed() -> None:
+    answer = render(status=AnswerStatus.BORDERLINE, nearest=SOURCE)
+    assert texts(answer, "button") == ["Yes, answer it", "Ask the instructor"]
+
+
+def test_the_safety_message_replaces_a_refusal() -> None:
+    answer = render(status=AnswerStatus.DECLINED, reason="Off topic.", help_text="Talk to an adult.")
+    assert answer.text.startswith("Talk to an adult.")
+    assert "Off topic." not in answer.text
+    assert texts(answer, "button") == ["Tell an instructor"]
