@@ -205,7 +205,6 @@ def _check_file_sizes(values: list[Any]) -> None:
 
 
 async def _read_file(file: Any) -> ChosenFile:
-
     try:
         return ChosenFile(file.name, (await asyncio.shield(file.arrayBuffer())).to_bytes())
     except JsException as error:

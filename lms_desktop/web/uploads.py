@@ -20,7 +20,7 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from lms_desktop.client.concurrency import sleep_unless
-from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
+from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidFileError, InvalidInputError
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.placement import FilePlacement
 from lms_desktop.client.files.preflight import check_count, check_size
@@ -269,15 +269,24 @@ class UploadQueue:
         upload = await self._require(upload_id)
         if upload.stage is UploadStage.FAILED:  # in another tab
             return
+        # Only the upload's age is taken from the device, whose clock may be wrong.
+        queued_ms = max(0, await session.now_ms() - max(0, _now_ms() - upload.queued_ms))
+        # Ask this first. Afterwards, the newer version could be this upload, just sent by another tab.
+        is_superseded = await has_submitted_since(session, upload.assignment, queued_ms)
         key = session.person.number, upload.client_session, 0
         item = next((item for item in await session.outbox() if item.key == key), None)
         if item is None and (result := await session.link.call(GetCommandResult(*key))) is not None:
             await self._settle(upload_id, result.code)
             return
+        if item is None and is_superseded:
+            raise InvalidInputError(
+                _("You have submitted a newer version since."), hint=_("Try again only to replace it.")
+            )
         if item is None:
             await self._update(upload_id, stage=UploadStage.QUEUED)
-            item = await self._send(session, upload_id, upload, delivery)
-        await self._keep_arrival(session, upload, item)
+            item = await self._send(session, upload_id, replace(upload, queued_ms=queued_ms), delivery)
+        with contextlib.suppress(CannotDecryptError):  # the student's keys have been reset since
+            await self._keep_arrival(session, upload, item)
         if item.finished or item.state in (ItemState.DURABLE, ItemState.REJECTED, ItemState.DROPPED):
             await self._settle(upload_id, item.code or 0)
         else:
@@ -286,30 +295,27 @@ class UploadQueue:
     async def _send(
         self, session: Session, upload_id: str, upload: StoredUpload, delivery: _Delivery
     ) -> OutboxItem:
-
         def report(progress: SubmissionProgress) -> None:
             delivery.progress = progress.done, progress.total
             self._emit("uploads")
 
-        # Only the upload's age is taken from the device, whose clock may be wrong.
-        queued_ms = max(0, await session.now_ms() - max(0, _now_ms() - upload.queued_ms))
-        if await has_submitted_since(session, upload.assignment, queued_ms):
-            raise InvalidInputError(
-                _("You have submitted a newer version since."), hint=_("Try again only to replace it.")
-            )
         async with self._prepared(session, upload_id) as prepared:
             if prepared.rejected:
                 raise prepared.rejected[0]
             delivery.progress = 0, prepared.size
             self._emit("uploads")
             pending = PendingUpload(
-                upload.assignment, upload.title, upload.note, prepared.files, upload.client_session, queued_ms
+                upload.assignment,
+                upload.title,
+                upload.note,
+                prepared.files,
+                upload.client_session,
+                upload.queued_ms,
             )
             return await resume_upload(session, upload=pending, on_progress=report)
 
     @contextlib.asynccontextmanager
     async def _prepared(self, session: Session, upload_id: str) -> AsyncIterator[PreparedSubmission]:
-
         upload = await self._require(upload_id)
         with tempfile.TemporaryDirectory(dir=self._folder) as folder:
             for file in await self.files(upload_id):
@@ -320,7 +326,6 @@ class UploadQueue:
             )
 
     async def _keep_arrival(self, session: Session, upload: StoredUpload, item: OutboxItem) -> None:
-
         prefix = f"{await self._owner()}arrival/{upload.assignment}/"
         key, kept = f"{prefix}{item.queued_ms:016}", await self._storage.names(prefix)
         if key not in kept and (receipt := await load_arrival_receipt(session, item=item)) is not None:

@@ -242,6 +242,14 @@ def test_bundle_needs_no_newer_glibc_than_the_wheels(bundle: Path) -> None:
     assert newest_glibc(bundle) == WHEELS_GLIBC
 
 
+def test_bundle_exports_the_web_page(bundle: Path, tmp_path: Path) -> None:
+    subprocess.run(
+        [bundle / "lms-desktop", "gateway", "--export-site", tmp_path, "homework.example"], check=True
+    )
+    assert (tmp_path / "vendor" / "pyodide.asm.wasm").exists()
+    assert "lms_desktop/web/browser.py" in (tmp_path / "python.json").read_text("utf-8")
+
+
 def test_bundle_includes_x11_libraries_and_excludes_qml(bundle: Path) -> None:
     files = {path.name for path in bundle.rglob("*")}
     for library in (

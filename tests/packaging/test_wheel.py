@@ -1,6 +1,8 @@
 """The wheel runs in a new environment, away from the source folder."""
 
+import filecmp
 import os
+import shutil
 import subprocess
 import sys
 import sysconfig
@@ -12,6 +14,8 @@ from pathlib import Path
 import contents
 import pytest
 from hatchling.builders.wheel import WheelBuilder
+
+from lms_desktop.gateway.site import WEB_FOLDER, prepare_site
 
 ROOT = Path(__file__).parents[2]
 
@@ -59,3 +63,17 @@ def test_the_installed_wheel_runs_a_lesson_and_says_how_to_add_the_tutor(wheel: 
     assert result.returncode == 0, result.stdout + result.stderr
     assert list((tmp_path / "output").rglob("*.png"))
     assert "tutor get minilm" in result.stdout
+
+    site = prepare_site()
+    shutil.copytree(
+        site.with_name("downloads"), environment / WEB_FOLDER.relative_to(sys.prefix) / "downloads"
+    )
+    export = [
+        str(environment / "bin" / "lms-desktop"),
+        "gateway",
+        "--export-site",
+        "site",
+        "homework.example",
+    ]
+    subprocess.run(export, cwd=tmp_path, env=variables, check=True)
+    assert filecmp.cmp(tmp_path / "site" / "python.bin", site / "python.bin", shallow=False)

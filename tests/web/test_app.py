@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import random
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 
@@ -11,6 +12,7 @@ import pytest
 
 from lms_desktop.client.access.devices import load_devices, revoke_device
 from lms_desktop.client.access.pairing import offer_pairing
+from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import open_own_submission
@@ -19,7 +21,7 @@ from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.web.app import App
 from lms_desktop.web.uploads import ChosenFile, UploadStatus
 from tests.e2e.lab import Classroom
-from tests.gateway.support import Home, NativeSocket, open_home
+from tests.gateway.support import GatewayProcess, Home, NativeSocket, connect_home, open_home
 from tests.support.polling import eventually
 
 ESSAY = ChosenFile("essay.txt", b"Plants need light.")
@@ -235,6 +237,49 @@ def test_a_link_works_once_and_never_replaces_a_working_pairing(classroom: Class
                 await app.session()
 
     with_phone(classroom, scenario)
+
+
+def test_an_upload_survives_a_restart_of_the_gateway(classroom: Classroom, gateway: GatewayProcess) -> None:
+    async def scenario() -> None:
+        async with connect_home(classroom.admin, gateway.url, classroom.school.folder) as home:
+            phone = Phone(home, classroom, cut_at=("PutChunk", 2))
+            async with phone.tab(await phone.link()) as app:
+                await app.uploads.add(classroom.assignment, "Essay", [SCAN])
+                await eventually(lambda: phone.lost)
+                gateway.kill()
+                gateway.start()
+                phone.is_online = True
+                assert await phone.submitted() == [[SCAN]]
+
+    asyncio.run(scenario())
+
+
+def test_rejected_work_is_kept_and_can_be_sent_again(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        await phone.queue_offline(ESSAY)
+        await close_assignment(classroom.instructor, assignment=classroom.assignment)
+        async with phone.tab() as app:
+            upload = await failure(app)
+            assert "closed" in upload.error
+            await close_assignment(classroom.instructor, assignment=classroom.assignment, closed=False)
+            await app.uploads.retry(upload.id)
+            assert await phone.submitted() == [[ESSAY]]
+
+    with_phone(classroom, scenario)
+
+
+def test_a_wrong_clock_on_the_device_is_corrected(
+    classroom: Classroom, gateway: GatewayProcess, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def scenario() -> None:
+        async with connect_home(classroom.admin, gateway.url, classroom.school.folder) as home:
+            phone, real_time = Phone(home, classroom), time.time
+            link = await phone.link()
+            monkeypatch.setattr(time, "time", lambda: real_time() + 86_400)
+            async with phone.tab(link) as app:
+                assert await (await app.session()).now_ms() / 1000 == pytest.approx(real_time(), abs=600)
+
+    asyncio.run(scenario())
 
 
 def test_without_a_quorum_the_files_stay_until_they_have_committed(lab: Classroom) -> None:

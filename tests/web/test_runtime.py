@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import mimetypes
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -54,11 +55,12 @@ def test_a_phone_survives_outages_and_explains_cleared_storage(
 
 @contextlib.asynccontextmanager
 async def static_host(folder: Path) -> AsyncIterator[str]:
-    async def index(_request: web.Request) -> web.FileResponse:
-        return web.FileResponse(folder / "index.html")
+    async def serve(request: web.Request) -> web.Response:
+        path = folder / (request.match_info["path"] or "index.html")
+        return web.Response(body=path.read_bytes(), content_type=mimetypes.guess_type(path)[0])
 
     app = web.Application()
-    app.add_routes([web.get("/", index), web.static("/", folder)])
+    app.add_routes([web.get("/{path:.*}", serve)])
     async with TestServer(app) as server:
         yield f"http://127.0.0.1:{server.port}"
 

@@ -1,0 +1,40 @@
+"""`lms-desktop demo --web` without a display."""
+
+import asyncio
+import subprocess
+from pathlib import Path
+
+import aiohttp
+import psutil
+import pytest
+
+from lms_desktop.client.access.gateway_client import pair_device
+from lms_desktop.protocol.gateway import API_PATH
+from lms_desktop.system.subprocesses import subprocess_command
+from tests.gateway.support import NativeSocket
+
+
+async def pair(link: str) -> None:
+    origin, _marker, code = link.partition("/#pair=")
+    async with aiohttp.ClientSession(origin, raise_for_status=True) as http:
+
+        async def open_socket() -> NativeSocket:
+            return NativeSocket(await http.ws_connect(API_PATH))
+
+        await pair_device(open_socket, code)
+        async with http.get("/worker.js") as response:
+            assert "loadPyodide" in await response.text()
+
+
+@pytest.mark.slow
+def test_the_demo_prints_working_links_and_stops_its_processes(tmp_path: Path) -> None:
+    command = subprocess_command("demo", "--web", "--headless")
+    with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True) as demo:
+        try:
+            links = (line.strip() for line in demo.stdout or () if "#pair=" in line)
+            for _device in range(2):
+                asyncio.run(pair(next(links)))
+            children = psutil.Process(demo.pid).children()
+        finally:
+            demo.terminate()
+    assert psutil.wait_procs(children, timeout=30)[1] == []
