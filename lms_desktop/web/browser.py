@@ -27,9 +27,12 @@ from lms_desktop.client.files.preflight import check_size, file_problem_error
 from lms_desktop.errors import UserFacingError
 from lms_desktop.formats.markdown import markdown_to_html
 from lms_desktop.i18n import _, available_languages, format_integer, set_language
+from lms_desktop.protocol import local
 from lms_desktop.protocol.gateway import API_PATH
+from lms_desktop.protocol.rpc import Reply
 from lms_desktop.school.deadlines import format_time_with_zone
 from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
+from lms_desktop.school.queries import QUERIES
 from lms_desktop.web.app import App, unexpected_error
 from lms_desktop.web.uploads import ChosenFile
 
@@ -156,6 +159,9 @@ def preload() -> None:
     """
     for module in pkgutil.walk_packages(web.__path__, "lms_desktop.web."):
         importlib.import_module(module.name)
+    rows = [query.row for query in QUERIES.values() if query.remote]
+    for kind in (*rows, local.Event, local.RowsPage, Reply):
+        msgspec.msgpack.Decoder(kind)  # msgspec resolves a record's annotations on first use
     markdown_to_html("")
     for language in available_languages():
         set_language(language)

@@ -8,16 +8,28 @@ from pathlib import Path
 
 from aiohttp import web
 from aiohttp.test_utils import TestServer
-from playwright.async_api import Page
+from playwright.async_api import Page, expect
 
 from lms_desktop.client.access.pairing import offer_pairing
 from lms_desktop.client.access.settings import save_access_settings
+from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.gateway.site import export_site
 from lms_desktop.school.access.settings import AccessSettings
-from tests.e2e.lab import Classroom
+from lms_desktop.school.submissions.submissions import list_submission_versions
+from tests.e2e.lab import Classroom, new_assignment
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.polling import eventually
 from tests.web.chromium import open_phone, wait_for_status, wait_until_cached
+
+
+async def submit(page: Page, assignment: int, name: str, text: str) -> None:
+    """Choose a file and press Submit, as the form does."""
+    script = """async ([assignment, name, text]) => {
+        const { call } = await import("./runtime.js");
+        await call("submission.add_files", { assignment, title: name, files: [new File([text], name)] });
+        await call("submission.submit_files", { assignment, title: name, note: "" });
+    }"""
+    await page.evaluate(script, [str(assignment), name, text])
 
 
 def test_a_phone_survives_outages_and_explains_cleared_storage(
@@ -25,6 +37,7 @@ def test_a_phone_survives_outages_and_explains_cleared_storage(
 ) -> None:
     async def scenario() -> None:
         await enable_gateway(classroom.admin, gateway.url)
+        student, second = classroom.students[0], await new_assignment(classroom)
         link = (await offer_pairing(classroom.students[0], label="Phone")).url
         async with open_phone(tmp_path) as phone:
             page = await phone.new_page()
@@ -34,12 +47,20 @@ def test_a_phone_survives_outages_and_explains_cleared_storage(
             await wait_until_cached(page)
             gateway.kill()
             await wait_for_status(page, "offline")
+            await submit(page, classroom.assignment, "essay.txt", "Light")
         async with open_phone(tmp_path) as phone:
             page = await phone.new_page()
             await page.goto(gateway.url)
             await wait_for_status(page, "offline")
+            await expect(page.locator("#screen")).to_contain_text("Not submitted")
+            # If visits shared random numbers through the snapshot, this would get the first one's ID.
+            await submit(page, second, "report.pdf", "%PDF-1.7 cut short")
             gateway.start()
-            await wait_for_status(page, "online")
+            await expect(page.locator("#screen")).to_contain_text("The PDF is incomplete")
+            arguments = classroom.assignment, student.person.number, ()
+            (version,) = await eventually(lambda: student.query(list_submission_versions, *arguments))
+            work = await open_own_submission(student, version=version)
+            assert await work.read(work.files[0]) == b"Light"
 
             tools = await phone.new_cdp_session(page)
             await tools.send(
