@@ -20,7 +20,13 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from lms_desktop.client.concurrency import sleep_unless
-from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidFileError, InvalidInputError
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    ClientError,
+    InvalidFileError,
+    InvalidInputError,
+    SignInError,
+)
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.placement import FilePlacement
 from lms_desktop.client.files.preflight import check_count, check_size
@@ -203,9 +209,13 @@ class UploadQueue:
 
     async def list(self) -> list[UploadStatus]:
         """Return the work that the school does not have, oldest first."""
+        try:
+            uploads = await self._load_all()
+        except SignInError:  # this browser has never been paired
+            return []
         return [
             _describe(upload_id, upload, self._deliveries.get(upload_id, _Delivery()))
-            for upload_id, upload in (await self._load_all()).items()
+            for upload_id, upload in uploads.items()
             if upload.stage is not UploadStage.DELIVERED
         ]
 

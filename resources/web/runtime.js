@@ -30,7 +30,7 @@ export function call(name, parameters = {}, { signal, onProgress } = {}) {
   });
 }
 
-/** Listen to "status", "changed", "uploads", "update", "crash" or a screen's event. Returns the undo. */
+/** Listen to "status", "changed", "uploads", "crash" or a screen's event. Returns a function that stops. */
 export function subscribe(name, listener) {
   const forward = (event) => listener(event.detail);
   events.addEventListener(name, forward);
@@ -91,11 +91,7 @@ async function activateUpdate(link) {
 
 async function checkForUpdate() {
   const registration = await navigator.serviceWorker?.register("service-worker.js");
-  if (!registration?.active) return;
-  await registration.update();
-  const announce = () => registration.waiting && emit("update");
-  registration.installing?.addEventListener("statechange", announce);
-  announce();
+  if (registration?.active) await registration.update();
 }
 
 async function start() {

@@ -233,6 +233,7 @@ def test_a_link_works_once_and_never_replaces_a_working_pairing(classroom: Class
             assert (await app.session()).person == classroom.students[1].person
         async with Phone(phone.home, classroom).tab(link) as app:
             assert app.status.state == "unpaired"
+            assert await app.uploads.list() == []
             with pytest.raises(ClientError, match="expired"):
                 await app.session()
 
@@ -282,7 +283,7 @@ def test_a_wrong_clock_on_the_device_is_corrected(
     asyncio.run(scenario())
 
 
-def test_without_a_quorum_the_files_stay_until_they_have_committed(lab: Classroom) -> None:
+def test_work_that_the_gateway_loses_at_night_is_sent_again(lab: Classroom) -> None:
     async def scenario(phone: Phone) -> None:
         for node in lab.school.nodes[1:]:
             node.kill()
@@ -291,8 +292,12 @@ def test_without_a_quorum_the_files_stay_until_they_have_committed(lab: Classroo
             await eventually(lambda: app.uploads.arrivals(lab.assignment))
             await phone.home.admin.status()
             assert await app.uploads.list() == []
-            assert phone.has_files()
-            await asyncio.gather(*(node.restart() for node in lab.school.nodes[1:]))
+        lab.school.nodes[0].kill()
+        for path in lab.school.nodes[0].data.glob("outbox.db*"):
+            path.unlink()
+        await asyncio.gather(*(node.restart() for node in lab.school.nodes))
+        async with phone.tab() as app:
             assert await eventually(phone.submitted) == [[ESSAY]]
+            assert len(await app.uploads.arrivals(lab.assignment)) == 2
 
     with_phone(lab, scenario)
