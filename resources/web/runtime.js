@@ -1,6 +1,5 @@
 // The page's interface to Python, which runs in a worker. See lms_desktop/web/browser.py for the messages.
 
-const ACTIVATION_TIMEOUT_MS = 3000;
 const calls = new Map();
 const events = new EventTarget();
 let lastId = 0;
@@ -74,42 +73,34 @@ function takePairingLink() {
   return link;
 }
 
-/** Switch to a release that has been downloaded since the last load, before the user has typed anything. */
-async function activateUpdate(link) {
-  const registration = await navigator.serviceWorker?.getRegistration();
-  if (!registration?.waiting || !navigator.serviceWorker.controller) return;
-  const isActive = await new Promise((resolve) => {
-    navigator.serviceWorker.addEventListener("controllerchange", () => resolve(true));
-    setTimeout(resolve, ACTIVATION_TIMEOUT_MS, false);
-    registration.waiting.postMessage("activate");
-  });
-  if (!isActive) return;
-  if (link) history.replaceState(null, "", link);
-  location.reload();
-  await new Promise(() => {});
-}
-
-async function checkForUpdate() {
-  const registration = await navigator.serviceWorker?.register("service-worker.js");
-  if (registration?.active) await registration.update();
+/**
+ * Keep the cached site current. Call it once Python has started: by then the large files are in the HTTP cache, and
+ * this page has loaded its own release, so the next one can take over for later loads.
+ */
+async function followReleases() {
+  const registration = await navigator.serviceWorker.register("service-worker.js");
+  const activate = () => registration.waiting?.postMessage("activate");
+  const watch = () => registration.installing?.addEventListener("statechange", activate);
+  const check = () => document.hidden || registration.update().catch(console.info);
+  registration.addEventListener("updatefound", watch);
+  document.addEventListener("visibilitychange", check);
+  watch();
+  activate();
+  if (registration.active) check();
 }
 
 async function start() {
   const link = takePairingLink();
-  await activateUpdate(link).catch(console.warn);
   const python = new Worker("worker.js", { type: "module" });
   python.onmessage = receive;
   python.onerror = (event) => fail(event.message ?? "worker.js could not be loaded");
-  // By then the large files are in the HTTP cache, so the service worker does not download them again.
-  python.addEventListener("message", () => checkForUpdate().catch(console.info), { once: true });
+  python.addEventListener("message", () => followReleases().catch(console.info), { once: true });
   python.postMessage({ type: "start", language: navigator.language, link });
   return python;
 }
 
 function wake() {
-  if (document.hidden) return;
-  send({ type: "wake", link: "" });
-  checkForUpdate().catch(console.info);
+  if (!document.hidden) send({ type: "wake", link: "" });
 }
 
 const worker = start();

@@ -1,5 +1,5 @@
 // Keeps one whole release of the site, so that the page opens offline. The build defines RELEASE above.
-// A new release is downloaded in the background and waits until runtime.js activates it at the next load.
+// A new release is downloaded in the background and waits until runtime.js activates it for the next load.
 
 const PREFIX = `site ${registration.scope} `;
 const CACHE = PREFIX + RELEASE.version;

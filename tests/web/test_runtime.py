@@ -19,6 +19,7 @@ from lms_desktop.school.submissions.submissions import list_submission_versions
 from tests.e2e.lab import Classroom, new_assignment
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 from tests.web.chromium import open_phone, wait_for_status, wait_until_cached
 
 
@@ -87,14 +88,16 @@ async def static_host(folder: Path) -> AsyncIterator[str]:
 
 
 async def install_update(page: Page) -> bool:
-    """Have the browser look for a release, and return whether one is ready for the next load."""
+    """Have the browser look for a release, and return whether it has replaced the previous one."""
     script = """async () => {
         const registration = await (await navigator.serviceWorker.ready).update();
-        const worker = registration.installing;
-        if (worker) await new Promise((resolve) => worker.addEventListener("statechange", resolve));
-        return registration.waiting !== null;
+        const worker = registration.installing ?? registration.waiting ?? registration.active;
+        while (!["activated", "redundant"].includes(worker.state)) {
+            await new Promise((resolve) => worker.addEventListener("statechange", resolve));
+        }
+        return worker.state === "activated" && worker !== window.firstRelease;
     }"""
-    return bool(await page.evaluate(script))
+    return bool(await asyncio.wait_for(page.evaluate(script), WAIT_S))
 
 
 def test_a_separate_host_serves_the_page_and_only_whole_updates_apply(
@@ -115,6 +118,7 @@ def test_a_separate_host_serves_the_page_and_only_whole_updates_apply(
             await page.reload()  # now the service worker controls it
             await wait_for_status(page, "unpaired")
 
+            await page.evaluate("void (window.firstRelease = navigator.serviceWorker.controller)")
             old = (folder / "config.js").read_bytes()
             export_site(folder, gateway.url)
             new = (folder / "config.js").read_bytes()
@@ -124,10 +128,7 @@ def test_a_separate_host_serves_the_page_and_only_whole_updates_apply(
             await eventually(lambda: install_update(page))
 
             tab = await phone.new_page()
-            async with tab.expect_worker():
-                await tab.goto(
-                    (await offer_pairing(classroom.students[0], label="Phone")).url, wait_until="commit"
-                )
+            await tab.goto((await offer_pairing(classroom.students[0], label="Phone")).url)
             await wait_for_status(tab, "online")
 
     asyncio.run(scenario())
