@@ -44,7 +44,9 @@ class NativeSocket:
         return bytes(message.data)
 
     async def close(self) -> None:
-        await self.raw.close()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(1):  # After a flood, replies keep arriving for minutes.
+                await self.raw.close()
 
 
 class GatewayProcess:
@@ -103,7 +105,6 @@ class Home:
             socket = NativeSocket(
                 await self.http.ws_connect(
                     self.url + API_PATH,
-                    timeout=aiohttp.ClientWSTimeout(ws_close=1),
                     headers={"X-Forwarded-For": address},
                 )
             )
