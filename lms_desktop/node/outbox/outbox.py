@@ -8,6 +8,7 @@ Receipts are stored here too.
 import asyncio
 import sqlite3
 import time
+from collections import Counter
 from collections.abc import Callable, Sequence, Set
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -29,6 +30,7 @@ MAX_BYTES = 64 << 20
 AUTHOR_QUOTA_DIVISOR = 3
 """One author may use a third of each limit: a 2,000-person import plus 1,000 finished items."""
 MAX_FINISHED_ITEMS = 1_000
+MAX_FINISHED_BYTES = MAX_BYTES // 4
 RECEIPTS_PER_PAGE = 16
 """This many receipts of the maximum size fit in one message."""
 FINISHED_RETENTION_MS = 7 * 86_400_000
@@ -209,17 +211,28 @@ class Outbox:
             self._schedule_flush()
 
     def finish(self, item: Item) -> None:
-        """Mark an item as finished. The newest 1,000 such items stay visible to authors for a week."""
+        """Mark an item as finished. Up to 1,000 such items stay visible to authors for a week."""
         item.finished_ms = self._now_ms()
         self.update(item)
-        finished = sorted(
-            (other for other in self.items.values() if other.finished_ms is not None),
-            key=lambda other: other.finished_ms or 0,
-        )
-        cutoff = self._now_ms() - FINISHED_RETENTION_MS
-        for position, other in enumerate(finished):
-            if len(finished) - position > MAX_FINISHED_ITEMS or (other.finished_ms or 0) < cutoff:
+        cutoff = item.finished_ms - FINISHED_RETENTION_MS
+        for other in self._finished_items():
+            if (other.finished_ms or 0) < cutoff:
                 self.remove(other)
+        self._evict_finished(MAX_FINISHED_ITEMS, lambda _item: 1)
+        self._evict_finished(MAX_FINISHED_BYTES, lambda other: len(other.envelope.raw))
+
+    def _finished_items(self) -> list[Item]:
+        finished = (item for item in self.items.values() if item.finished_ms is not None)
+        return sorted(finished, key=lambda item: item.finished_ms or 0)
+
+    def _evict_finished(self, limit: int, cost: Callable[[Item], int]) -> None:
+        """Over the limit, the author who uses most loses their oldest item, so a flood evicts itself."""
+        while sum(map(cost, finished := self._finished_items())) > limit:
+            usage: Counter[int] = Counter()
+            for item in finished:
+                usage[item.envelope.author] += cost(item)
+            ((author, _used),) = usage.most_common(1)
+            self.remove(next(item for item in finished if item.envelope.author == author))
 
     async def erase(self, keys: Set[CommandKey]) -> None:
         """Delete these commands' items and receipts, leaving no trace of them in the database files."""

@@ -233,6 +233,24 @@ def test_finished_items_are_retained_for_a_week(tmp_path: Path) -> None:
     run(scenario())
 
 
+@pytest.mark.parametrize(("limit", "value"), [("MAX_FINISHED_ITEMS", 4), ("MAX_FINISHED_BYTES", 4_000)])
+def test_a_flood_of_finished_items_evicts_only_its_own(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
+) -> None:
+    monkeypatch.setattr(outbox_module, limit, value)
+
+    async def scenario() -> None:
+        outbox = Outbox.open(tmp_path)
+        work, flood = item(0, author=6), [item(seq, size=1_000) for seq in range(8)]
+        for entry in (work, *flood):
+            await outbox.save(entry, always_valid)
+            outbox.finish(entry)
+        await outbox.close()
+        assert list(outbox.items.values()) == [work, *flood[-3:]]
+
+    run(scenario())
+
+
 def test_receipts_survive_reopening(tmp_path: Path) -> None:
     async def scenario() -> None:
         outbox = Outbox.open(tmp_path)
