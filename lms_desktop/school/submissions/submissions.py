@@ -180,13 +180,16 @@ def _arrival_time(db: Database, command: Submission, ctx: CommandContext) -> int
     if not command.remote:
         return None
     require(command.attempt is None and command.collected_from is None, Outcome.INVALID)
-    if ctx.arrival is None or not (periods := list_gateway_periods(db, ctx.arrival[0])):
-        # A peer with a copy must not make it late by omitting the proof. The gateway can still propose it.
-        require(not is_gateway(db, command.machine), Outcome.TOO_FEW_ATTESTATIONS)
-        return None
-    arrived = min(ctx.arrival[1], ctx.timestamp)
-    counts = any(period.covers(arrived) and period.is_trusted(ctx.timestamp) for period in periods)
-    return arrived if counts else None
+    if ctx.arrival is not None:
+        signer, arrived = ctx.arrival[0], min(ctx.arrival[1], ctx.timestamp)
+        periods = list_gateway_periods(db, signer)
+        if any(period.covers(arrived) and period.is_trusted(ctx.timestamp) for period in periods):
+            return arrived
+        if signer == command.machine:
+            return None
+    # A peer with a copy must not make it late by omitting or replacing the proof. The gateway can propose it.
+    require(not is_gateway(db, command.machine), Outcome.TOO_FEW_ATTESTATIONS)
+    return None
 
 
 def _check_submission(

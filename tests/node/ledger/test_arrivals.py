@@ -99,6 +99,15 @@ def test_proof_cannot_be_omitted_moved_or_forged(night: Night) -> None:
     assert night.current.timestamp == EVENING
 
 
+def test_former_gateway_cannot_make_work_late_with_its_own_proof(night: Night) -> None:
+    night.designate(night.other.number, NOW + MINUTE)
+    night.designate(MACHINE, NOW + 2 * MINUTE)
+    work = night.work()
+    assert night.commit(work, night.proof(work, signer=night.other)) is Outcome.TOO_FEW_ATTESTATIONS
+    night.commit(work, night.proof(work))
+    assert night.current.timestamp == EVENING
+
+
 def test_proof_does_not_count_for_work_submitted_in_the_lab(night: Night) -> None:
     work = night.work(remote=False)
     night.commit(work, night.proof(work))
