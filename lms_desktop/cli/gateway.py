@@ -7,6 +7,8 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from aiohttp.http import HttpProcessingError
+
 from lms_desktop import config
 from lms_desktop.client.access.settings import parse_origin
 from lms_desktop.errors import UserFacingError
@@ -38,6 +40,7 @@ def main(arguments: Sequence[str]) -> int:
     options = parser.parse_args(arguments)
     handler = logging.StreamHandler()
     handler.setFormatter(RedactingFormatter("%(levelname)s %(name)s: %(message)s"))
+    handler.addFilter(_is_worth_logging)
     logging.basicConfig(level=logging.INFO, handlers=[handler])
     try:
         if options.export_site:
@@ -55,6 +58,12 @@ def main(arguments: Sequence[str]) -> int:
         )
         return 1
     return 0
+
+
+def _is_worth_logging(record: logging.LogRecord) -> bool:
+    """Drop aiohttp's reports of bad requests, with which any stranger could fill the log."""
+    error = record.exc_info[1] if record.exc_info else None
+    return record.name != "aiohttp.websocket" and not isinstance(error, HttpProcessingError)
 
 
 def _export(folder: str, address: str) -> None:

@@ -39,6 +39,7 @@ from lms_desktop.school.encrypted_items import EncryptedItem, EncryptedRow, Item
 from lms_desktop.school.grading.rewrap import ItemWrappedKey, StaleItemRow
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.people.people import get_person_keys
+from lms_desktop.school.remote import MAX_LIST_ITEMS
 from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.school.schema import ERASED_CIPHERTEXT, Timestamp
 from lms_desktop.trust import item_encryption
@@ -56,7 +57,6 @@ from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey
 from lms_desktop.trust.receipts import MAX_FILE_LIST_BYTES, FileEntries, SubmissionFiles
 from lms_desktop.wire import (
-    MAX_ARRAY_ITEMS,
     Count,
     Hash,
     InvalidDataError,
@@ -527,8 +527,8 @@ class Decryptor:
         """Return the overrides that the user can decrypt, with their contents. Results are cached."""
         uncached = tuple(override_id for override_id in override_ids if override_id not in self._overrides)
         rows: list[OverrideRow] = []
-        for start in range(0, len(uncached), MAX_ARRAY_ITEMS):
-            rows += await self._link.query(list_overrides, uncached[start : start + MAX_ARRAY_ITEMS])
+        for start in range(0, len(uncached), MAX_LIST_ITEMS):
+            rows += await self._link.query(list_overrides, uncached[start : start + MAX_LIST_ITEMS])
         groups = {}
         if not as_student:
             groups = {

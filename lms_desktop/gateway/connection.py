@@ -103,15 +103,21 @@ class DeviceConnection:
 
     async def _answer(self, call: Call) -> None:
         try:
+            with self._requests.buffering(len(call.request)):
+                await self._send(await self._reply_to(call))
+        except ConnectionError:
+            self.end()
+        self._slots.release()
+
+    async def _reply_to(self, call: Call) -> bytes:
+        try:
             request, handler = self._requests.handlers.parse(call.request)
             self._is_subscribed |= isinstance(request, Subscribe)
             await self._admission.refresh()
             self._admission.student_of(self.public)
-            reply = encode_reply(call.number, await handler(request))
+            return encode_reply(call.number, await handler(request))
         except Exception as error:
-            reply = error_reply(call.number, error)
-        await self._send(reply)
-        self._slots.release()
+            return error_reply(call.number, error)
 
     async def _send_events(self) -> None:
         while await self._has_events.wait():
@@ -122,6 +128,7 @@ class DeviceConnection:
     async def _send(self, message: bytes) -> None:
         if not self._ended.done():
             try:
-                await self._socket.send_bytes(message)
+                with self._requests.buffering(len(message)):
+                    await self._socket.send_bytes(message)
             except ConnectionError:
                 self.end()

@@ -33,6 +33,7 @@ class GatewayLimits(NamedTuple):
         failed_pairings: Per address.
         handshakes: Connections that have not signed in, in all.
         connections: Connections that have signed in, in all.
+        buffered_bytes: A student's unanswered calls and unsent replies.
     """
 
     calls: Rate = Rate(500, 10)
@@ -50,6 +51,7 @@ class GatewayLimits(NamedTuple):
     connections: int = 4_000
     connections_per_student: int = 12
     calls_per_connection: int = 8
+    buffered_bytes: int = 20_000_000
 
 
 class TokenBucket:

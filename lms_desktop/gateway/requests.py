@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 import lms_desktop.school.registry  # noqa: F401
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.link import Link
+from lms_desktop.client.link import HELLO, Link
 from lms_desktop.gateway.errors import FAILED, RefusedError, require
 from lms_desktop.gateway.limits import BoundedDict, GatewayLimits, TokenBucket
 from lms_desktop.protocol import local
@@ -39,6 +39,7 @@ from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
 from lms_desktop.school.submissions.submissions import Submission, SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorExchange
 from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.item_encryption import encrypted_size
 from lms_desktop.trust.manifest import Manifest, manifest_hash
 from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import decode, encode
@@ -120,6 +121,7 @@ class StudentRequests:
         self._download_bytes = TokenBucket(limits.download_bytes)
         self._submissions = TokenBucket(limits.submissions)
         self._commands = TokenBucket(limits.commands)
+        self._buffered_bytes = 0
         self._permits: Permits = ()
         self._cursors: BoundedDict[bytes, None] = BoundedDict(8)
         self._questions: BoundedDict[bytes, None] = BoundedDict(32)
@@ -149,6 +151,17 @@ class StudentRequests:
         register(local.ReadAnswer, self._read_answer)
         register(local.CancelQuestion, self._cancel_question)
         register(local.CheckSafety, self._check_safety)
+
+    @contextlib.contextmanager
+    def buffering(self, size: int) -> Iterator[None]:
+        """Count a message of `size` bytes while it is in memory. Raises `ConnectionError` over the limit."""
+        if self._buffered_bytes + size > self._limits.buffered_bytes:
+            raise ConnectionError
+        self._buffered_bytes += size
+        try:
+            yield
+        finally:
+            self._buffered_bytes -= size
 
     async def _call(self, request: Request[ResponseT], lane: Lane = Lane.OTHER) -> ResponseT:
         async with self._lanes[lane], self._upstream.lanes[lane]:
@@ -220,10 +233,10 @@ class StudentRequests:
         key = envelope.author, envelope.client_session, envelope.seq
         queued = await self._call(local.GetEnvelope(*key))
         result = await self._call(local.GetCommandResult(*key))
-        if queued or result:
+        if queued == request.envelope or result:
             return await self._call(request)
         if envelope.kind == Submission.KIND:
-            await self._check_submission(decode(Submission, envelope.body), request.manifest)
+            await self._check_submission(envelope, request.manifest)
             quota = self._submissions
         else:
             require((await self._call(local.GetStatus())).unsynced < self._limits.backlog, Refusal.BUSY)
@@ -231,14 +244,21 @@ class StudentRequests:
         with _spending(quota, 1 + len(request.envelope) // COMMAND_UNIT_BYTES):
             return await self._call(request)
 
-    async def _check_submission(self, command: Submission, digest: bytes | None) -> None:
-        """Submitting makes the assignment and the blob readable, so the student must already have both."""
+    async def _check_submission(self, envelope: Envelope, digest: bytes | None) -> None:
+        """Submitting makes the assignment and the blob readable, so the student must already have both.
+
+        It must also be able to commit without the student's help. Otherwise they could get arrival times for
+        several answers, and release one of them after the due date.
+        """
+        command = decode(Submission, envelope.body)
+        require(envelope.seq == 0 and command.machine == (await self._call(HELLO)).machine)
         require(command.remote and command.manifest == digest)
         require(command.attempt is None and command.collected_from is None)
         await self._require_visible(get_assignment, command.assignment)
         manifest = self._uploaded_manifests.get(command.manifest)
         if manifest is None or not all(chunk in self._uploaded_chunks for chunk in manifest.hashes):
             raise NodeRequestError("missing_chunks", "")
+        require(manifest.total_size <= encrypted_size(command.size))  # or no storage node would take it
 
     async def _list_outbox(self, request: local.ListOutbox) -> tuple[local.OutboxItem, ...]:
         return tuple(item for item in await self._call_as_author(request) if item.kind in COMMANDS)

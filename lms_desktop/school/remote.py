@@ -7,11 +7,14 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from sqlite3 import Connection
-from typing import Any
+from typing import Any, Final
 
 from msgspec.structs import replace
 
 from lms_desktop.wire import Record
+
+MAX_LIST_ITEMS: Final = 2_000
+"""In one argument. Lists of IDs become part of a statement, which the node keeps in its cache."""
 
 
 @dataclass

@@ -21,7 +21,7 @@ from lms_desktop.client.submissions import submit
 from lms_desktop.client.tutor import tutor
 from lms_desktop.gateway.limits import DAY_S, MAX_FRAME_BYTES, GatewayLimits, Rate
 from lms_desktop.protocol import local
-from lms_desktop.protocol.gateway import Challenge, Refusal, SignIn
+from lms_desktop.protocol.gateway import API_PATH, Challenge, Refusal, SignIn
 from lms_desktop.protocol.rpc import Request, ResponseT, encode_call
 from lms_desktop.school.access.gateway import list_examinees
 from lms_desktop.school.access.settings import DeviceKind, get_access_settings
@@ -236,7 +236,8 @@ def test_reads_the_tutor_and_uploads_survive_restarts_without_a_quorum(
 
     with GatewayProcess(node.data, sample_site(tmp_path)) as gateway:
         asyncio.run(scenario(gateway))
-    assert "glaciers" not in gateway.log.read_text("utf-8").lower()
+    for log in (gateway.log, node.data / "logs" / "node.log"):
+        assert "glaciers" not in log.read_text("utf-8").lower()
     assert "ERROR" not in gateway.log.read_text("utf-8")
 
 
@@ -260,6 +261,40 @@ def test_malformed_and_oversized_messages_close_only_their_connection(
 
     asyncio.run(scenario())
     assert not [record for record in caplog.records if record.levelname == "ERROR"]
+
+
+def test_a_students_messages_share_a_memory_limit(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        student, page = classroom.students[0], Material("Long", text="a" * 30_000)
+        arguments = Raw(encode((classroom.course, student.person.number)))
+        listing = encode_call(2, local.RunQuery("list_materials", arguments))
+        async with open_home(classroom, GatewayLimits(buffered_bytes=50_000)) as home:
+            phone = await home.pair(student, device := DeviceKey.generate())
+            await course.add_material(classroom.instructor, course=classroom.course, content=page)
+            socket = await sign_in(home, device)
+            for _call in range(3):
+                await socket.send(listing)
+                assert len(await socket.receive()) > 30_000
+            await course.add_material(classroom.instructor, course=classroom.course, content=page)
+            for message in (listing, encode_call(2, local.PutChunk(bytes(32), bytes(60_000)))):
+                socket = await sign_in(home, device)
+                await socket.send(message)
+                with pytest.raises(ConnectionError):
+                    await socket.receive()
+            assert await course.list_courses(phone)
+
+    asyncio.run(scenario())
+
+
+def test_a_stranger_cannot_write_to_the_log(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario(url: str) -> None:
+        async with connect_home(classroom.admin, url, tmp_path) as home:
+            await (await home.http.ws_connect(url + API_PATH, protocols=["graffiti"])).close()
+            assert (await home.http.get(url, headers={"Cookie": "a" * 9_000})).status == 400
+
+    with GatewayProcess(classroom.school.nodes[0].data, sample_site(tmp_path)) as gateway:
+        asyncio.run(scenario(gateway.url))
+    assert "aiohttp" not in gateway.log.read_text("utf-8")
 
 
 def test_a_flood_evicts_itself_and_causes_no_election(lab: Classroom, tmp_path: Path) -> None:

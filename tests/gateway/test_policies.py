@@ -37,6 +37,7 @@ from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment, get_assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.courses.overrides import Accommodation, list_override_ids, list_overrides
 from lms_desktop.school.gradebook.gradebook import FinalOverride
 from lms_desktop.school.grading.grades import list_assignment_grades
 from lms_desktop.school.machines.machines import list_machines
@@ -44,7 +45,11 @@ from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.queries import QUERIES
 from lms_desktop.school.records import RECORD_TYPES, list_records
 from lms_desktop.school.rules import COMMAND_SPECS
-from lms_desktop.school.submissions.submissions import Submission, list_student_submissions
+from lms_desktop.school.submissions.submissions import (
+    Submission,
+    list_student_submissions,
+    list_submissions_by_id,
+)
 from lms_desktop.school.tutor.tutor import list_conversation_exchanges
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.tutor_messages import TutorQuestion
@@ -216,8 +221,8 @@ def every_request(known: dict[str, list[Any]]) -> Iterator[tuple[str, list[Reque
         yield request.__name__, [request(*values) for values in itertools.islice(options, 20)]
 
 
-def command(signer: Session, author: Session, kind: int, body: bytes = b"\x90") -> bytes:
-    envelope = Envelope(author.person.number, author.new_command_id().client_session, 0, kind, body)
+def command(signer: Session, author: Session, kind: int, body: bytes = b"\x90", seq: int = 0) -> bytes:
+    envelope = Envelope(author.person.number, author.new_command_id().client_session, seq, kind, body)
     return envelope.sign(signer.cluster_id, signer.keys.signing).raw
 
 
@@ -301,12 +306,44 @@ def test_only_selected_students_get_their_assignment(classroom: Classroom, tmp_p
     asyncio.run(scenario())
 
 
-async def resubmit(phone: Session, item: local.OutboxItem, **changes: object) -> object:
+async def resubmit(phone: Session, item: local.OutboxItem, seq: int = 0, **changes: object) -> object:
     raw = await phone.link.call(local.GetEnvelope(*item.key))
     altered = msgspec.structs.replace(decode(Submission, Envelope.parse(raw or b"").body), **changes)
     return await phone.link.call(
-        local.Submit(command(phone, phone, altered.KIND, altered.body()), altered.manifest, "")
+        local.Submit(command(phone, phone, altered.KIND, altered.body(), seq), altered.manifest, "")
     )
+
+
+@pytest.mark.parametrize(("seq", "changes"), [(1, {}), (0, {"size": 1}), (0, {"machine": 999})])
+def test_work_that_could_be_held_back_gets_no_arrival_time(
+    classroom: Classroom, tmp_path: Path, seq: int, changes: dict[str, int]
+) -> None:
+    async def scenario() -> None:
+        async with open_home(classroom) as home:
+            phone = await home.pair(classroom.students[0])
+            own = await submit_file(phone, classroom.assignment, write_work(tmp_path, "own"))
+            assert await refusal_of(resubmit(phone, own, seq, **changes)) == Refusal.NOT_ALLOWED
+
+    asyncio.run(scenario())
+
+
+def test_arguments_cannot_multiply_the_cost_of_a_query(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        student, assignment = classroom.students[0].person.number, classroom.assignment
+        await assign_to(classroom.instructor, assignment=assignment, students=[student])
+        async with open_home(classroom) as home:
+            phone = await home.pair(classroom.students[0])
+            await submit_file(phone, assignment, write_work(tmp_path, "own"))
+            repeated = tuple(Accommodation(assignment, student, until, False) for until in range(50))
+            override = (await phone.query(list_override_ids, student))[0].override
+            assert (
+                len(await phone.query(list_student_submissions, student, repeated)),
+                len(await phone.query(list_overrides, (override,) * 50)),
+                await refusal_of(phone.query(list_submissions_by_id, tuple(range(1, 10_000)))),
+                await refusal_of(phone.query(get_assignment, 1 << 63)),
+            ) == (1, 1, Refusal.NOT_ALLOWED, Refusal.NOT_ALLOWED)
+
+    asyncio.run(scenario())
 
 
 def test_knowing_a_files_hashes_does_not_make_it_readable(classroom: Classroom, tmp_path: Path) -> None:
@@ -329,7 +366,7 @@ def test_knowing_a_files_hashes_does_not_make_it_readable(classroom: Classroom, 
             assert await phone.link.call(local.PutManifest(manifest.encode())) == (chunk,)
             assert await refusal_of(resubmit(phone, own, manifest=files.manifest)) == "missing_chunks"
             for changes in ({"attempt": 1}, {"remote": False}):
-                assert await refusal_of(resubmit(phone, own, **changes)) == Refusal.NOT_ALLOWED
+                assert await refusal_of(resubmit(phone, own, 0, **changes)) == Refusal.NOT_ALLOWED
 
     asyncio.run(scenario())
 

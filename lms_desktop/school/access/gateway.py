@@ -8,9 +8,11 @@ from typing import Annotated, Any, Final
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.access.devices import DeviceKind
+from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.deadlines import MINUTE
+from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.queries import QUERIES, Row, query
-from lms_desktop.school.remote import Viewer
+from lms_desktop.school.remote import MAX_LIST_ITEMS, Viewer
 from lms_desktop.school.schema import Database, Hash, Number, length_range
 from lms_desktop.trust.item_encryption import permit_commitment
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, decode, encode
@@ -43,7 +45,25 @@ def authorise_query(student: int, name: str, encoded: bytes) -> dict[str, Any] |
         return None
     values = decode(GenericAlias(tuple, spec.arguments), encoded, limit=len(encoded))
     arguments = dict(zip(list(spec.signature.parameters)[1:], values, strict=True))
-    return arguments if spec.remote.accepts(student, arguments) else None
+    if not (spec.remote.accepts(student, arguments) and all(map(_is_bounded, values))):
+        return None
+    return {parameter: _without_repeats(value) for parameter, value in arguments.items()}
+
+
+def _is_bounded(value: object) -> bool:
+    if isinstance(value, tuple):
+        return len(value) <= MAX_LIST_ITEMS
+    return not isinstance(value, int) or value <= MAX_NUMBER
+
+
+def _without_repeats(value: object) -> object:
+    """Queries join their tables with lists, so each repeat would add a copy of the result."""
+    if not isinstance(value, tuple):
+        return value
+    items = {
+        (item.assignment, item.student) if isinstance(item, Accommodation) else item: item for item in value
+    }
+    return tuple(items.values())
 
 
 class RemoteRow(Row):
