@@ -39,7 +39,7 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.overrides import Accommodation, list_override_ids, list_overrides
 from lms_desktop.school.gradebook.gradebook import FinalOverride
-from lms_desktop.school.grading.grades import list_assignment_grades
+from lms_desktop.school.grading.grades import get_grade_file, list_assignment_grades
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.queries import QUERIES
@@ -63,7 +63,8 @@ UNLIMITED = Rate(10**9, 1)
 SECRET = "Confidential"
 
 
-async def grade(room: Classroom, student: Session, *files: Path, release: bool) -> None:
+async def grade(room: Classroom, student: Session, *files: Path, release: bool) -> int:
+    """Return the ID of the returned files, or 0."""
     staff, assignment = room.instructor, room.assignment
     roster = await grades.load_grading_roster(staff, assignment=assignment)
     row = next(row for row in roster.rows if row.student == student.person.number)
@@ -78,6 +79,7 @@ async def grade(room: Classroom, student: Session, *files: Path, release: bool) 
     )
     if release:
         await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=assignment))
+    return returned.file if returned else 0
 
 
 async def add_secret_work(room: Classroom, *paths: Path, course_id: int = 0) -> int:
@@ -146,8 +148,13 @@ async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[
     draft = await drafts.save_draft(staff, course=room.course, content=Material(SECRET, text=SECRET))
     quiz = await open_exam(staff, room.course, [classmate])
     await submit_file(classmate, room.assignment, write_work(folder, "work"))
-    await grade(room, classmate, release=True)
-    await grade(room, student, release=False)
+    feedback = [
+        await grade(room, each, write_work(folder, "marked"), release=each is classmate)
+        for each in (classmate, student)
+    ]
+    await assign_to(staff, assignment=ids[3], students=[classmate.person.number])
+    foreign = next(each.row for each in (await load_overrides(staff)).history if each.row.course == other)
+    ids += *feedback, foreign.override
     await save_record(staff, FinalOverride(5000), course=room.course, student=student.person.number)
     (override,) = await staff.query(list_records, FinalOverride.TYPE, 0, room.course)
     (work,) = await staff.query(list_student_submissions, classmate.person.number)
@@ -159,6 +166,7 @@ async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[
     assert keys.wrapped
     ids += section.record_id, draft.record_id, quiz.assignment, work.submission, *(row.grade for row in marks)
     manifests = [quiz.manifest, work.manifest, *(files.manifest for files in file_sets if files)]
+    manifests += [row.manifest for file in feedback for row in await staff.query(get_grade_file, file)]
     chunks = [(await get_manifest(staff.link, digest)).hashes[0] for digest in manifests]
     secrets = {
         "hidden content": SECRET.encode(),
@@ -167,6 +175,7 @@ async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[
         "classmate's command": work.client_session,
         "draft": encode(draft.record_id),
         "unreleased override": override.commitment,
+        "another course's override": foreign.commitment,
         "wrapped keys": keys.wrapped,
         "host": machine.host.encode(),
         "transport key": machine.curve_public,
