@@ -143,14 +143,14 @@ class Node:
 
         clear_startup_status(self._folder)
         try:
-            if is_update := upgrade.check_versions(self._folder):
+            if upgrade.check_versions(self._folder):
                 report(0)
             archive_if_scheduled(self._folder)
             interval = self._options.timeouts.snapshot_interval_entries
             storage = await upgrade.open_storage(self._folder, interval, report)
-            if is_update:
-                await upgrade.update_archives(self._folder, report)
+            await upgrade.update_archives(self._folder, report)
         except (NodeError, OSError, sqlite3.Error) as error:
+            clear_startup_status(self._folder)  # On a full disk, the error needs its space.
             write_startup_status(self._folder, as_text(error), failed=True)
             raise
         clear_startup_status(self._folder)

@@ -49,6 +49,8 @@ _DAMAGED_LOG: Final = translatable(
 )
 _CHANGED_RULES: Final = translatable("it would change the school's records")
 _NO_SNAPSHOTS: Final = 1 << 62
+_MIN_FREE_BYTES: Final = 1 << 20
+"""With less, SQLite may be unable to create its shared-memory files, which it reports as an I/O error."""
 _log = logging.getLogger(__name__)
 
 
@@ -111,6 +113,8 @@ async def open_storage(
         DataVersionError: A migration failed, or the replay did not reproduce the ledger.
         DiskFullError: There is not enough space.
     """
+    if shutil.disk_usage(folder).free < _MIN_FREE_BYTES and check_versions(folder):
+        raise _no_space_error(folder)
     try:
         with ExitStack() as stack, ExitStack() as on_failure:
             others = []
@@ -136,18 +140,28 @@ async def open_storage(
 
 
 async def update_archives(folder: Path, on_progress: Callable[[int], None]) -> None:
-    """Update the archives of earlier epochs, from which orphans are read. One that fails is left as it is."""
+    """Update the archives of earlier epochs, from which orphans are read. Call it at every start.
+
+    One that fails is left as it is. If this release cannot replay it, only the next release tries again.
+    """
     for archive in archive_folders(folder):
+        refused = archive / f"refused-by-{__version__}"
         try:
             cluster = load_cluster_info(folder)
-            if cluster is None or not may_have_orphans(archive, cluster) or not check_versions(archive):
+            if cluster is None or not may_have_orphans(archive, cluster):
+                continue
+            if refused.exists() or not check_versions(archive):
                 continue
             if (archive / LEDGER_FILE).exists():
                 (await open_storage(archive, _NO_SNAPSHOTS, on_progress)).close()
             else:
-                outbox_db.connect(archive / outbox_db.FILE_NAME).close()
+                for path in archive.rglob(outbox_db.FILE_NAME):
+                    outbox_db.connect(path).close()
         except (NodeError, OSError, sqlite3.Error) as error:
             _log.warning("could not update %s: %s", archive.name, error)
+            if isinstance(error, DataVersionError):
+                with suppress(OSError):
+                    refused.touch()
 
 
 def _migrate_unless_corrupt(db: sqlite3.Connection, path: Path, scripts: Sequence[str]) -> None:
@@ -226,7 +240,7 @@ def _no_space_error(folder: Path) -> DiskFullError:
             location=str(folder),
             hint=translatable(
                 "No data was lost. Free up {size} MB and try again, or use version {version}.",
-                size=_space_needed(folder) // 1_000_000 + 1,
+                size=max(_space_needed(folder), _MIN_FREE_BYTES) // 1_000_000 + 1,
                 version=migrations.read_program(db),
             ),
         )

@@ -22,11 +22,13 @@ from lms_desktop.node.errors import DataVersionError, DiskFullError
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.storage import database, migrations
 from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.node.transport.cluster_file import ClusterInfo, save_cluster_info
 from lms_desktop.protocol.consensus import HardState
 from lms_desktop.protocol.startup import read_startup_status, write_startup_status
 from lms_desktop.school import rules
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.courses.assignments import AssignmentPublish
+from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonRename
 from tests.node.in_process import SeededSchool
@@ -139,6 +141,36 @@ def test_failed_update_changes_nothing(
     with pytest.raises(error, match=f"version {PREVIOUS}"):
         update(folder)
     assert contents(folder) == before
+
+
+def test_disk_too_full_to_open_a_database_names_the_version(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    update(folder)
+    before, usage = contents(folder), shutil.disk_usage(folder)._replace(free=20_000)
+    add_migration(monkeypatch)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
+    with pytest.raises(DiskFullError, match=f"version {__version__}"):
+        update(folder)
+    assert contents(folder) == before
+
+
+@pytest.mark.integration
+def test_next_start_resumes_the_archives_and_replays_a_refused_one_only_once(
+    folder: Path, tmp_path: Path
+) -> None:
+    intact, diverged = (
+        shutil.copytree(folder, folder / name, ignore=shutil.ignore_patterns("before-*"))
+        for name in ("before-1", "before-2")
+    )
+    execute(diverged / "ledger.db", "UPDATE ledger_state SET digest = head")
+    update(folder)  # The power fails here.
+    with migrations.connect_read_only(folder / "ledger.db") as db:
+        save_cluster_info(folder, ClusterInfo(get_school(db)[0].cluster_id, 1, 99, {}))
+    with closing(create_demo_nodes(tmp_path, ("A",))[0]) as node:
+        asyncio.run(node.restart())
+    assert (upgrade.check_versions(intact), upgrade.check_versions(diverged)) == (False, True)
+    asyncio.run(upgrade.update_archives(folder, lambda _: pytest.fail("replayed again")))
 
 
 def test_power_cut_leaves_the_old_data_and_the_update_can_be_repeated(
