@@ -21,6 +21,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
+from lms_desktop import __version__
 from lms_desktop.backup.errors import CorruptBackupError, UnsupportedBackupFormatError
 from lms_desktop.errors import translatable
 from lms_desktop.trust.errors import DecryptionError
@@ -187,19 +188,27 @@ def decode_index(raw: bytes) -> BackupIndex:
             hint=translatable("Only that test version can restore it."),
         )
     if version not in _INDEX_TYPES:
-        raise UnsupportedBackupFormatError(
-            translatable(
-                "This backup was made by a newer version of LMS Desktop, {version}", version=program
-            ),
-            hint=translatable("Nothing was changed. Install version {version} or later.", version=program),
-        )
+        raise _newer_backup_error(program)
     try:
         index = _INDEX_TYPES[version].parse(raw[line.end() :])
     except WireError as error:
+        if _release_number(program) > _release_number(__version__):  # It may have added a field.
+            raise _newer_backup_error(program) from error
         raise _corrupt_index_error() from error
     if not index.verify(b"", index.header.machine_public) or index.header.program != program:
         raise _corrupt_index_error()
     return index
+
+
+def _release_number(program: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", program)[:3]]
+
+
+def _newer_backup_error(program: str) -> UnsupportedBackupFormatError:
+    return UnsupportedBackupFormatError(
+        translatable("This backup was made by a newer version of LMS Desktop, {version}", version=program),
+        hint=translatable("Nothing was changed. Install version {version} or later.", version=program),
+    )
 
 
 def _corrupt_index_error() -> CorruptBackupError:

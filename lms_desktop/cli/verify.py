@@ -52,7 +52,7 @@ from lms_desktop.school.submissions.receipts import (
     parse_submission,
     verify_receipt,
 )
-from lms_desktop.school.submissions.submissions import list_submissions_by_id
+from lms_desktop.school.submissions.submissions import Submission, list_submissions_by_id
 from lms_desktop.trust.envelope import Envelope, envelope_hash
 from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
 from lms_desktop.trust.receipts import (
@@ -133,9 +133,10 @@ def check_against_ledger(file_receipt: FileReceipt, facts: VerificationContext) 
     """Check a receipt's signatures and claims against the ledger.
 
     Raises:
-        UnverifiableError: The local ledger has not reached the receipt's entry.
+        UnverifiableError: The local ledger has not reached the receipt's entry, or its format is unknown.
     """
     receipt = file_receipt.signed
+    _require_known_submission(receipt.envelope, facts.cluster_id, facts.keys)
     if not facts.is_conclusive(receipt.epoch) and receipt.cluster_id == facts.cluster_id:
         raise UnverifiableError(
             _(
@@ -143,6 +144,27 @@ def check_against_ledger(file_receipt: FileReceipt, facts: VerificationContext) 
             ).format(index=receipt.index)
         )
     return verify_receipt(receipt, facts, file_receipt.commitment)
+
+
+@contextlib.contextmanager
+def _known_format() -> Iterator[None]:
+    """Report what does not decode as unverifiable, not as forged. A newer release may have made it."""
+    try:
+        yield
+    except WireError as error:
+        raise UnverifiableError(
+            _("It is damaged or needs a newer version of LMS Desktop. Try an up-to-date computer.")
+        ) from error
+
+
+def _require_known_submission(raw: bytes, cluster_id: bytes, keys: Callable[[int], Sequence[bytes]]) -> None:
+    """Raise `UnverifiableError` for a validly signed submission that this release cannot decode."""
+    with contextlib.suppress(WireError):
+        envelope = Envelope.parse(raw)
+        is_signed = any(envelope.verify(cluster_id, key) for key in keys(envelope.author))
+        if is_signed and envelope.kind == Submission.KIND:
+            with _known_format():
+                decode(Submission, envelope.body)
 
 
 def _parse_arguments(argv: Sequence[str]) -> argparse.Namespace:
@@ -234,6 +256,12 @@ async def _check_arrival(
         raise UnverifiableError(_("This computer has no school data yet."))
     cluster_id, zone = schools[0].cluster_id, schools[0].zone
     envelope, proof = Envelope.parse(receipt.envelope), ArrivalProof.parse(receipt.proof)
+    keys = [row.public for row in await ledger.query(list_signing_keys, envelope.author)]
+    if not keys and not complete and receipt.cluster_id == cluster_id:
+        raise UnverifiableError(
+            _("Its author is not in this computer's records. Try an up-to-date computer.")
+        )
+    _require_known_submission(envelope.raw, cluster_id, lambda _author: keys)
     submission = parse_submission(envelope.raw)
     periods = await ledger.query(list_gateway_periods, proof.gateway)
     period = next((period for period in periods if period.covers(proof.time)), None)
@@ -271,13 +299,12 @@ async def _check_arrival(
 
 
 def _verify_grade_report(content: bytes, data: Path) -> int:
-    report = None
-    with contextlib.suppress(WireError):
-        report = GradeReport.extract(content)
-    if report is None or not report.covers(content):
-        print(_("This report is INVALID. It was changed after it was signed."))
-        return EXIT_INVALID
     try:
+        with _known_format():
+            report = GradeReport.extract(content)
+        if not report.covers(content):
+            print(_("This report is INVALID. It was changed after it was signed."))
+            return EXIT_INVALID
         confirmation = _read_ledger(data, partial(_check_report_signer, report))
     except UnverifiableError as problem:
         print(_("Cannot verify the report. {problem}").format(problem=problem), file=sys.stderr)

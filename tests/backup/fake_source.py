@@ -49,7 +49,7 @@ class FakeSource:
             bytes(32),
             self.rows[-1].timestamp,
             BackupCounts(1, 2, 3, 4, len(self.raw_manifests), 5, 0),
-            "1.0",
+            "0.1.0",
         )
 
     def next_day(self) -> None:

@@ -131,3 +131,9 @@ def test_entries_and_manifests_round_trip_and_reject_other_data() -> None:
             layout.decode_entries(content)
     with pytest.raises(CorruptBackupError):
         layout.decode_manifests(encode(entries))
+
+
+def test_newer_index_with_an_added_field_names_its_release() -> None:
+    index = bytes(64) + encode((source_with_files().header, PARTS, "added"))
+    with pytest.raises(UnsupportedBackupFormatError, match=r"Install version 99\.0\.0"):
+        layout.decode_index(b"LMS backup 2 99.0.0\n" + index)

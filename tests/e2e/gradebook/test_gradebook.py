@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 from openpyxl import load_workbook
 from pypdf import PdfReader
 
@@ -33,6 +33,7 @@ from lms_desktop.i18n import set_language
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
+from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
 from tests.support.orphans import abandoned_history, session_at
@@ -268,6 +269,9 @@ def test_only_an_unchanged_report_from_a_current_instructor_verifies(
         asyncio.run(report_by(mia)),
     ):
         assert status(invalid) == verify.EXIT_INVALID
+    signed = GradeReport.extract(report)
+    newer = signed.signature + encode((*astuple(signed), "added"))
+    assert status(report.replace(signed.raw.hex().encode(), newer.hex().encode())) == verify.EXIT_UNVERIFIABLE
     assert status(asyncio.run(report_by(classroom.admin))) == verify.EXIT_UNVERIFIABLE
     node.stop()
     assert status(report) == verify.EXIT_VALID

@@ -4,7 +4,7 @@ import asyncio
 from pathlib import Path
 
 import pytest
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from lms_desktop.cli import verify
 from lms_desktop.client.errors import NodeRequestError
@@ -14,7 +14,7 @@ from lms_desktop.protocol.local import ItemState, PutManifest, Submit
 from lms_desktop.school.courses.assignments import AssignmentClose
 from lms_desktop.school.submissions.receipts import parse_submission
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
-from lms_desktop.trust.envelope import envelope_hash
+from lms_desktop.trust.envelope import Envelope, envelope_hash
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.receipts import ArrivalProof, ArrivalReceipt, FileReceipt
 from lms_desktop.wire import encode
@@ -129,5 +129,24 @@ def test_verify_rejects_altered_arrival_receipts(classroom: Classroom, tmp_path:
             replace(second, proof=self_signed.raw),
         ):
             assert await run_verify(classroom, forged, improved) == verify.EXIT_INVALID
+
+    asyncio.run(run())
+
+
+def test_outdated_computer_calls_no_receipt_forged(classroom: Classroom, tmp_path: Path) -> None:
+    async def run() -> None:
+        student, essay = classroom.students[0], pdfs.sample(tmp_path)
+        receipt = await submit_at_night(classroom, essay)
+        envelope, command = Envelope.parse(receipt.envelope), parse_submission(receipt.envelope)
+        assert command is not None
+        classroom.school.nodes[-1].stop()
+        newer_format = replace(envelope, body=encode((*astuple(command), "added")))
+        for unsigned, signer, status in (
+            (newer_format, student, verify.EXIT_UNVERIFIABLE),
+            (newer_format, classroom.instructor, verify.EXIT_INVALID),
+            (replace(envelope, author=999), student, verify.EXIT_UNVERIFIABLE),
+        ):
+            raw = unsigned.sign(receipt.cluster_id, signer.keys.signing).raw
+            assert await run_verify(classroom, replace(receipt, envelope=raw), essay) == status
 
     asyncio.run(run())
