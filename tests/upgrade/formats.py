@@ -4,6 +4,7 @@ Formats are found in the source, so a new one needs no registration. Names inclu
 so code can move within it.
 """
 
+import ast
 import dataclasses
 import hashlib
 import importlib
@@ -26,13 +27,19 @@ from lms_desktop.school.queries import QUERIES
 from lms_desktop.school.records import RecordContent
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import _fields
+from lms_desktop.trust.wordlist import word_list
 from lms_desktop.wire import Record
 
 _CLASS = re.compile(r"^class (\w+)\(([^)]*)\)", re.MULTILINE)
 _ASSIGNMENT = re.compile(r"^(\w+(?:, \w+)*)(?::[^=\n]+)? = ", re.MULTILINE)
 _TAG = re.compile(r'(?:domain_tag\("|b"LMS/v1/|EncryptionContext\(\s*")([\w-]+)')
 _JSON_TYPE = re.compile(r"json\.decode\(.*\btype=(.*)")
-_FORMAT_MODULES = re.compile(r"wire|school\.|trust\.|protocol\.|client\.encryption|.*[._]format$")
+_JSON_MODULES = re.compile(r"config$|node\.|client\.|gateway\.|course_formats\.reader|tutor\.llm\.remote")
+"""Modules whose JSON outlives the process, as settings, provisioning files and course exports do."""
+_JSON_FILE = re.compile(r'\.(json|key)"$|LINK_FILE', re.MULTILINE)
+_FORMAT_MODULES = re.compile(
+    r"wire|school\.|trust\.|protocol\.|client\.encryption|.*\.clock_correction$|.*[._]format$"
+)
 """Modules whose constants are part of a format or a rule."""
 _FORMAT_NAMES = re.compile(r"^(\w*TOPIC|\w*MAGIC|MIGRATIONS)\b", re.MULTILINE)
 _TUNABLE = re.compile(
@@ -250,6 +257,18 @@ def _add_globals(description: Description, module: str, source: str) -> None:
             facts[f"constant {package}.{name} = {_literal(value)}"] = Fact("")
 
 
+def _untyped_json(source: str) -> Iterator[str]:
+    """Yield the file names and keys of a module that builds its JSON by hand."""
+    for node in ast.walk(ast.parse(source)):
+        match node:
+            case ast.Dict(keys=keys):
+                yield from (f"key {key.value!r}" for key in keys if isinstance(key, ast.Constant))
+            case ast.Subscript(slice=ast.Constant(value=str(name)), ctx=ast.Store()):
+                yield f"key {name!r}"
+            case ast.Constant(value=str(name)) if re.fullmatch(r"[\w-]+\.(json|key)", name):
+                yield f"file {name}"
+
+
 def describe_formats() -> dict[str, Fact]:
     """Return the facts about this build's formats, by name."""
     description, sources = Description(), _read_sources()
@@ -259,11 +278,14 @@ def describe_formats() -> dict[str, Fact]:
     for module, source in sources.items():
         _add_globals(description, module, source)
         facts |= {f"tag {tag}": Fact("", wire.RULES_VERSION) for tag in _TAG.findall(source)}
-        if module.startswith(("node.", "client.", "gateway.")) or "def restore_draft" in source:
+        if _JSON_MODULES.match(module) and "json.dumps(" in source and _JSON_FILE.search(source):
+            facts |= {f"json {module} {part}": Fact("") for part in _untyped_json(source)}
+        if _JSON_MODULES.match(module) or "def restore_draft" in source:
             for name in re.findall(r"(?:\w+\.)?\b_?[A-Z]\w+", " ".join(_JSON_TYPE.findall(source))):
                 first, _dot, attribute = name.partition(".")
                 if hint := _namespace(module).get(first):
                     description.add_type(f"json {name}", getattr(hint, attribute, hint), None)
+    facts["word list"] = Fact(hashlib.sha256(" ".join(word_list()).encode()).hexdigest()[:16])
     for name, query in QUERIES.items():
         description.add_type(f"query {name}", query.row, wire.RULES_VERSION)
         parameters = list(query.signature.parameters)[1:]

@@ -58,6 +58,9 @@ FAULTS = {
         "other_course: int = 0, n: int = 0",
     ),
     "new request": ("protocol/gateway.py", FORMATS, "\nclass ", "\nclass Knock(Request[None]): ...\nclass "),
+    "renamed JSON key": ("config.py", FORMATS, '"seeds":', '"peers":'),
+    "changed course export": ("course_formats/model.py", FORMATS, "    path: str", "    source: str"),
+    "changed clock rule": ("node/ledger/clock_correction.py", FORMATS, "7 * DAY", "8 * DAY"),
     "changed effects": (ASSIGNMENTS, RULES, "assignment, command.content.due),", "assignment),"),
     "stricter rule": (
         ASSIGNMENTS,

@@ -12,13 +12,17 @@ from msgspec.structs import astuple
 
 from lms_desktop import wire
 from lms_desktop.assessment.grading_scheme import GradingScheme
+from lms_desktop.assessment.items import BODY_TYPES
 from lms_desktop.assessment.rubrics import Rubric
-from lms_desktop.client import encryption
+from lms_desktop.client import autosaves, encryption
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.drafts import list_drafts, save_draft
 from lms_desktop.client.courses.extensions import grant_extension
 from lms_desktop.client.drafts import DraftStore, TextDraft
 from lms_desktop.client.errors import FileWriteError, UpdateRequiredError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
+from lms_desktop.client.quizzes import publishing
 from lms_desktop.client.quizzes.timing import load_extra_time
 from lms_desktop.client.records import (
     load_copyable_records,
@@ -27,6 +31,7 @@ from lms_desktop.client.records import (
     save_student_records,
     upload_blob,
 )
+from lms_desktop.client.submissions.answer_drafts import AnswerDraft
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.quizzes.quiz_records import ExtraTime
@@ -34,6 +39,7 @@ from lms_desktop.school.records import RecordContent
 from lms_desktop.school.workspaces.workspaces import WorkspaceCheckpoint
 from lms_desktop.wire import Since
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom
+from tests.support.quiz_items import sample_quiz
 from tests.support.templates import Templates
 
 pytestmark = pytest.mark.integration
@@ -108,6 +114,54 @@ def test_newer_grade_is_not_replaced(room: Classroom) -> None:
             await grade()
         with older_app(), pytest.raises(UpdateRequiredError):
             await grade()
+
+    asyncio.run(scenario())
+
+
+def test_old_app_releases_no_grade(room: Classroom) -> None:
+    async def scenario() -> None:
+        staff = room.instructor
+        row = (await grades.load_grading_roster(staff, assignment=room.assignment)).rows[0]
+        await grades.save_grade_draft(staff, assignment=room.assignment, row=row, points=1, feedback="")
+        preview = await grades.preview_release(staff, assignment=room.assignment)
+        with older_app(), pytest.raises(UpdateRequiredError):
+            await grades.release_grades(staff, preview=preview)
+
+    asyncio.run(scenario())
+
+
+def test_newer_course_draft_is_not_hidden(room: Classroom) -> None:
+    async def scenario() -> None:
+        row = await get_assignment(room.instructor, room.assignment)
+        with newer_app():
+            await save_draft(room.instructor, course=room.course, content=row.content)
+        with older_app(), pytest.raises(UpdateRequiredError):
+            await list_drafts(room.instructor, course=room.course)
+
+    asyncio.run(scenario())
+
+
+def test_paper_with_a_newer_question_type_does_not_open(room: Classroom) -> None:
+    async def scenario() -> None:
+        mia, row = room.students[0], await get_assignment(room.instructor, room.assignment)
+        quiz = await publishing.publish_quiz(room.instructor, room.course, row.content, sample_quiz("essay"))
+        with patch.dict(BODY_TYPES, clear=True), pytest.raises(UpdateRequiredError):
+            await publishing.load_student_paper(mia, await publishing.load_quiz(mia, quiz))
+
+    asyncio.run(scenario())
+
+
+def test_newer_autosave_is_not_a_blank_answer(room: Classroom) -> None:
+    async def scenario() -> None:
+        mia = room.students[0]
+        row, answer = await get_assignment(mia, room.assignment), AnswerDraft(mia, room.assignment)
+        await answer.load()
+        with newer_app():
+            answer.edit("Half an answer")
+            await answer.sync()
+        answer.stop()
+        with older_app(), pytest.raises(UpdateRequiredError):
+            await autosaves.read_saved(mia, row, type(answer.answer), mia.person.number)
 
     asyncio.run(scenario())
 
