@@ -479,19 +479,23 @@ class Session:
         """Return the first ID of a new client session, for a command that must not delay other writes."""
         return CommandRef(self.person.number, random_bytes(CLIENT_SESSION_BYTES), 0)
 
-    async def enqueue(self, envelope: Envelope, manifest: bytes | None, label: str) -> OutboxItem:
+    async def enqueue(
+        self, envelope: Envelope, manifest: bytes | None, label: str, arrival: bytes | None = None
+    ) -> OutboxItem:
         """Store a signed command durably in the node's outbox, without waiting for it to commit.
 
         Args:
             manifest: The manifest hash of the command's blob, if it has one.
             label: User-facing description, truncated to `MAX_LABEL_LENGTH` characters.
+            arrival: See `Submit`.
 
         Raises:
             NodeRequestError: The local ledger is stale or diverged, or the node rejected the envelope.
         """
         await self.checkpoints.ensure_current()
         return await self.link.call(
-            Submit(envelope.raw, manifest, _shorten_label(label)), timeout_s=self.link.timeouts.outbox_s
+            Submit(envelope.raw, manifest, _shorten_label(label), arrival),
+            timeout_s=self.link.timeouts.outbox_s,
         )
 
     async def pending(self) -> tuple[OutboxItem, ...]:

@@ -235,9 +235,8 @@ class AppService:
                 translatable("The file was only partly saved on this computer"),
                 hint=translatable("Choose the file again."),
             )
-        return await _saved_record(
-            self._dispatcher.submit(request.envelope, manifest, request.label, self._receipts.attest_arrival)
-        )
+        attest = partial(self._receipts.attest_arrival, earlier=request.arrival)
+        return await _saved_record(self._dispatcher.submit(request.envelope, manifest, request.label, attest))
 
     async def _items(self, request: local.ListOutbox) -> tuple[OutboxItem, ...]:
         return tuple(item.as_record() for item in await self._outbox.list_items(request.author))

@@ -29,6 +29,7 @@ from lms_desktop.protocol.models import ModelAction, ModelInventory, ModelSource
 from lms_desktop.protocol.peers import MAX_LABEL_LENGTH, OrphanPage, PeerObservation, RejectedConnection
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, MAX_WAIT_MS, CommandRequest, Reply, Request
 from lms_desktop.protocol.tutor import AnswerUpdate, DocumentStatuses, MessageText, QuestionId
+from lms_desktop.trust.envelope import SignedAttestation
 from lms_desktop.trust.genesis import FirstMachine
 from lms_desktop.trust.signed import SignedRequest
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, WireError, decode, encode
@@ -574,11 +575,13 @@ class Submit(Request[OutboxItem]):
     Attributes:
         manifest: The hash of the command's blob, which must already be complete in the local store.
         label: Describes the item to users.
+        arrival: The proof from a gateway that has lost the command. It is kept if it still counts.
     """
 
     envelope: bytes
     manifest: Hash | None
     label: Annotated[str, Meta(max_length=MAX_LABEL_LENGTH)]
+    arrival: SignedAttestation | None = None
 
 
 class SubmitBatch(Request[Annotated[tuple[OutboxItem, ...], Meta(max_length=MAX_BATCH_COMMANDS)]]):

@@ -118,7 +118,7 @@ class Trait(Flag):
     RECEIPT = auto()
     """Commits with its storage attestations and gets a receipt."""
     COURSE_FILES = auto()
-    """Its blob is not encrypted, and it commits without waiting for the blob to be replicated."""
+    """Its blob is not encrypted, and it commits before the blob is replicated if peers can download it."""
     RESTORABLE = auto()
     """Its author may sign it again if a disaster recovery loses it."""
     KEEPS_ID = auto()

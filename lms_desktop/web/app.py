@@ -24,6 +24,8 @@ from lms_desktop.wire import Hash, Record, WireError, decode, encode
 
 REFRESH_INTERVAL_S: Final = 60.0
 """Between checks of the connection, and of what other tabs have done."""
+PAIRING_RETRY_S: Final = 5.0
+"""Between attempts to use a pairing link during an outage."""
 CHANGE_DELAY_S: Final = 0.2
 """Changes within this time are announced together."""
 _DEVICE_KEY: Final = "device"
@@ -89,7 +91,8 @@ class App:
             while True:
                 self._wake.clear()
                 await self._refresh()
-                await sleep_unless(self._wake, REFRESH_INTERVAL_S)
+                is_pairing = self._pairing_link and self.status.state == "offline"
+                await sleep_unless(self._wake, PAIRING_RETRY_S if is_pairing else REFRESH_INTERVAL_S)
         finally:
             sending.cancel()
             await asyncio.wait([sending])

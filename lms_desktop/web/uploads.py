@@ -2,7 +2,8 @@
 
 An upload's command ID is stored before anything is sent, and every attempt uses it. The ledger applies an ID
 once, so neither a retry nor a second tab can submit twice. The files are deleted only when the submission has
-committed and been replicated. Until then it is sent again if the gateway's computer loses it.
+committed and been replicated. Until then it is sent again, with its first arrival proof, if the gateway's
+computer loses it or is replaced.
 """
 
 import asyncio
@@ -35,19 +36,19 @@ from lms_desktop.client.submissions.receipts import load_arrival_receipt
 from lms_desktop.client.submissions.submit import (
     PendingUpload,
     PreparedSubmission,
-    SubmissionProgress,
     check_comment,
     has_submitted_since,
     prepare_submission,
+    resend_submission,
     resume_upload,
 )
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetCommandResult, ItemState, OutboxItem
 from lms_desktop.school import limits
-from lms_desktop.school.outcomes import outcome_message
-from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, ClientSessionId
+from lms_desktop.school.outcomes import Outcome, outcome_message
+from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, ClientSessionId, Envelope
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, ArrivalReceipt
+from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, ArrivalProof, ArrivalReceipt
 from lms_desktop.web.storage import DeviceStorage
 from lms_desktop.wire import Count, Record, WireError, decode, encode
 
@@ -285,7 +286,10 @@ class UploadQueue:
         is_superseded = await has_submitted_since(session, upload.assignment, queued_ms)
         key = session.person.number, upload.client_session, 0
         item = next((item for item in await session.outbox() if item.key == key), None)
-        if item is None and (result := await session.link.call(GetCommandResult(*key))) is not None:
+        # If the ID is used, a copy of this upload went through another gateway.
+        if (item is None or item.code == Outcome.SEQ_USED) and (
+            result := await session.link.call(GetCommandResult(*key))
+        ) is not None:
             await self._settle(upload_id, result.code)
             return
         if item is None and is_superseded:
@@ -305,15 +309,21 @@ class UploadQueue:
     async def _send(
         self, session: Session, upload_id: str, upload: StoredUpload, delivery: _Delivery
     ) -> OutboxItem:
-        def report(progress: SubmissionProgress) -> None:
-            delivery.progress = progress.done, progress.total
+        def report(done: int, total: int) -> None:
+            delivery.progress = done, total
             self._emit("uploads")
 
+        for receipt in await self.arrivals(upload.assignment):
+            if Envelope.parse(receipt.envelope).client_session == upload.client_session:
+                contents = [file.data for file in await self.files(upload_id)]
+                if item := await resend_submission(
+                    session, receipt=receipt, contents=contents, on_progress=report
+                ):
+                    return item
         async with self._prepared(session, upload_id) as prepared:
             if prepared.rejected:
                 raise prepared.rejected[0]
-            delivery.progress = 0, prepared.size
-            self._emit("uploads")
+            report(0, prepared.size)
             pending = PendingUpload(
                 upload.assignment,
                 upload.title,
@@ -322,7 +332,9 @@ class UploadQueue:
                 upload.client_session,
                 upload.queued_ms,
             )
-            return await resume_upload(session, upload=pending, on_progress=report)
+            return await resume_upload(
+                session, upload=pending, on_progress=lambda sent: report(sent.done, sent.total)
+            )
 
     @contextlib.asynccontextmanager
     async def _prepared(self, session: Session, upload_id: str) -> AsyncIterator[PreparedSubmission]:
@@ -336,14 +348,19 @@ class UploadQueue:
             )
 
     async def _keep_arrival(self, session: Session, upload: StoredUpload, item: OutboxItem) -> None:
+        if item.arrival is None:
+            return
         prefix = f"{await self._owner()}arrival/{upload.assignment}/"
-        key, kept = f"{prefix}{item.queued_ms:016}", await self._storage.names(prefix)
+        key, kept = f"{prefix}{ArrivalProof.parse(item.arrival).time:016}", await self._storage.names(prefix)
         if key not in kept and (receipt := await load_arrival_receipt(session, item=item)) is not None:
             await self._storage.write({**dict.fromkeys(kept[: 1 - MAX_ARRIVALS]), key: encode(receipt)})
 
     async def _settle(self, upload_id: str, code: int) -> None:
         """Apply the ledger's outcome. A rejection has used up the command ID."""
-        if code:
+        if code == Outcome.BAD_SIGNATURE:  # The student's keys were reset while it waited.
+            await self._update(upload_id, stage=UploadStage.QUEUED, client_session=_new_client_session())
+            self.wake()
+        elif code:
             error, client_session = outcome_message(code), _new_client_session()
             await self._update(
                 upload_id, stage=UploadStage.FAILED, error=error, client_session=client_session

@@ -281,23 +281,3 @@ def test_a_wrong_clock_on_the_device_is_corrected(
                 assert await (await app.session()).now_ms() / 1000 == pytest.approx(real_time(), abs=600)
 
     asyncio.run(scenario())
-
-
-def test_work_that_the_gateway_loses_at_night_is_sent_again(lab: Classroom) -> None:
-    async def scenario(phone: Phone) -> None:
-        for node in lab.school.nodes[1:]:
-            node.kill()
-        async with phone.tab() as app:
-            await app.uploads.add(lab.assignment, "Essay", [ESSAY])
-            await eventually(lambda: app.uploads.arrivals(lab.assignment))
-            await phone.home.admin.status()
-            assert await app.uploads.list() == []
-        lab.school.nodes[0].kill()
-        for path in lab.school.nodes[0].data.glob("outbox.db*"):
-            path.unlink()
-        await asyncio.gather(*(node.restart() for node in lab.school.nodes))
-        async with phone.tab() as app:
-            assert await eventually(phone.submitted) == [[ESSAY]]
-            assert len(await app.uploads.arrivals(lab.assignment)) == 2
-
-    with_phone(lab, scenario)

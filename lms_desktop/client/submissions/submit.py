@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import dataclasses
+import hashlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -44,11 +45,17 @@ from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, RequiredFile
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow, list_submission_versions
-from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
-from lms_desktop.trust.item_encryption import FileKey, generate_item_key
+from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
+from lms_desktop.trust.item_encryption import FileKey, generate_item_key, unwrap_item_key
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.trust.receipts import MAX_FILES, MAX_SUBMISSION_FILES, file_commitment, generate_file_nonce
-from lms_desktop.wire import Record, encode
+from lms_desktop.trust.receipts import (
+    MAX_FILES,
+    MAX_SUBMISSION_FILES,
+    ArrivalReceipt,
+    file_commitment,
+    generate_file_nonce,
+)
+from lms_desktop.wire import Record, decode, encode
 
 MAX_COMMENT_CHARS = 4_000
 _UPLOAD_KEY_PREFIX = "submit/"
@@ -408,6 +415,44 @@ async def resume_upload(
             raise
     await discard_upload(session, upload=upload)
     return saved
+
+
+async def resend_submission(
+    session: Session,
+    *,
+    receipt: ArrivalReceipt,
+    contents: Sequence[bytes],
+    on_progress: Progress | None = None,
+) -> OutboxItem | None:
+    """Queue a submission that a gateway has lost, byte for byte, so that its arrival proof still applies.
+
+    Args:
+        contents: Its files, in any order.
+
+    Returns:
+        None if it cannot be rebuilt: the student's keys have changed, or the receipt lists other files.
+    """
+    envelope, by_hash = (
+        Envelope.parse(receipt.envelope),
+        {hashlib.sha256(data).digest(): data for data in contents},
+    )
+    # The gateway supplied the envelope, and must not be able to choose the key that encrypts the files.
+    is_own = envelope.verify(session.cluster_id, session.keys.signing.public)
+    if not is_own or {file.sha256 for file in receipt.files} != by_hash.keys():
+        return None
+    command = decode(Submission, envelope.body)
+    row, details = await get_assignment(session, command.assignment), command.details
+    assert details.student is not None
+    command_id = CommandRef(envelope.author, envelope.client_session, envelope.seq)
+    context = command_id.context(SUBMISSION, row.course, command.assignment)
+    item_key = unwrap_item_key(
+        details.student.ciphertext, session.keys.encryption, details.commitment, context
+    )
+    blob = b"".join(by_hash[file.sha256] for file in receipt.files)
+    manifest = await upload_files(
+        session.link, (), key=FileKey(item_key, context), on_progress=on_progress, trailer=blob
+    )
+    return await session.enqueue(envelope, manifest, _outbox_label(row.content.title), receipt.proof)
 
 
 async def list_rejected_submissions(session: Session) -> tuple[OutboxItem, ...]:

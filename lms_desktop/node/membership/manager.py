@@ -144,6 +144,9 @@ class MembershipManager:
                     # Learners do not gossip to the leader, so only the ledger tells it of their moves.
                     self._address_overrides.pop(record.number, None)
                 self._ledger_addresses[record.number] = recorded
+                if self_id > last_known_id and (saved := self._cluster.peers.get(record.number)):
+                    # The log before this machine's enrolment has older addresses than it joined with.
+                    recorded = saved.host, saved.port, saved.files_port
                 address = self._address_overrides.get(record.number, recorded)
                 peers[record.number] = Peer(record.curve_public, *address)
             else:

@@ -5,7 +5,8 @@ signs an attestation once all of them are fsynced. The requester collects as man
 requires, and waits up to five seconds for one more, which makes the submission durable. Chunks and
 attestations are on disk, so replication resumes after a restart.
 
-A requester that accepts no connections pushes the chunks instead, one with each poll.
+A requester that accepts no connections pushes the chunks instead, one with each poll. Nobody can download
+from it, so its course files wait for one storage node too.
 
 With fewer than three voters nothing can become durable. An accepted item then finishes once every storage
 node has it, and is resumed when the cluster grows. Accepted items wait for changes instead of polling, so the
@@ -53,6 +54,7 @@ from lms_desktop.trust.receipts import (
 from lms_desktop.wire import InvalidDataError
 
 REJECTED = "rejected"
+BAD_SIGNATURE = "bad_signature"
 POLL_INTERVAL_S = 0.25
 REQUEST_TIMEOUT_S = 5.0
 PUSH_TIMEOUT_S = 120.0
@@ -144,6 +146,12 @@ class BlobReplicator:
             return ()
         stored = [attestation for _, attestation in sorted(item.attestations.items())]
         return ([item.arrival, *stored] if item.arrival else stored)[:MAX_ATTESTATIONS]
+
+    @property
+    def must_push(self) -> bool:
+        """Whether this node's blobs are of no use to others until it has pushed them to a storage node."""
+        is_reachable = self._transport.was_reached and self._transport.is_reachable
+        return not is_reachable and not self._ledger.is_storage_node(self._machine)
 
     def on_too_few_attestations(self, item: Item) -> None:
         """Go back to collecting attestations after the ledger found too few."""
@@ -238,6 +246,24 @@ class BlobReplicator:
                 request = replace(request, chunk=(wanted, data))
             return await self._transport.request(storage_node, request, PUSH_TIMEOUT_S)
 
+    def _has_blob(self, item: Item) -> bool:
+        """Return whether every chunk is on this disk. Blocking."""
+        manifest = self._store.manifest(item.manifest) if item.manifest else None
+        return manifest is not None and not self._store.missing_chunks(manifest)
+
+    def _attesters(self, item: Item) -> Sequence[int]:
+        """Return the storage nodes to ask. This one counts for work that another gateway first received."""
+        submission = parse_submission(item.envelope.raw) if item.arrival else None
+        if submission is not None and submission.machine != self._machine:
+            return list(self._ledger.storage_nodes())
+        return self.other_storage_nodes()
+
+    def _confirms_rejection(self, item: Item, error: PeerError) -> bool:
+        """Return whether the local ledger agrees with a storage node that the command cannot be accepted."""
+        if error.code == BAD_SIGNATURE:  # The author's keys were reset while it waited.
+            return not self._ledger.is_signed(item.envelope)
+        return error.code == REJECTED and bool(self._ledger.dry_run(item.envelope, item.arrival))
+
     async def _watch(self) -> None:
         host = self._host
         topology: object = None
@@ -328,7 +354,7 @@ class BlobReplicator:
             if author is None or author.public is None:
                 raise PeerError("unknown_author", "This storage node does not know the author yet")
             if not envelope.verify(self._require_cluster_id(), author.public):
-                raise PeerError("bad_signature", "The signature is invalid")
+                raise PeerError(BAD_SIGNATURE, "The signature is invalid")
         attached, size = attached_blob(envelope) or (None, 0)
         if attached != digest:
             raise PeerError("wrong_file", "The blob does not belong to the command")
@@ -380,6 +406,7 @@ class _ReplicationJob:
                 self.wakeup.clear()
                 pause: float | None = RETRY_DELAYS_S[min(rounds, len(RETRY_DELAYS_S) - 1)]
                 try:
+                    await self._release_if_absent()
                     await self._start_uploads(uploads)
                     if not self._item.is_pending:
                         if await self._finish():
@@ -410,11 +437,19 @@ class _ReplicationJob:
             if self._replicator._jobs.get(self._item) is self:
                 del self._replicator._jobs[self._item]
 
+    async def _release_if_absent(self) -> None:
+        """Do not wait for course files that this node cannot send, as when only their title was edited."""
+        item = self._item
+        is_waiting = item.is_pending and not self.ready and has_trait(item.envelope.kind, Trait.COURSE_FILES)
+        if is_waiting and not await asyncio.to_thread(self._replicator._has_blob, item):
+            self.ready = True
+            self._on_ready(item)
+
     async def _start_uploads(self, uploads: dict[int, asyncio.Task[None]]) -> None:
         """Ensure that an upload runs for each remaining storage node. Raises `NodeError`."""
         others = [
             storage_node
-            for storage_node in self._replicator.other_storage_nodes()
+            for storage_node in self._replicator._attesters(self._item)
             if storage_node not in self._item.attestations
         ]
         for storage_node in [
@@ -443,6 +478,9 @@ class _ReplicationJob:
         held = len(self._item.attestations.keys() & set(others))
         needed = required_attestations(len(replicator._host.voters))
         wanted = min(needed + 1, len(others))
+        if has_trait(self._item.envelope.kind, Trait.COURSE_FILES) and replicator.must_push:
+            # A full disk must not hold up the author's later changes.
+            needed = wanted = 0 if any(each.full for each in self._item.progress.values()) else 1
         now = asyncio.get_running_loop().time()
         if now < self._not_before or (held < needed and not self._rejected):
             return
@@ -502,11 +540,7 @@ class _ReplicationJob:
                         self._report_progress(
                             storage_node, progress.done if progress else 0, total, full=True
                         )
-                    elif (
-                        error.code == REJECTED
-                        and replicator._ledger.dry_run(item.envelope, item.arrival)
-                        and not replicator._is_blocked(item)
-                    ):
+                    elif replicator._confirms_rejection(item, error) and not replicator._is_blocked(item):
                         self._rejected = True
                         self.wakeup.set()
                     await asyncio.sleep(RETRY_DELAYS_S[min(failures, 4)])

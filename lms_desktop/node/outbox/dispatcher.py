@@ -16,6 +16,7 @@ from lms_desktop.errors import translatable
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.ledger.client_sessions import CommandKey
+from lms_desktop.node.ledger.erasure import attached_blob
 from lms_desktop.node.ledger.ledger import EntryOutcome
 from lms_desktop.node.outbox.blob_replicator import BlobReplicator
 from lms_desktop.node.outbox.outbox import Outbox, OutboxError
@@ -281,13 +282,14 @@ class OutboxDispatcher:
         dirty, self._dirty = self._dirty, set()
         batch: list[tuple[Envelope, bytes]] = []
         now = self._loop.time()
-        queues = [queue for key, queue in self._queues.items() if key in dirty]  # oldest session first
-        for queue in queues:
-            while (item := queue.items.get(queue.next_seq)) is not None:
-                attestations: Sequence[bytes] | None = ()
-                if item.manifest is not None:
-                    attestations = self._replicator.attestations(item)
-                if attestations is None:
+        must_push = self._replicator.must_push
+        queues = [queue for key, queue in self._queues.items() if key in dirty or must_push]
+        pushing: set[int] = set()  # authors, whose later sessions must not overtake their course files
+        for queue in queues:  # oldest session first
+            while (item := queue.items.get(queue.next_seq)) and item.envelope.author not in pushing:
+                if (attestations := self._attestations(item)) is None:
+                    if must_push and has_trait(item.envelope.kind, Trait.COURSE_FILES):
+                        pushing.add(item.envelope.author)
                     break
                 batch.append((item.envelope, encode_payload(item.envelope.raw, attestations)))
                 item.state = ItemState.SENDING
@@ -299,6 +301,18 @@ class OutboxDispatcher:
                 for queue in queues:
                     queue.rewind()
             self._outbox.trace("after-proposal")
+
+    def _attestations(self, item: Item) -> Sequence[bytes] | None:
+        """Return what to propose an item with, or None while its blob is being replicated."""
+        if (
+            item.manifest is None
+            and has_trait(item.envelope.kind, Trait.COURSE_FILES)
+            and self._replicator.must_push
+            and (blob := attached_blob(item.envelope))
+        ):
+            item.manifest = blob[0]
+            self._replicator.replicate(item, self._on_blob_replicated)
+        return () if item.manifest is None else self._replicator.attestations(item)
 
     def _tick(self) -> None:
         """Retry timed-out proposals, expire gaps, and report items that are still pending."""

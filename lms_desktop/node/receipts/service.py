@@ -13,6 +13,7 @@ from lms_desktop.errors import translatable
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import PeerError, RequestRejectedError
 from lms_desktop.node.ledger.client_sessions import CommandKey
+from lms_desktop.node.ledger.signatures import attested_arrival
 from lms_desktop.node.receipts.store import ReceiptStore
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.peer_transport import Sender
@@ -21,7 +22,7 @@ from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.people.people import list_signing_keys
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait, derive_record_id
-from lms_desktop.school.submissions.arrivals import is_gateway
+from lms_desktop.school.submissions.arrivals import is_gateway, proof_counts
 from lms_desktop.school.submissions.receipts import (
     ReceiptState,
     RecordedEntry,
@@ -75,8 +76,10 @@ class ReceiptService:
                 raise
         return await self._store.receipt(key)
 
-    def attest_arrival(self, envelope: Envelope) -> bytes | None:
+    def attest_arrival(self, envelope: Envelope, earlier: bytes | None = None) -> bytes | None:
         """Sign an `ArrivalProof` if this is a remote submission. Its whole blob must be on disk.
+
+        An `earlier` proof for the same envelope is returned instead, if the ledger would count it.
 
         Raises:
             RequestRejectedError: This machine is not the designated gateway.
@@ -90,8 +93,11 @@ class ReceiptService:
                 translatable("The school is not accepting work from home"),
                 hint=translatable("Try again later, or submit at school."),
             )
-        proof = ArrivalProof(self._machine, self._host.cluster_time_ms())
-        return proof.sign(cluster_id + envelope_hash(envelope.raw), self._key).raw
+        digest, now = envelope_hash(envelope.raw), self._host.cluster_time_ms()
+        attested = attested_arrival(self._db, cluster_id, digest, [earlier] if earlier else [])
+        if attested is not None and proof_counts(self._db, *attested, now):
+            return earlier
+        return ArrivalProof(self._machine, now).sign(cluster_id + digest, self._key).raw
 
     async def refresh(self, key: CommandKey, attestations: Collection[bytes]) -> bool:
         """Fetch a receipt that includes these attestations, and store it unless a durable one is stored.

@@ -397,6 +397,8 @@ class PeerTransport:
         self._last_seen: dict[int, tuple[Header, float]] = {}
         self._superseded_at: dict[int, float] = {}
         self._reached_at = self._loop.time()
+        self.was_reached = False
+        """Whether anything has arrived on this node's ports. At first, `is_reachable` only assumes so."""
         self._active_requests: Counter[bytes] = Counter()
         self._tasks: set[asyncio.Task[None]] = set()
         self.dropped = DropCounter()
@@ -801,7 +803,7 @@ class PeerTransport:
         elif (header.epoch, header.epoch_id) != (self._header.epoch, self._header.epoch_id) and not token:
             self.dropped.record(WRONG_EPOCH, machine)
         else:
-            self._reached_at = self._loop.time()
+            self._reached_at, self.was_reached = self._loop.time(), True
             is_superseded = bool(machine) and not self._observe_boot(machine, header)
             return Sender(machine, token, header, is_superseded, frame[0])
         return None

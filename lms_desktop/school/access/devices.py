@@ -76,7 +76,7 @@ class DeviceRenew(Command):
 class DeviceRevoke(Command):
     """End a grant (its owner, administrators)."""
 
-    TRAITS = Trait.RESENT
+    TRAITS = Trait.RESTORABLE | Trait.STUDENT_RESTORABLE | Trait.RESENT
 
     public: PublicKey
 

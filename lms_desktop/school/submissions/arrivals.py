@@ -53,6 +53,11 @@ def is_gateway(db: Database, machine: int) -> bool:
     return any(period.active and period.until is None for period in list_gateway_periods(db, machine))
 
 
+def proof_counts(db: Database, machine: int, arrived: int, now: int) -> bool:
+    """Return whether a machine's proof decides the time of work that commits at `now`."""
+    return any(each.covers(arrived) and each.is_trusted(now) for each in list_gateway_periods(db, machine))
+
+
 def designate_gateway(db: Database, machine: int | None, now: int) -> None:
     """Make a machine, or none, the gateway from `now`. Idempotent."""
     sql = "UPDATE school_gateway_periods SET closed_at = ? WHERE closed_at IS NULL AND machine IS NOT ?"

@@ -57,7 +57,7 @@ from lms_desktop.school.schema import (
     Timestamp,
     Trait,
 )
-from lms_desktop.school.submissions.arrivals import is_gateway, list_gateway_periods
+from lms_desktop.school.submissions.arrivals import is_gateway, proof_counts
 from lms_desktop.school.submissions.submission_status import (
     FIRST_ACCEPTED_SQL,
     SUBMITTED_SQL,
@@ -182,8 +182,7 @@ def _arrival_time(db: Database, command: Submission, ctx: CommandContext) -> int
     require(command.attempt is None and command.collected_from is None, Outcome.INVALID)
     if ctx.arrival is not None:
         signer, arrived = ctx.arrival[0], min(ctx.arrival[1], ctx.timestamp)
-        periods = list_gateway_periods(db, signer)
-        if any(period.covers(arrived) and period.is_trusted(ctx.timestamp) for period in periods):
+        if proof_counts(db, signer, arrived, ctx.timestamp):
             return arrived
         if signer == command.machine:
             return None
@@ -229,7 +228,7 @@ def _is_conflicting(
     """Return whether the submission is based on a version that another has since superseded.
 
     An unknown `replaces` may be a slower upload by the same student. This submission then wins, and that one
-    conflicts when it arrives. Of versions that waited at the gateway together, the last to arrive wins.
+    conflicts when it arrives. Remote work replaces an older version that was still waiting when it arrived.
     """
     if command.attempt is not None:
         counted = require_attempt(db, command.attempt, command.assignment, student, ctx)
@@ -237,7 +236,9 @@ def _is_conflicting(
     if command.replaces == current:
         return False
     if arrived is not None:
-        sql = "SELECT arrived FROM school_submissions WHERE submission = ? AND arrived AND timestamp >= ?"
+        sql = """
+            SELECT coalesce(arrived, queued_at) FROM school_submissions
+            WHERE submission = ? AND timestamp >= ? AND author = student"""
         if waiting := db.execute(sql, (current, arrived)).fetchone():
             return bool(arrived < waiting[0])
     if command.replaces is None:

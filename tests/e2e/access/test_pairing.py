@@ -9,6 +9,8 @@ from lms_desktop.client.access.devices import load_devices, open_device_session,
 from lms_desktop.client.access.pairing import claim_pairing, offer_pairing, withdraw_pairing
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, SignInError
 from lms_desktop.client.machines import restore
+from lms_desktop.client.recovery.changes import count_lost_changes, load_lost_changes
+from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.protocol.pairing import ClaimPairing
@@ -17,10 +19,11 @@ from lms_desktop.school.audit.audit import list_erasable_entries
 from lms_desktop.trust.devices import DeviceKey, PairingClaim
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey
 from tests.e2e.access.devices import claim, enable_access
-from tests.e2e.lab import Classroom
+from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.disk_scan import find_secrets
+from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 
 
@@ -147,3 +150,23 @@ def test_restore_keeps_devices_and_replays_the_purge_of_a_revoked_one(
         asyncio.run(run())
     finally:
         machine.close()
+
+
+def test_removals_that_a_recovery_undoes_are_offered_to_their_authors(classroom: Classroom) -> None:
+    school, authors = classroom.school, (classroom.students[0], classroom.admin)
+
+    async def run() -> None:
+        student, admin = authors
+        await enable_access(admin, student)
+        devices = [await claim(admin, (await offer_pairing(student, label=name)).url) for name in "AB"]
+        async with abandoned_history(classroom):
+            for author, device in zip(authors, devices, strict=True):
+                await revoke_device(author, device.public)
+        await wait_for_voters(school.nodes)
+        await eventually(lambda: count_lost_changes(admin))
+        for author in authors:
+            session = await sign_in(school, author.person.username, school.nodes[0])
+            assert await restore_changes(session, (await load_lost_changes(session)).own) == {}
+        assert await load_devices(admin, student.person.number) == []
+
+    asyncio.run(run())

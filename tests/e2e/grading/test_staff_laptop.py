@@ -5,7 +5,7 @@ import random
 from pathlib import Path
 
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
-from lms_desktop.client.courses import course, versions
+from lms_desktop.client.courses import announcements, course, versions
 from lms_desktop.client.files import preflight
 from lms_desktop.client.grading import grades, returned_files, rubrics
 from lms_desktop.client.grading.rubric_scores import load_rubric
@@ -16,6 +16,7 @@ from lms_desktop.client.submissions.student_assignment import (
 )
 from lms_desktop.demo.annotations import MARKS, annotate_sample
 from lms_desktop.protocol.local import CatchUp, OfflineFiles
+from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.machines.machines import list_machines
 from tests.client import pdfs
@@ -114,4 +115,31 @@ def test_laptop_is_not_ready_until_it_has_the_submissions(classroom: Classroom, 
         await eventually(lambda: is_ready(staff))
 
     with add_laptop(classroom) as laptop:
+        asyncio.run(run())
+
+
+def test_material_appears_only_with_its_file_and_before_later_changes(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    student, notes = classroom.students[0], tmp_path / "a.dat"
+    notes.write_bytes(random.Random(1).randbytes(20_000_000))
+
+    async def run() -> None:
+        await laptop.leave()
+        staff = await laptop.restart_offline()
+        material = await course.add_material(
+            staff, course=classroom.course, content=Material("Notes", None), paths=[notes]
+        )
+        staff = await laptop.restart_offline()
+        await announcements.publish(
+            staff, course=classroom.course, content=Announcement("Read the notes", "")
+        )
+        await classroom.school.nodes[0].restart()
+        await eventually(lambda: announcements.list_announcements(classroom.instructor, classroom.course))
+        laptop.node.kill()
+        published = await course.get_material(student, material.record_id)
+        files = versions.get_stored_files(student, published.content)
+        assert await read_single_file(files) == notes.read_bytes()
+
+    with add_laptop(classroom, is_firewalled=True) as laptop:
         asyncio.run(run())

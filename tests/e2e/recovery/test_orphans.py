@@ -209,7 +209,7 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
     }
     assert never_restored == {
         *("WrappedKeysSet", "PersonAdd", "PersonInvite", "InvitationAccept", "PersonSetActive"),
-        *("AccessSet", "DeviceGrant", "DeviceRevoke"),
+        *("AccessSet", "DeviceGrant"),
         *("CohortSave", "CohortDelete", "CohortLink"),
         *("PersonSetRole", "PersonRename", "TokenAdd", "TokenRevoke", "GuestTokenAdd", "MachineJoin"),
         *(

@@ -36,10 +36,10 @@ class Night(Lab):
         self.advance_to(time)
         self.school.execute(self.instructor, AssignmentClose(self.assignment, True))
 
-    def work(self, *, remote: bool = True, machine: int = MACHINE) -> Envelope:
+    def work(self, *, remote: bool = True, machine: int = MACHINE, queued_at: int = NOW) -> Envelope:
         student = self.school.author(self.student.number, self.student.key)
         command = self.school.submission(student, self.course, self.assignment, self.key, b"work", machine)
-        return self.school.sign(student, replace(command, remote=remote))
+        return self.school.sign(student, replace(command, remote=remote, queued_at=queued_at))
 
     def proof(self, work: Envelope, time: int = EVENING, signer: Author | None = None) -> bytes:
         signer, scope = signer or self.gateway, self.school.cluster_id + envelope_hash(work.raw)
@@ -154,6 +154,15 @@ def test_last_version_of_the_night_wins_in_any_commit_order(night: Night, order:
     for minute in order:
         night.deliver(EVENING + minute * MINUTE)
     assert night.current.timestamp == EVENING + 3 * MINUTE
+
+
+@pytest.mark.parametrize(("queued_at", "current"), [(EVENING - HOUR, EVENING), (MORNING, MORNING)])
+def test_newer_version_wins_if_one_from_the_lab_commits_first(
+    night: Night, queued_at: int, current: int
+) -> None:
+    night.commit(night.work(remote=False, queued_at=queued_at))
+    night.deliver(at=MORNING + MINUTE)
+    assert night.current.timestamp == current
 
 
 def test_fast_gateway_clock_cannot_make_work_later_than_its_commit(night: Night) -> None:
