@@ -6,6 +6,7 @@ earlier one is in flight or there is no quorum.
 
 from __future__ import annotations
 
+import asyncio
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -58,6 +59,7 @@ class GradeAutosaver:
         self._edits: dict[int, GradeContent] = {}
         self._acknowledged: dict[int, GradeContent] = {}
         self._saves_in_flight = 0
+        self._save_finished = asyncio.Event()
         self.completed_saves = 0  # A roster requested before the latest save completed is stale.
         self._undo_stack: deque[UndoEntry] = deque(maxlen=MAX_UNDO)
         self._idle_timer = QTimer(singleShot=True, interval=context.intervals.grade_autosave_ms)
@@ -67,6 +69,12 @@ class GradeAutosaver:
     def is_saving(self) -> bool:
         """Whether a draft is being sent to the cluster."""
         return self._saves_in_flight > 0
+
+    async def wait_for_saves(self) -> None:
+        """Wait until the drafts that are being sent have been saved or have failed."""
+        while self.is_saving:
+            self._save_finished.clear()
+            await self._save_finished.wait()
 
     def record_edit(self, row: GradingRow, content: GradeContent) -> None:
         """Save an edit locally and restart the idle timer."""
@@ -125,6 +133,7 @@ class GradeAutosaver:
         finally:
             self._saves_in_flight -= 1
             self.completed_saves += 1
+            self._save_finished.set()
         conflict = await find_grade_conflict(
             self._context.session, assignment=self._assignment, student=row.student
         )

@@ -424,6 +424,8 @@ class GradingPage(Page):
             self.autosaver.record_edit(self._row, self.form.value())
             if not self.form.error_banner.text():
                 self.messages.resolved.emit(self._points_error_key(self._row))
+                if self._row.released is None:
+                    self._release_button.setEnabled(True)
 
     def _points_error_key(self, student: GradingRow) -> str:
         return f"points/{self._assignment}/{student.student}"
@@ -591,6 +593,7 @@ class GradingPage(Page):
         await self.tasks.start(self.annotator.store.send())  # a failure is reported but blocks nothing
         if self.quiz is not None:
             await self.quiz.finish()
+        await self.autosaver.wait_for_saves()
         preview = await api.preview_release(self.session, assignment=self._assignment, former=self._former)
         already_released = {
             row.student for row in rows if row.released is not None and not row.has_unreleased_changes

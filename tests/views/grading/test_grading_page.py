@@ -182,6 +182,24 @@ def test_draft_autosaves_once_per_typing_pause(grader: Actor, scenario: GradingS
     assert history_length(grader, scenario, first) == 2
 
 
+def test_first_grade_can_be_released_before_it_autosaves(grader: Actor) -> None:
+    select_student(grader, submitted_rows(grader)[0])
+    release = grader.find("grading.release")
+    assert not release.isEnabled()
+    QTest.keyClicks(grader.page.form.points, "9")
+    assert release.isEnabled()
+    release.click()
+    assert grader.dialog("release").submit_button.text() == "&Release 1 grade"
+
+
+def test_release_includes_a_draft_that_is_still_being_saved(grader: Actor) -> None:
+    select_student(grader, submitted_rows(grader)[0])
+    QTest.keyClicks(grader.page.form.points, "9")
+    grader.page.save_and_next()
+    grader.page.release()
+    assert grader.dialog("release").submit_button.text() == "&Release 1 grade"
+
+
 def test_stale_roster_response_does_not_clear_form(
     grader: Actor, scenario: GradingScenario, monkeypatch: pytest.MonkeyPatch
 ) -> None:
