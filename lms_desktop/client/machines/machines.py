@@ -384,7 +384,7 @@ def check_machine_shutdown(machine: MachineInfo, overview: MachinesOverview) -> 
     if _holds_lost_entries(machine, overview):
         return MachineShutdownCheck(False, _("No: needed for recovery"))
     if not has_quorum_without(overview, machine):
-        return MachineShutdownCheck(False, _("No: syncing would stop"))
+        return MachineShutdownCheck(False, _("No: stops sync"))
     if machine.storage_node:
         return MachineShutdownCheck(False, _("No: must stay on"))
     return MachineShutdownCheck(True, _("Yes"))

@@ -95,7 +95,7 @@ class ProvisioningDialog(Dialog):
                 "at every start. Its old entry expires within a day. Guests are never used for storage."
             )
             if guests
-            else _("Each computer uses the file once and deletes it after joining.")
+            else _("Use the same file on each computer. Delete it once they have all joined.")
         )
         self._show_trust_warning()
 

@@ -62,15 +62,16 @@ class FirstRunWizard:
                 user_data=self._window.user_data,
             )
             self._window.set_school_name(school)
-            view = RecoveryKitView(created.kit)
-            view.confirmed.connect(lambda: self._show_passphrase(created))
+            # The passphrase comes first: unlike the kit, it is lost if the window is closed.
+            person = created.session.person
+            view = PassphraseView(person.name, person.username, created.passphrase)
+            view.confirmed.connect(lambda: self._show_kit(created))
             self._window.show_view(view)
 
         self._window.run_for_view(work, self._view)
 
-    def _show_passphrase(self, created: CreatedSchool) -> None:
-        person = created.session.person
-        view = PassphraseView(person.name, person.username, created.passphrase)
+    def _show_kit(self, created: CreatedSchool) -> None:
+        view = RecoveryKitView(created.kit)
         view.confirmed.connect(lambda: self._window.open_session(created.session))
         self._window.show_view(view)
 

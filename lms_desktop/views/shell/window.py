@@ -14,7 +14,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from PySide6.QtCore import QEvent, QSize
+from PySide6.QtCore import QEvent, QSize, QTimer
 from PySide6.QtGui import QCloseEvent, QPaintEvent
 from PySide6.QtWidgets import QStackedWidget, QWidget
 
@@ -47,6 +47,7 @@ DEFAULT_SIZE = (1280, 800)
 MAX_DECORATION_SIZE = QSize(8, 40)  # the window manager's borders and title bar
 MIN_SIZE = (640, 360)  # a small display at 200%; pages scroll if they need more
 STAGE_POLL_INTERVAL_S = 1.0
+UPDATE_POLL_INTERVAL_MS = 500
 CLEANUP_TIMEOUT_S = 2.0
 QUIT_SETTLE_S = 60.0
 """On quitting, a file saved this recently counts as still open: no later check can tell."""
@@ -103,6 +104,9 @@ class AppWindow(QWidget):
         self.shutdown_guard.status_changed.connect(self.catch_up.show_status)
         self.version_notice = Banner()
         self.shutdown_guard.status_changed.connect(self._show_version_notice)
+        self._update_timer = QTimer(self, interval=UPDATE_POLL_INTERVAL_MS)
+        self._update_timer.timeout.connect(self._show_version_notice)
+        self.shutdown_guard.connection_lost.connect(self._update_timer.start)
         self.messages = Notifier(self)
         self.toasts = ToastArea(self, self.messages)
         self.setLayout(
@@ -170,12 +174,21 @@ class AppWindow(QWidget):
         self.copy_watcher.start()
 
     def _show_version_notice(self) -> None:
-        """An installer restarts the node, but leaves open windows running the previous version."""
-        from lms_desktop.client.node_client import version_mismatch_notice
+        """An installer restarts the node, but leaves open windows running the previous version.
 
-        notice = version_mismatch_notice(self.link.node if self.link else None)
+        Until the node is back, show the progress of its update, or why it refuses to start.
+        """
+        from lms_desktop.client.node_client import version_mismatch_notice
+        from lms_desktop.protocol.startup import read_startup_status
+
+        notice, tone = "", "accent"
+        if self.link is None or self.link.connected:
+            self._update_timer.stop()
+            notice = version_mismatch_notice(self.link.node if self.link else None)
+        elif status := read_startup_status(self.link.data_dir):
+            notice, tone = str(status.message), "danger" if status.failed else "accent"
         if notice != self.version_notice.text():
-            self.version_notice.set_message(notice)
+            self.version_notice.set_message(notice, tone)
 
     def show_view(self, view: QWidget) -> None:
         """Switch to a view. The previous one is deleted unless it is the sign-in form or the shell."""
@@ -649,6 +662,7 @@ class AppWindow(QWidget):
         self._discard_prepared_shell()
         self._drop_session()
         self.shutdown_guard.stop()
+        self._update_timer.stop()
         self.tasks.cancel()
 
     async def _close_after_saves(self) -> None:

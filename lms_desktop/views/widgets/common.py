@@ -409,7 +409,7 @@ class EmptyState(QWidget):
     ) -> None:
         super().__init__()
         self._icon = IconLabel(icon_name, "muted", 40)
-        self.title = label(title, "section")
+        self.title = label(title, "section", wrap=icon_name == "alert")
         self.message = label(message, "muted", wrap=True)
         for text in (self.title, self.message):
             text.setAlignment(Qt.AlignmentFlag.AlignCenter)

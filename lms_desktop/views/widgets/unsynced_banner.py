@@ -32,6 +32,7 @@ class UnsyncedWorkBanner(Banner):
     """Warns about unsynced work, whoever is signed in, and re-emits node status as `status_changed`."""
 
     status_changed = Signal(object)
+    connection_lost = Signal()
 
     def __init__(self) -> None:
         super().__init__()
@@ -77,6 +78,8 @@ class UnsyncedWorkBanner(Banner):
                 self.show_status(status)
             case ConnectionChanged(connected=True):  # the node only pushes changes
                 self._status_request = asyncio.ensure_future(self._request_status())
+            case ConnectionChanged():
+                self.connection_lost.emit()
 
     async def _request_status(self) -> None:
         from lms_desktop.protocol.local import GetStatus

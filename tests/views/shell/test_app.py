@@ -15,10 +15,11 @@ from PySide6.QtWidgets import QFileDialog
 from lms_desktop import i18n
 from lms_desktop.app import EmbeddedNode, SingleInstance
 from lms_desktop.client.node_client import NodeClient
+from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.protocol.startup import write_startup_status
 from lms_desktop.system.subprocesses import subprocess_command
 from lms_desktop.views.shell.crash import CrashReporter, create_error_dialog, error_fingerprint
-from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.shell.window import MIN_SIZE, AppWindow
 from lms_desktop.views.signin.signin import PassphraseView
 from lms_desktop.views.signin.welcome import RecoveryKitView, WelcomeView
 from lms_desktop.views.widgets.common import EmptyState
@@ -224,6 +225,29 @@ def test_progress_and_failure_of_the_services_update_are_shown(
     assert reasons == ["Install version 0.1.0 again."]
 
 
+def test_open_window_follows_an_update_of_the_service(run: Runner, tmp_path: Path, qtbot) -> None:
+    with closing(*create_demo_nodes(tmp_path, ("A",))) as node:
+        window = AppWindow(node.user_data, Preferences(node.user_data), has_school=False)
+        qtbot.addWidget(window)
+        window.start(node.link)
+        run(node.restart())
+        run.until(lambda: window.findChild(WelcomeView))
+        node.stop()
+        write_startup_status(node.data, "40% done.")
+        run.until(lambda: window.version_notice.text() == "40% done.")
+        write_startup_status(node.data, "Install version 0.1.0 again.", failed=True)
+        run.until(lambda: window.version_notice.text() == "Install version 0.1.0 again.")
+        run(node.restart())
+        run.until(lambda: not window.version_notice.text())
+        run(window.shutdown())
+
+
+def test_long_error_does_not_widen_its_page(qtbot) -> None:
+    view = EmptyState("alert", "This data needs a newer version. " * 8)
+    qtbot.addWidget(view)
+    assert view.minimumSizeHint().width() < MIN_SIZE[0]
+
+
 def test_slow_failure_of_an_update_is_not_retried(run: Runner, link: NodeClient, tmp_path: Path) -> None:
     with closing(sqlite3.connect(tmp_path / "ledger.db")) as db:
         db.execute("CREATE TABLE raft_meta (format)")
@@ -298,13 +322,14 @@ def test_first_run_starts_node_creates_school_and_stops_node(
         (dialog,) = window.findChildren(QFileDialog)
         dialog.fileSelected.emit(str(tmp_path / "kit.pdf"))
         dialog.reject()
-        run.until(lambda: window.findChild(RecoveryKitView))
-        assert (tmp_path / "kit.pdf").read_bytes().startswith(b"%PDF")
-        find(window, "kit.continue").click()
-        run.until(lambda: window.findChild(PassphraseView))
+        run.until(lambda: window.findChild(PassphraseView) or window.findChild(RecoveryKitView))
+        assert window.findChild(PassphraseView), "leaving to print the kit must not lose the passphrase"
         assert len(window.findChild(PassphraseView)._passphrase.split()) == 7
         find(window, "passphrase.written").click()
         find(window, "passphrase.continue").click()
+        run.until(lambda: window.findChild(RecoveryKitView))
+        assert (tmp_path / "kit.pdf").read_bytes().startswith(b"%PDF")
+        find(window, "kit.continue").click()
         run.until(lambda: window.shell is not None and window.shell.page.is_loaded)
         assert window.session.person.username == "ines"
     finally:
