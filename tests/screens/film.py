@@ -27,7 +27,7 @@ from PySide6.QtGui import (
     QPainter,
     QPolygonF,
 )
-from PySide6.QtWidgets import QPushButton, QRadioButton, QScrollArea, QWidget
+from PySide6.QtWidgets import QPushButton, QRadioButton
 
 from lms_desktop.demo import programming
 from lms_desktop.demo.launcher import DemoLauncherWindow
@@ -112,13 +112,6 @@ class Actor(GuiDriver):
 
     async def type(self, text: str) -> None:
         await xdotool("type", "--delay", KEY_DELAY_MS, text)
-
-    async def click_on(self, widget: QWidget) -> None:
-        """Scroll a widget into view, and click it."""
-        for area in widget.window().findChildren(QScrollArea):
-            if area.isAncestorOf(widget):
-                area.ensureWidgetVisible(widget, 0, 0)
-        await super().click_on(widget)
 
 
 class Lesson:

@@ -1,8 +1,6 @@
 """Simulates scanned pages: greyscale, 200 dpi, slightly skewed, blurred and noisy."""
 
-import re
 import textwrap
-from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -11,13 +9,12 @@ from PIL import Image, ImageDraw, ImageFilter, ImageFont
 
 from lms_desktop.resources import resource
 
-LANGUAGES = ("en", "de", "fr", "es", "pl")
 A4 = (1654, 2339)
 
 
-def worksheet(language: str) -> str:
-    """Return the text of a sample worksheet in one of `LANGUAGES`."""
-    return (Path(__file__).parent / "worksheets" / f"{language}.txt").read_text("utf-8")
+def worksheet() -> str:
+    """Return the text of a sample worksheet."""
+    return (Path(__file__).parent / "worksheet.txt").read_text("utf-8")
 
 
 def render_page(text: str, font: str = "DejaVuSans.ttf") -> Image.Image:
@@ -36,9 +33,3 @@ def write_pdf(path: Path, pages: Sequence[Image.Image]) -> Path:
     """Write a PDF with one image per page."""
     pages[0].save(path, "PDF", resolution=200, save_all=True, append_images=pages[1:])
     return path
-
-
-def word_recall(text: str, expected: str) -> float:
-    """Return the fraction of the words in `expected` that occur exactly in `text`."""
-    recognised, words = (Counter(re.findall(r"[^\W_]+", source)) for source in (text, expected))
-    return (recognised & words).total() / words.total()

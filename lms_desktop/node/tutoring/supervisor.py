@@ -111,10 +111,6 @@ class WorkerSupervisor:
     # --- Control ---
 
     @property
-    def desired(self) -> WorkerKind | None:
-        return self._desired
-
-    @property
     def is_down(self) -> bool:
         """Whether several workers in a row failed to start, so callers should not wait for the next."""
         return self._failed_starts >= MAX_FAILED_STARTS

@@ -41,6 +41,7 @@ def test_account_linked_on_one_computer_signs_in_on_another_without_quorum(
     asyncio.run(run())
 
 
+@pytest.mark.smoke
 def test_only_a_students_own_login_is_linked(classroom: Classroom, tmp_path: Path) -> None:
     async def run() -> None:
         (student, classmate), staff = classroom.students, classroom.instructor

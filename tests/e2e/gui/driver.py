@@ -24,6 +24,7 @@ from PySide6.QtWidgets import (
     QLineEdit,
     QListWidget,
     QPushButton,
+    QScrollArea,
     QWidget,
 )
 
@@ -173,10 +174,21 @@ class GuiDriver:
         await self.click_on(widget)
 
     async def click_on(self, widget: QWidget) -> None:
-        """Click the centre of a widget."""
+        """Scroll a widget into view, and click its centre."""
+        for area in widget.window().findChildren(QScrollArea):
+            if area.isAncestorOf(widget):
+                area.ensureWidgetVisible(widget, 0, 0)
         middle = widget.mapToGlobal(widget.rect().center())
         await xdotool("mousemove", str(middle.x()), str(middle.y()), "click", "1")
         await asyncio.sleep(0.05)
+
+    async def click_tab(self, name: str, number: int) -> None:
+        """Click a tab of the named tab bar."""
+        bar = await self.find(name)
+        center = bar.mapToGlobal(bar.tabRect(number).center())
+        await xdotool("mousemove", str(center.x()), str(center.y()), "click", "1")
+        await eventually(lambda: bar.currentIndex() == number, f"tab {number}")
+        await self.settle()
 
     async def click_menu_item(self, button: str, text: str) -> None:
         """Open a button's menu and click one of its items."""

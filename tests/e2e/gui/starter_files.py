@@ -17,6 +17,7 @@ from PySide6.QtCore import QObject, QUrl, Slot
 from PySide6.QtGui import QDesktopServices
 
 from lms_desktop.demo.school import DemoSchool
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.viewer.text_view import TextView
 from tests.e2e.gui.driver import GuiDriver, run_in_qt_loop
 from tests.e2e.lab import create_classroom
@@ -108,11 +109,12 @@ class StarterFileScenario:
         await omar.click_row("Testing")
         await omar.click_menu_item("course.add", "Assignment")
         await omar.fill("coursework.title", lesson.title)
-        await omar.fill("coursework.requirements", lesson.name)
         await omar.click("coursework.file.choose")
         await omar.choose_file(starter)
         await omar.activate()
         await omar.settle()  # The form may grow to fit the attachment.
+        await omar.click_tab("coursework.tab_bar", Tab.SETTINGS)
+        await omar.fill("coursework.requirements", lesson.name)
         await omar.click("coursework.ok")
         await omar.wait_for_text(lesson.title)
         await omar.sign_out_and_close()

@@ -24,7 +24,7 @@ from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.resources import resource
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
 from tests.client.pdfs import grow_pdf
-from tests.e2e.gui.driver import GuiDriver, run_in_qt_loop, xdotool
+from tests.e2e.gui.driver import GuiDriver, run_in_qt_loop
 from tests.e2e.lab import read_single_file
 from tests.support.name_order import sort_by_first_name
 from tests.support.polling import eventually
@@ -79,7 +79,7 @@ class SubmitAndGradeScenario:
         await omar.wait_for_text("ALG-1")
         await omar.settle()
 
-        await self._click_tab(omar, 4)
+        await omar.click_tab("course.tab_bar", 4)
         await omar.click("course.enrol")
         await eventually(lambda: omar.count("enrol_dialog.list") == 3, "three students to enrol")
         await omar.click("enrol_dialog.all")
@@ -87,7 +87,7 @@ class SubmitAndGradeScenario:
         await eventually(lambda: len(omar.page.table.rows.rows) == 4, "everyone in the course")
         await omar.settle()
 
-        await self._click_tab(omar, 0)
+        await omar.click_tab("course.tab_bar", 0)
         await omar.click_menu_item("course.add", "File")
         await omar.click("material_dialog.file.choose")
         await omar.choose_file(MATERIAL)
@@ -255,13 +255,6 @@ class SubmitAndGradeScenario:
         await mia.wait_for_text("19 of 20")
         await mia.wait_for_text("17.5 points")
         await mia.wait_for_text("19 points")
-
-    async def _click_tab(self, driver: GuiDriver, number: int) -> None:
-        bar = await driver.find("course.tab_bar")
-        center = bar.mapToGlobal(bar.tabRect(number).center())
-        await xdotool("mousemove", str(center.x()), str(center.y()), "click", "1")
-        await eventually(lambda: bar.currentIndex() == number, f"tab {number}")
-        await driver.settle()
 
     async def _activate_dialog(self, driver: GuiDriver, name: str) -> None:
         dialog = await driver.find(name)

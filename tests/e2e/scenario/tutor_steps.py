@@ -78,7 +78,7 @@ async def quote_scan(scenario: ScenarioState) -> None:
     """Publish a scanned worksheet and check that the tutor cites the right page."""
     scan = scans.write_pdf(
         scenario.folder / "scan.pdf",
-        [scans.render_page("The water cycle"), scans.render_page(scans.worksheet("en"))],
+        [scans.render_page("The water cycle"), scans.render_page(scans.worksheet())],
     )
     content = Material("Worksheet 4")
     await course.add_material(
@@ -201,7 +201,7 @@ async def _citation(scenario: ScenarioState, session: Session, source: sources.S
         _name, file = await sources.open_document(session, source=source)
         pages = _pages(file)
         text = pages[source.page - 1] if source.page <= len(pages) else ""
-        text = text or scans.worksheet("en").replace(
+        text = text or scans.worksheet().replace(
             "_", ""
         )  # A scan has no text layer; OCR ignores its answer lines.
     else:
