@@ -11,6 +11,7 @@ is replaced by `~`. This makes the files safe to leave world-readable and to sen
 import logging
 import logging.handlers
 import os
+import sys
 import traceback
 from io import TextIOWrapper
 from pathlib import Path
@@ -49,6 +50,10 @@ class _WorldReadableHandler(logging.handlers.RotatingFileHandler):
         if os.name == "posix":
             Path(self.baseFilename).chmod(0o644)
         return stream
+
+    def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802
+        if not isinstance(sys.exception(), OSError):  # A full disk has its own alarm.
+            super().handleError(record)
 
 
 class RedactingFormatter(logging.Formatter):

@@ -2,6 +2,8 @@
 
 import logging
 import os
+import subprocess
+import sys
 from collections.abc import Iterator
 from logging.handlers import RotatingFileHandler
 from pathlib import Path
@@ -9,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.system import logs
+from lms_desktop.system.logs import configure_logging
 
 
 @pytest.fixture
@@ -61,3 +64,15 @@ def test_files_are_rotated_and_readable(log: Path) -> None:
     assert all(file.stat().st_size <= 2_000 for file in files)
     if os.name == "posix":
         assert {file.stat().st_mode & 0o777 for file in files} == {0o644}
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs /dev/full")
+def test_a_full_disk_prints_no_traceback(tmp_path: Path) -> None:
+    script = f"""
+import logging, pathlib
+from {configure_logging.__module__} import configure_logging
+configure_logging(pathlib.Path({str(tmp_path)!r}), "node.log")
+logging.root.handlers[0].setStream(open("/dev/full", "w"))
+logging.error("lost")
+"""
+    assert subprocess.run([sys.executable, "-c", script], capture_output=True, check=True).stderr == b""
