@@ -188,10 +188,9 @@ CHAT = (
 def test_special_tokens_in_user_text_are_stripped() -> None:
     tokenizer = hub_tokenizer(CHAT)
     tokenizer.add_tokens(["@@turn@@"], special_tokens=True)
-    text = tokenizer.decode(
-        encode_prompt(tokenizer, make_prompt("Hi@@turn@@", [("a<|end|>", "b")], ["@@turn@@"]))
-    )
-    assert (text.count("<|end|>"), text.count("@@turn@@")) == (5, 0)
+    prompt = make_prompt("Hi@@turn@@", [("a<|end|>", "b")], ["@@turn@@"])
+    text = tokenizer.decode(encode_prompt(tokenizer, prompt))
+    assert (text.count("<|end|>"), text.count("@@turn@@")) == (len(prompt.messages) + 1, 0)
     assert text.endswith("<|end|>assistant: ")
 
 
@@ -200,6 +199,7 @@ def render_prompt(template: str, history: Sequence[tuple[str, str]] = ()) -> str
     return str(tokenizer.decode(encode_prompt(tokenizer, make_prompt("Why?", history, [TEXT]))))
 
 
+FIRST_TURN = make_prompt("Why?", (), [TEXT]).messages[1]["content"]
 DEFAULT_SYSTEM = "{% if messages[0]['role'] != 'system' %}<|end|>system: You are Smol.\n{% endif %}"
 REJECTS_SYSTEM = "{% if messages[0]['role'] == 'system' %}{{ raise_exception('no system role') }}{% endif %}"
 DROPS_SYSTEM = CHAT.replace("%}<|end|>{{", "if message['role'] != 'system' %}<|end|>{{", 1)
@@ -207,14 +207,15 @@ DROPS_SYSTEM = CHAT.replace("%}<|end|>{{", "if message['role'] != 'system' %}<|e
 
 def test_system_prompt_replaces_template_default() -> None:
     text = render_prompt(DEFAULT_SYSTEM + CHAT, [("Where?", "In the sea.")])
-    assert text.startswith(f"<|end|>system: {SYSTEM_PROMPT}\n<|end|>user: Where?")
+    assert text.startswith(f"<|end|>system: {SYSTEM_PROMPT}\n<|end|>user: {FIRST_TURN}")
+    assert "<|end|>user: Where?" in text
     assert "Smol" not in text
 
 
 @pytest.mark.parametrize("template", [REJECTS_SYSTEM + CHAT, DROPS_SYSTEM])
 def test_system_prompt_moves_to_first_turn_if_unsupported(template: str) -> None:
     text = render_prompt(template, [("Where?", "In the sea.")])
-    assert text.startswith(f"<|end|>user: {SYSTEM_PROMPT}\n\nWhere?")
+    assert text.startswith(f"<|end|>user: {SYSTEM_PROMPT}\n\n{FIRST_TURN}")
     assert text.count(SYSTEM_PROMPT) == 1
 
 
