@@ -203,6 +203,13 @@ class UploadQueue:
         self._cancel(upload_id)
         await self._delete(upload_id)
 
+    async def last_delivered(self, assignment: int) -> str | None:
+        """Return the ID of the newest upload that waits at the gateway. Its files are still on the device."""
+        for upload_id, upload in reversed((await self._load_all()).items()):
+            if upload.assignment == assignment and upload.stage is UploadStage.DELIVERED:
+                return upload_id
+        return None
+
     async def arrivals(self, assignment: int) -> list[ArrivalReceipt]:
         """Return the gateway's proofs of when this device's work arrived, oldest first."""
         keys = await self._storage.names(f"{await self._owner()}arrival/{assignment}/")

@@ -17,7 +17,7 @@ export async function showFile(node, file, signal) {
     const url = URL.createObjectURL(new Blob([file.data], { type: file.type }));
     signal.addEventListener("abort", () => URL.revokeObjectURL(url));
     if (node.localName === "div") await showImage(node, file, url);
-    else if (node.localName === "img") node.src = url;
+    else if (node.localName === "img") Object.assign(node, { src: url, onerror: () => node.classList.add("broken") });
     else await showRecording(node, file, url);
   } catch (error) {
     if (signal.aborted) return;

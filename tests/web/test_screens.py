@@ -184,7 +184,7 @@ def test_chosen_photos_survive_a_closed_tab_and_are_sent_after_an_outage(classro
             await tab.press("Cancel and edit")
             await tab.press("Submit", note=tab.find("value"))
             phone.is_online = True
-            photos = [ChosenFile("image (2).jpg", b"two"), ChosenFile("image.jpg", b"one")]
+            photos = [ChosenFile("image.jpg", b"one"), ChosenFile("image_02.jpg", b"two")]
             assert await phone.submitted() == [photos]
 
             assert "Not submitted" not in await tab.open()
@@ -200,6 +200,38 @@ def test_chosen_photos_survive_a_closed_tab_and_are_sent_after_an_outage(classro
             assert "Page 2 is blurred" in await tab.follow("Unsubmitted")
 
     with_phone(classroom, scenario)
+
+
+def test_work_submitted_at_night_can_be_added_to(lab: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        staff = lab.instructor
+        content = Assignment(
+            "Essay", "Write.", None, NO_DUE_DATE, staff.zone, 100, submission_type=SubmissionType.TEXT
+        )
+        typed = (await course.add_assignment(staff, course=lab.course, content=content)).record_id
+        async with phone.tab() as app:
+            await (tab := Tab(app)).open("")
+            await tab.wait_for("no due date")
+            for node in lab.school.nodes[1:]:
+                node.kill()
+            await tab.open(f"assignment/{lab.assignment}")
+            await tab.choose(ChosenFile("page1.txt", b"one"))
+            await tab.press("Submit", note="")
+            await tab.wait_for("Resubmit assignment")
+            assert "This replaces your last version" in tab.root.text
+            await tab.wait_for("Add files")
+            assert "Removed since your last version: page1.txt" in await tab.choose(ESSAY)
+            await tab.press("Add the files of your last version")
+            assert "2 files" in tab.root.text
+            assert "Removed since" not in tab.root.text
+
+            await tab.open(f"assignment/{typed}")
+            await tab.press("Submit", text="Un été")
+            await tab.wait_for("Insert your last answer")
+            await tab.press("Insert your last answer")
+            assert tab.find("value") == "Un été"
+
+    with_phone(lab, scenario)
 
 
 def test_a_typed_answer_is_kept_when_the_assignment_closes(classroom: Classroom) -> None:

@@ -102,10 +102,14 @@ class StudentDeadline:
             due=self.due_text, original=format_time_with_zone(self.default_due, self.zone)
         )
 
-    def resubmit_text(self, number: int) -> str:
-        """Explain that resubmitting replaces version `number`, and whether it would be late."""
-        replacement = _("This replaces version {number}, which stays in your submission history.").format(
-            number=number
+    def resubmit_text(self, number: int | None) -> str:
+        """Explain that resubmitting replaces version `number` (None if unsynced), and whether it is late."""
+        replacement = (
+            _("This replaces your last version, which stays in your submission history.")
+            if number is None
+            else _("This replaces version {number}, which stays in your submission history.").format(
+                number=number
+            )
         )
         if not self.has_due_date:
             return replacement

@@ -147,7 +147,8 @@ def _form(details: api.AssignmentDetails) -> Element:
     assignment, content, current = details.row.assignment, details.row.content, details.current_version
     if not details.deadline.accepts_submissions:
         return part("submission.leftovers", "uploads", assignment=assignment)
-    hints = [details.deadline.resubmit_text(current.number)] if current and not details.pending else []
+    number = current.number if current and not details.pending else None
+    hints = [details.deadline.resubmit_text(number)] if current or details.pending else []
     if required := content.required_files:
         hints += [
             _("Submit these files: {files}.").format(files=format_requirements(required)),

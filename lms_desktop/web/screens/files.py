@@ -143,7 +143,8 @@ async def show(app: App, origin: int, record: int, version: int, index: int, pos
 
 def _viewer(files: FilesAddress, index: int, file: FileEntry, marks: Marks, position: int = 0) -> Content:
     marks = [(number, mark) for number, mark in marks if mark.path[0] == file.name]
-    comments = [h("li.verbatim", describe_annotation(n, mark, "/".join(mark.path[1:]))) for n, mark in marks]
+    texts = (describe_annotation(number, mark, "/".join(mark.path[1:])) for number, mark in marks)
+    comments = [h("li.verbatim", text) for text in dict.fromkeys(texts)]  # one line for a page's pen strokes
     label = _("Download ({size})").format(size=format_size(file.size))
     content = part("files.preview", files=str(files), index=index, position=position)
     download = button(label, call("files.save", files=str(files), index=index), "download")
@@ -198,6 +199,8 @@ async def preview(app: App, *, files: str, index: str, position: str, progress: 
     file = _entry(stored, int(index))
     kind, marks = file_type(file.name), [pair for pair in marks if pair[1].path == (file.name,)]
     unavailable = _("This file cannot be shown here. Download it to open it in another app.")
+    if marks:  # They are not in the download.
+        unavailable = _("This file cannot be shown here. Open it at school to see the annotations on it.")
     if kind in (FileType.OFFICE, FileType.OTHER, FileType.NOTEBOOK):
         kind, data = FileType.PDF, await stored.read_preview(file)
     else:

@@ -1,14 +1,16 @@
 """The form for submitting text, files and photos. Everything in it is saved at once and works offline."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from itertools import count
 from pathlib import PurePosixPath
 from typing import Final
 
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
+from lms_desktop.client.submissions.receipts import load_arrival_receipt
 from lms_desktop.client.submissions.selection_messages import validation_messages
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.client.submissions.submit import PreparedSubmission, open_own_submission
 from lms_desktop.client.submissions.typed_answers import ANSWER_FILE_NAME, check_answer, load_typed_answer
 from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.i18n import _
@@ -57,6 +59,7 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -
         picker(_("Take a photo"), "image", accept="image/*", capture="environment"),
         picker(_("Add files"), "paperclip", multiple=True),
     )
+    can_reuse = can_reuse or bool(await app.uploads.last_delivered(int(assignment)))
     reuse = can_reuse and button(
         _("Add the files of your last version"), call("submission.reuse_files", **key), kind="quiet"
     )
@@ -68,7 +71,7 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -
         pickers,
         reuse,
         part("submission.chosen", upload=uploads[0].id, **key),
-        part("submission.warnings", upload=uploads[0].id),
+        part("submission.warnings", upload=uploads[0].id, assignment=assignment),
         text_field(
             _("Comment for your instructor (optional)"), "note", draft, await app.load_draft(draft), rows=2
         ),
@@ -85,9 +88,10 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -
 async def chosen(app: App, *, upload: str, assignment: str, title: str) -> Element | None:
     entries = []
     for index, file in enumerate(await app.uploads.files(upload)):
-        picture = h("span.avatar", icon(file_icon(file.name)))
+        photo = None  # covers the icon, if the browser can decode it
         if file_type(file.name) is FileType.IMAGE and index < MAX_THUMBNAILS:
-            picture = h("img.thumbnail", file={"data": file.data, "type": IMAGE_TYPE}, alt="")
+            photo = h("img", file={"data": file.data, "type": IMAGE_TYPE}, alt="")
+        picture = h("span.avatar.thumbnail", icon(file_icon(file.name)), photo)
         remove = h(
             "button.icon-button",
             icon("close"),
@@ -99,10 +103,19 @@ async def chosen(app: App, *, upload: str, assignment: str, title: str) -> Eleme
     return rows("", entries)
 
 
-async def warnings(app: App, *, upload: str) -> Element | None:
+async def _prepare(app: App, upload: str, assignment: str) -> PreparedSubmission:
+    """Compare an upload with the last version, which at night is not in the ledger yet."""
+    session, prepared = await app.session(), await app.uploads.prepare(upload)
+    pending = (await load_assignment_details(session, assignment=int(assignment))).pending
+    if pending and (arrival := await load_arrival_receipt(session, item=pending[0])):
+        return replace(prepared, previous=None, previous_files=arrival.files)
+    return prepared
+
+
+async def warnings(app: App, *, upload: str, assignment: str) -> Element | None:
     """Run the app's checks on the chosen files. Without a connection, they run when the work is sent."""
     try:
-        messages = validation_messages(await app.uploads.prepare(upload))
+        messages = validation_messages(await _prepare(app, upload, assignment))
     except (InvalidFileError, InvalidInputError) as error:
         messages = iter([("", "danger", str(error))])
     except ClientError:
@@ -112,12 +125,19 @@ async def warnings(app: App, *, upload: str) -> Element | None:
 
 
 async def add_files(app: App, *, assignment: str, title: str, files: Sequence[ChosenFile]) -> Effect:
-    """Add to the selection. A file replaces its namesake, but a photo never does: cameras reuse names."""
-    selection = {file.name: file for file in await _selection(app, assignment)}
+    return await _select(app, assignment, title, [*await _selection(app, assignment), *files])
+
+
+async def _select(app: App, assignment: str, title: str, files: Sequence[ChosenFile]) -> Effect:
+    """Store the selection. A file replaces its namesake, but a photo never does: cameras reuse names.
+
+    Photos are renamed so that they sort in the order in which they were taken.
+    """
+    selection: dict[str, ChosenFile] = {}
     for file in files:
         name, path = file.name, PurePosixPath(file.name)
         if file_type(name) is FileType.IMAGE and selection.get(name, file) != file:
-            names = (f"{path.stem} ({number}){path.suffix}" for number in count(2))
+            names = (f"{path.stem}_{number:02}{path.suffix}" for number in count(2))
             name = next(other for other in names if other not in selection)
         selection[name] = ChosenFile(name, file.data)
     await app.uploads.add(int(assignment), title, list(selection.values()), hold=True)
@@ -134,7 +154,9 @@ async def remove_file(app: App, *, assignment: str, title: str, name: str) -> Ef
     return Effect()
 
 
-async def reuse_files(app: App, *, assignment: str, title: str) -> Effect:
+async def _last_files(app: App, assignment: str) -> list[ChosenFile]:
+    if delivered := await app.uploads.last_delivered(int(assignment)):
+        return await app.uploads.files(delivered)
     session = await app.session()
     details = await load_assignment_details(session, assignment=int(assignment))
     stored = await open_own_submission(session, version=details.versions[0])
@@ -142,13 +164,12 @@ async def reuse_files(app: App, *, assignment: str, title: str) -> Effect:
         raise InvalidInputError(
             _("Your last version contains folders."), hint=_("Open it on a school computer.")
         )
-    newer = {
-        file.name for file in await _selection(app, assignment) if file_type(file.name) is not FileType.IMAGE
-    }
-    files = [
-        ChosenFile(file.name, await stored.read(file)) for file in stored.files if file.name not in newer
-    ]
-    return await add_files(app, assignment=assignment, title=title, files=files)
+    return [ChosenFile(file.name, await stored.read(file)) for file in stored.files]
+
+
+async def reuse_files(app: App, *, assignment: str, title: str) -> Effect:
+    files = [*await _last_files(app, assignment), *await _selection(app, assignment)]
+    return await _select(app, assignment, title, files)
 
 
 async def submit_files(app: App, *, assignment: str, title: str, note: str) -> Effect:
@@ -168,6 +189,7 @@ async def answer_form(app: App, *, assignment: str, title: str, can_reuse: bool)
     if uploads := await _uploads(app, assignment):
         edit = call("submission.edit_answer", assignment=assignment, upload=uploads[0].id)
         return _status(uploads[0], edit if uploads[0].names == (ANSWER_FILE_NAME,) else None)
+    can_reuse = can_reuse or bool(await app.uploads.last_delivered(int(assignment)))
     draft, reuse = f"answer/{assignment}", call("submission.reuse_answer", assignment=assignment)
     return h(
         "form.stack",
@@ -188,7 +210,13 @@ async def submit_answer(app: App, *, assignment: str, title: str, text: str) -> 
     return Effect(fields={f"answer/{assignment}": ""})
 
 
+async def _stored_answer(app: App, upload: str) -> str:
+    return (await app.uploads.files(upload))[0].data.decode(errors="replace")
+
+
 async def reuse_answer(app: App, *, assignment: str) -> Effect:
+    if delivered := await app.uploads.last_delivered(int(assignment)):
+        return await _prepend_answer(app, assignment, await _stored_answer(app, delivered))
     session = await app.session()
     details = await load_assignment_details(session, assignment=int(assignment))
     return await _prepend_answer(app, assignment, await load_typed_answer(session, details.versions[0]))
@@ -196,9 +224,7 @@ async def reuse_answer(app: App, *, assignment: str) -> Effect:
 
 async def edit_answer(app: App, *, assignment: str, upload: str) -> Effect:
     """Stop sending, and put the text back in the form."""
-    effect = await _prepend_answer(
-        app, assignment, (await app.uploads.files(upload))[0].data.decode(errors="replace")
-    )
+    effect = await _prepend_answer(app, assignment, await _stored_answer(app, upload))
     await app.uploads.discard(upload)
     return effect
 
