@@ -31,6 +31,7 @@ from lms_desktop.protocol.local import (
 from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.protocol.tutor import SAMPLE_COURSE, AnswerFailed, AnswerSigned, TextDelta, WorkerBusy
 from lms_desktop.school import limits
+from lms_desktop.school.access.settings import get_access_settings
 from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, format_interval, format_time_with_zone, to_local
 from lms_desktop.school.machines.lifecycle import (
     get_school,
@@ -73,6 +74,7 @@ class MachinesOverview:
         clock_warning: Non-empty if cluster time is, or recently was, ahead.
         unconfirmed_storage: Storage nodes that no administrator has chosen. Empty in a school of one machine.
         guest_warning: Non-empty if a guest token is about to expire or has just expired.
+        gateway: The ID of the gateway's machine, or None while home access is off.
     """
 
     machines: tuple[MachineInfo, ...]
@@ -83,6 +85,7 @@ class MachinesOverview:
     update: UpdateProgress = field(default_factory=UpdateProgress)
     unconfirmed_storage: tuple[MachineRow, ...] = ()
     guest_warning: str = ""
+    gateway: int | None = None
 
     @property
     def storage_notice(self) -> str:
@@ -107,6 +110,14 @@ class MachinesOverview:
         """The IDs of the storage nodes that are online."""
         return {row.machine for row in self.members if row.storage_node and row.online}
 
+    def gateway_warning(self, machine: MachineInfo) -> str:
+        """Return a warning against taking a machine out of service if it is the gateway, and otherwise ""."""
+        if machine.machine != self.gateway:
+            return ""
+        return _("{name} is the gateway. Without it, students cannot submit work from home.").format(
+            name=machine.name
+        )
+
     def tutor_on(self, machine: MachineInfo) -> TutorState | None:
         """Return the state of the tutor that a machine hosts, or None if it is not a GPU host."""
         return next((tutor for tutor in self.tutors if tutor.number == machine.machine), None)
@@ -122,6 +133,7 @@ async def load_overview(session: Session, *, include_tutors: bool = True) -> Mac
         with contextlib.suppress(NodeUnreachableError, NodeRequestError):
             tutors = await session.link.call(ListTutors(), timeout_s=TUTOR_STATE_TIMEOUT_S)
     members = [row for row in await session.query(list_machines) if row.active]
+    (access,) = await session.query(get_access_settings)
     return MachinesOverview(
         machines,
         response.rejected,
@@ -131,6 +143,7 @@ async def load_overview(session: Session, *, include_tutors: bool = True) -> Mac
         await load_update_progress(session),
         tuple(row for row in members if row.storage_node and not row.storage_confirmed and len(members) > 1),
         format_guest_warning(await session.query(list_tokens), await session.now_ms(), school.zone),
+        access.machine if access.gateway_enabled else None,
     )
 
 
@@ -385,6 +398,8 @@ def check_machine_shutdown(machine: MachineInfo, overview: MachinesOverview) -> 
         return MachineShutdownCheck(False, _("No: needed for recovery"))
     if not has_quorum_without(overview, machine):
         return MachineShutdownCheck(False, _("No: stops sync"))
+    if machine.machine == overview.gateway:
+        return MachineShutdownCheck(False, _("No: gateway"))
     if machine.storage_node:
         return MachineShutdownCheck(False, _("No: must stay on"))
     return MachineShutdownCheck(True, _("Yes"))

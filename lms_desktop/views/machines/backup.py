@@ -208,7 +208,7 @@ class BackupPage(Page):
         )
         self._on_selected(None)
         self._timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
-        self._timer.timeout.connect(self.refresh)
+        self._timer.timeout.connect(self.refresh_if_idle)
         self._timer.start()
 
     async def load(self) -> None:

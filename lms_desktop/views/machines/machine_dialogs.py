@@ -244,6 +244,8 @@ class LabShutdownDialog(Dialog):
         )
         self.stay_on = label(advice.format(names=", ".join(check.stay_on)), wrap=True)
         self.add(self.stay_on)
+        for warning in filter(None, map(overview.gateway_warning, overview.members)):
+            self.add(Banner(warning, "warning"))
 
 
 def _format_remaining_uses(file: TokenRow) -> str:

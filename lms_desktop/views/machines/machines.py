@@ -306,7 +306,7 @@ class MachinesPage(Page):
             set_visible(widget, administrator)
         self._on_selected(None)
         self._timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
-        self._timer.timeout.connect(self.refresh)
+        self._timer.timeout.connect(self.refresh_if_idle)
         self._timer.start()
 
     async def load(self) -> None:
@@ -402,6 +402,9 @@ class MachinesPage(Page):
     def _tutor_on(self, machine: MachineInfo) -> TutorState | None:
         return self._overview.tutor_on(machine) if self._overview else None
 
+    def _gateway_warning(self, machine: MachineInfo) -> str:
+        return self._overview.gateway_warning(machine) if self._overview else ""
+
     def _tutor_tip(self, machine: MachineInfo) -> str:
         tutor = self._tutor_on(machine)
         return str(tutor.message) or tutor.model or tutor.engine if tutor else ""
@@ -477,6 +480,7 @@ class MachinesPage(Page):
             else _("Stop using {name} for storage?").format(name=machine.name)
         )
         action = _("&Use for storage") if storage_node else _("&Stop using for storage")
+        text = f"{self._gateway_warning(machine)} {text}".lstrip()
         confirm(self, "machines.storage_node_ask", ConfirmPrompt(title, text, action), self.messages, work)
 
     def _confirm_gpu_host(self) -> None:
@@ -525,7 +529,9 @@ class MachinesPage(Page):
             "machines.remove_ask",
             ConfirmPrompt(
                 _("Remove {name} from the school?").format(name=machine.name),
-                " ".join(filter(None, (api.format_removal_warning(machine), text))),
+                " ".join(
+                    filter(None, (api.format_removal_warning(machine), self._gateway_warning(machine), text))
+                ),
                 _("&Remove"),
                 danger=True,
             ),

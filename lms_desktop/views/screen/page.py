@@ -176,6 +176,11 @@ class Page(QWidget):
             self._loading_timer.start()
         self.tasks.start(self._load(), key="load")
 
+    def refresh_if_idle(self) -> None:
+        """Reload from a repeating timer. With `refresh`, a load slower than the timer would never finish."""
+        if not self.tasks.is_running("load"):
+            self.refresh()
+
     def refresh_after(self, due_dates: Iterable[int]) -> None:
         """Reload when the next of these due dates (Unix ms) passes, because that raises no change event."""
         now = now_ms()

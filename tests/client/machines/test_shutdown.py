@@ -38,3 +38,11 @@ def test_storage_computers_must_stay_on_even_if_quorum_would_survive() -> None:
         *[(False, "No: must stay on")] * 4,
     ]
     assert check_lab_shutdown(overview).stay_on == ("PC-2", "PC-3", "PC-4", "PC-5")
+
+
+def test_the_gateway_is_named_as_needed_for_home_access() -> None:
+    gateway, other = machine("Office"), replace(machine("PC-2"), machine=2)
+    overview = MachinesOverview((gateway, other), (), STATUS, gateway=gateway.machine)
+    assert [check_machine_shutdown(row, overview).text for row in overview.machines] == ["No: gateway", "Yes"]
+    assert overview.gateway_warning(gateway).startswith("Office is the gateway")
+    assert overview.gateway_warning(other) == ""

@@ -44,3 +44,15 @@ def test_changes_during_load_are_coalesced_into_one_reload(themed_app, qtbot, ru
     run.until(lambda: not page.tasks.running)
     assert page.loads_started == 2, "the changes must cause a single reload"
     page.close_page()
+
+
+def test_polling_lets_a_slow_load_finish(qtbot, run: Runner) -> None:
+    page = SlowPage(SimpleNamespace(session=None, messages=Notifier()))
+    qtbot.addWidget(page)
+    page.refresh_if_idle()
+    run.until(lambda: page.loads_started)
+    page.refresh_if_idle()
+    page.released.set()
+    run.until(lambda: page.is_loaded)
+    assert page.loads_started == 1
+    page.close_page()
