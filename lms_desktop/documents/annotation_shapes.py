@@ -49,12 +49,12 @@ def pin_position(annotation: Annotation) -> QPointF:
     return annotation_path(annotation).boundingRect().topRight() + QPointF(6, -3)
 
 
-def draw_shape(painter: QPainter, annotation: Annotation) -> None:
+def draw_shape(painter: QPainter, annotation: Annotation, min_width_pt: float = 0) -> None:
     """Draw a highlight or a stroke. Other annotations have only a pin."""
     if annotation.kind is AnnotationKind.HIGHLIGHT:
         painter.fillPath(annotation_path(annotation), highlight_colour(annotation.colour))
     elif annotation.kind is AnnotationKind.INK:
-        pen = QPen(ink_colour(annotation.colour), INK_WIDTH_PT)
+        pen = QPen(ink_colour(annotation.colour), max(INK_WIDTH_PT, min_width_pt))
         pen.setCapStyle(Qt.PenCapStyle.RoundCap)
         pen.setJoinStyle(Qt.PenJoinStyle.RoundJoin)
         painter.strokePath(annotation_path(annotation), pen)

@@ -157,7 +157,8 @@ class PageLayer(AnnotationLayer):
         visible = self._visible()
         for _number, annotation in visible + ([(0, self._drawing)] if self._drawing else []):
             painter.setTransform(self._canvas.page_transform(annotation.page))
-            shapes.draw_shape(painter, annotation)
+            pixels_per_point = abs(painter.transform().determinant()) ** 0.5
+            shapes.draw_shape(painter, annotation, 2 / pixels_per_point)  # visible on a zoomed-out photo
         painter.resetTransform()
         for number, annotation in visible:
             if annotation.id == self._selected:

@@ -382,10 +382,13 @@ class AppWindow(QWidget):
 
     def open_session(self, session: Session) -> None:
         """Show the shell for a user who has just signed in, ending any previous session."""
+        from lms_desktop.client.session import Role
+
         self._drop_session()
         if self._prepared_shell is None or self._prepared_shell.session is not session:
             self._prepare_shell(session)
         self.session, self.shell, self._prepared_shell = session, self._prepared_shell, None
+        self.shutdown_guard.set_staff(session.person.role is not Role.STUDENT)
         self.sign_in_view.reset()
         self.sign_in_view.set_locked_user(None)
         self.copy_watcher.set_session(session)
@@ -647,6 +650,7 @@ class AppWindow(QWidget):
         shell, self.shell = self.shell, None
         if shell is not None:
             self._remove_shell(shell)
+        self.shutdown_guard.set_staff(False)
         session, self.session = self.session, None
         if session is not None:
             session.sign_out()

@@ -224,9 +224,12 @@ class FileChooser(DropDown):
         self.clear()
         generated = classify_paths(file.name for file in files)
         ordered = sorted(files, key=lambda file: file.name in generated)
-        for file in ordered:
+        for number, file in enumerate(ordered, 1):
+            place = _("File {number} of {total}").format(number=number, total=len(files))
             kind = f"  ·  {_(generated[file.name].value)}" if file.name in generated else ""
-            self.addItem(f"{self.format_name(file.name)}  ·  {format_size(file.size)}{kind}", file)
+            self.addItem(
+                f"{self.format_name(file.name)}  ·  {place}  ·  {format_size(file.size)}{kind}", file
+            )
         self.setVisible(len(files) > 1)
         if files:
             self.setCurrentIndex(ordered.index(current or default_file(files)))

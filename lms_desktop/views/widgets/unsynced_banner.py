@@ -29,7 +29,7 @@ class EventBridge(QObject):
 
 
 class UnsyncedWorkBanner(Banner):
-    """Warns about unsynced work, whoever is signed in, and re-emits node status as `status_changed`."""
+    """Warns about unsynced work and re-emits node status as `status_changed`."""
 
     status_changed = Signal(object)
     connection_lost = Signal()
@@ -40,6 +40,7 @@ class UnsyncedWorkBanner(Banner):
         self._bridge = EventBridge(self)
         self._bridge.received.connect(self._on_event)
         self._status: NodeStatus | None = None
+        self._is_staff = False
         self._delay_timer = QTimer(self, singleShot=True, interval=WARNING_DELAY_MS)
         self._delay_timer.timeout.connect(self._warn)
         self._unsubscribe: Callable[[], None] | None = None
@@ -57,11 +58,21 @@ class UnsyncedWorkBanner(Banner):
             self._unsubscribe()
             self._unsubscribe = None
 
+    def set_staff(self, is_staff: bool) -> None:
+        """Say whether staff are signed in. They need not keep a laptop on while it is away from school."""
+        self._is_staff = is_staff
+        if self._status is not None:
+            self._update(self._status)
+
     def show_status(self, status: NodeStatus) -> None:
         """Show, schedule or hide the warning according to the node's status."""
         self._status = status
         self.status_changed.emit(status)
-        if not status.unsynced:
+        self._update(status)
+
+    def _update(self, status: NodeStatus) -> None:
+        is_away = self._is_staff and status.offline_files and status.quorum_shortfall and not status.guest
+        if is_away or not status.unsynced:
             self._delay_timer.stop()
             self.set_message("")
         elif self.text():

@@ -7,12 +7,13 @@ from msgspec.structs import replace
 
 from lms_desktop.client.grading import grades
 from lms_desktop.client.session import Session
-from lms_desktop.protocol.local import OfflineFiles, QuorumShortfall
+from lms_desktop.protocol.local import NodeStatus, OfflineFiles, QuorumShortfall
 from lms_desktop.school.deadlines import HOUR
 from lms_desktop.school.submissions.submission_status import list_grading_summaries
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets import unsynced_banner
 from tests.views.actor import Actor
-from tests.views.runner import visible_text
+from tests.views.runner import Runner, visible_text
 
 
 def test_header_says_whether_the_laptop_is_ready(open_app: Callable[..., Actor]) -> None:
@@ -31,6 +32,23 @@ def test_header_says_whether_the_laptop_is_ready(open_app: Callable[..., Actor])
             omar.settle()
             assert shell.status.text().strip() == text
             assert ("You are offline" in shell.status_banner.text()) is (status is offline)
+
+
+def test_staff_are_not_told_to_keep_a_laptop_on_at_home(run: Runner) -> None:
+    with patch.object(unsynced_banner, "WARNING_DELAY_MS", 0):
+        banner = unsynced_banner.UnsyncedWorkBanner()
+    banner.set_staff(True)
+    status = NodeStatus("learner", None, 1, 9, 9, b"", b"", 0, False, ())
+    desktop = replace(status, unsynced=1, quorum_shortfall=QuorumShortfall(1, ("B",)))
+    laptop = replace(desktop, offline_files=OfflineFiles(0, 0))
+    banner.show_status(desktop)
+    run.until(lambda: "Keep this computer on" in banner.text())
+    banner.show_status(replace(laptop, guest=True))
+    assert "will be lost" in banner.text()
+    banner.show_status(laptop)
+    assert banner.text() == ""
+    banner.set_staff(False)
+    run.until(lambda: "Keep this computer on" in banner.text())
 
 
 def test_grader_sees_when_a_time_rests_on_the_gateway(open_app: Callable[..., Actor]) -> None:

@@ -107,6 +107,7 @@ def test_submit_files_with_merged_pdf_then_view_and_unsubmit(zofia: Actor, tmp_p
     zofia.wait_until(lambda: zofia.page.reader.pages == 4)
     chooser = zofia.page.chooser
     assert chooser.count() == 3
+    assert "File 2 of 3" in chooser.itemText(1)
     assert find_label_problems(zofia.window) == []
     code = next(number for number in range(3) if ".py" in chooser.itemText(number))
     chooser.setCurrentIndex(code)
