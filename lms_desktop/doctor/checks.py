@@ -9,7 +9,7 @@ from pathlib import Path
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.machines.diagnostics import Finding, Health
 from lms_desktop.client.node_client import NodeClient, read_address
-from lms_desktop.config import DEFAULT_FILES_PORT, DEFAULT_PORT
+from lms_desktop.config import DEFAULT_FILES_PORT, DEFAULT_PORT, sign_in_folder
 from lms_desktop.doctor import node_checks
 from lms_desktop.doctor.gateway_checks import check_gateway
 from lms_desktop.doctor.local_checks import (
@@ -25,6 +25,7 @@ from lms_desktop.node.errors import DirectoryLockedError, NodeError
 from lms_desktop.node.machine.data_dir import LOCK_FILE, DataDirectory
 from lms_desktop.protocol.local import MachineInfo
 from lms_desktop.protocol.startup import read_startup_status
+from lms_desktop.school.access.settings import get_access_settings
 from lms_desktop.school.machines.machines import MachineRow
 from lms_desktop.system.platform_hints import START_SERVICE
 
@@ -58,11 +59,20 @@ async def _run_checks(data_dir: Path, name: str) -> list[Finding]:
             *(await node_checks.check_backup(link)),
             *(await node_checks.check_tutor(link) if snapshot.machines else []),
             *(await check_gateway(link, snapshot) if snapshot.machines else []),
+            *(await _check_school_sign_in(link) if snapshot.machines else []),
         ]
     except ClientError:  # stale link.json, or a hung node
         return _run_offline_checks(data_dir, name)
     finally:
         await asyncio.to_thread(link.close)
+
+
+async def _check_school_sign_in(link: NodeClient) -> list[Finding]:
+    (settings,) = await link.query(get_access_settings)
+    if not settings.school_sign_in or sign_in_folder() is not None:
+        return []
+    text = _("School sign-in is on, but students need their passphrases on this computer.")
+    return [Finding("sign_in", Health.NOTE, text, _("Set SIGN_IN_FOLDER to each user's private folder."))]
 
 
 def _check_listening_ports(host: str, *ports: int) -> list[Finding]:

@@ -27,7 +27,7 @@ async def check_gateway(link: Link, snapshot: NodeSnapshot) -> list[Finding]:
         return [
             _fault(
                 _("The gateway's computer was removed or no longer stores the school's files."),
-                _("Choose another computer in the home access settings."),
+                _("Choose another computer in Settings > Access settings."),
             )
         ]
     return [await probe_gateway(settings.url, snapshot.info.cluster_id or b"")]

@@ -323,7 +323,7 @@ _MESSAGES: dict[Outcome, str] = {
     ),
     Outcome.TOO_MANY_DEVICES: N_("You have too many devices. Remove one in Settings first."),
     Outcome.UNKNOWN_DEVICE: N_("This device has already been removed."),
-    Outcome.INVALID_GATEWAY: N_("Home access needs a public address and a storage node as its gateway."),
+    Outcome.INVALID_GATEWAY: N_("Home access needs a public address and a storage computer as its gateway."),
     Outcome.UNKNOWN_ANNOUNCEMENT: N_("Announcement not found."),
     Outcome.UNKNOWN_ENTRY: N_("This entry has not synced yet. Try again in a moment."),
     Outcome.NOT_ERASABLE: N_(

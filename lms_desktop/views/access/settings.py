@@ -73,7 +73,7 @@ class AccessSettingsDialog(Dialog):
             form_field(
                 _("&Gateway computer"),
                 self.machine,
-                _("A storage node that stays on at night and that only staff can use."),
+                _("A storage computer that stays on at night and that only staff can use."),
             ),
             form_field(
                 _("&Web page address"), self.page_url, _("Leave blank unless another host serves the page.")

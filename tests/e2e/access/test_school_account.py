@@ -10,8 +10,11 @@ import pytest
 
 from lms_desktop.client.access.devices import GRANT_DAYS, load_devices
 from lms_desktop.client.access.school_account import MAX_HOME_FOLDERS, link_account, sign_in_with_account
+from lms_desktop.client.access.settings import save_access_settings
 from lms_desktop.client.errors import SignInError
+from lms_desktop.doctor.checks import run_checks
 from lms_desktop.school.access.devices import DeviceRenew, get_grant
+from lms_desktop.school.access.settings import AccessSettings
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.people.people import PersonRename
 from lms_desktop.system.os_account import OsAccount, login_name
@@ -42,6 +45,15 @@ def test_account_linked_on_one_computer_signs_in_on_another_without_quorum(
 
 
 @pytest.mark.smoke
+def test_doctor_warns_if_the_folder_is_not_set(classroom: Classroom, monkeypatch: pytest.MonkeyPatch) -> None:
+    for is_on, folder, warns in ((True, "off", True), (True, "~", False), (False, "off", False)):
+        asyncio.run(save_access_settings(classroom.admin, AccessSettings(school_sign_in=is_on)))
+        monkeypatch.setenv("LMS_DESKTOP_SIGN_IN_FOLDER", folder)
+        assert (
+            any("School sign-in" in each.what for each in run_checks(classroom.school.nodes[0].data)) is warns
+        )
+
+
 def test_only_a_students_own_login_is_linked(classroom: Classroom, tmp_path: Path) -> None:
     async def run() -> None:
         (student, classmate), staff = classroom.students, classroom.instructor
