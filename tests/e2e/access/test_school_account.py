@@ -44,7 +44,6 @@ def test_account_linked_on_one_computer_signs_in_on_another_without_quorum(
     asyncio.run(run())
 
 
-@pytest.mark.smoke
 def test_doctor_warns_if_the_folder_is_not_set(classroom: Classroom, monkeypatch: pytest.MonkeyPatch) -> None:
     for is_on, folder, warns in ((True, "off", True), (True, "~", False), (False, "off", False)):
         asyncio.run(save_access_settings(classroom.admin, AccessSettings(school_sign_in=is_on)))
@@ -54,6 +53,7 @@ def test_doctor_warns_if_the_folder_is_not_set(classroom: Classroom, monkeypatch
         )
 
 
+@pytest.mark.smoke
 def test_only_a_students_own_login_is_linked(classroom: Classroom, tmp_path: Path) -> None:
     async def run() -> None:
         (student, classmate), staff = classroom.students, classroom.instructor
