@@ -36,6 +36,7 @@ class FakeSession:
         self.decryptor = SimpleNamespace(
             decrypt_all_as_staff=self._decrypt, decrypt_overrides=self._decrypt_overrides
         )
+        self.link = SimpleNamespace(present_permits=self._present_permits)
         self._world = world
 
     async def query(self, query: Any, *arguments: Any) -> list[Any]:
@@ -52,6 +53,9 @@ class FakeSession:
         rows = list_overrides(self._world.db, tuple(numbers))
         decrypted = [(row, decode(OverrideContent, row.ciphertext)) for row in rows]
         return [pair for pair in decrypted if not as_student or pair[1].student == self.person.number]
+
+    async def _present_permits(self, _permits: object) -> None:
+        pass
 
     async def wait_for_keys(self) -> None:
         pass

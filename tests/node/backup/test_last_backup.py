@@ -44,8 +44,9 @@ def machines_db(names: Mapping[int, str], storage_nodes: Collection[int]) -> sql
     rules.create_tables(db)
     for number, name in names.items():
         db.execute(
-            "INSERT INTO school_machines VALUES "
-            "(?, ?, ?, '', 1, 1, x'', x'', 1, 0, ?, 0, 0, NULL, 0, NULL, NULL)",
+            "INSERT INTO school_machines (machine, name, curve, storage_node, host, port, files_port, "
+            "hardware, incarnation, rules, reported_at, gpu_host, laptop, timestamp) "
+            "VALUES (?, ?, ?, ?, '', 1, 1, x'', x'', 1, 0, 0, 0, 0)",
             (number, name, bytes([number]), number in storage_nodes),
         )
     return db
