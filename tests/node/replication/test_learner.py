@@ -457,7 +457,7 @@ def test_leader_claim_from_non_storage_node_is_ignored(tmp_path: Path) -> None:
             leaders: set[int | None] = set()
             victim.host.on_role_change(lambda: leaders.add(victim.host.leader))
             victim.client._redirects = [impostor.number]
-            await eventually(lambda: len(requested) > 2)
+            await eventually(lambda: requested and victim.client.upstream != impostor.number)
             await cluster.wait_for_applied(await cluster.write())
             await eventually(lambda: victim.host.leader is not None)
             assert impostor.number not in leaders
