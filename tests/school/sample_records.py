@@ -1,7 +1,14 @@
-"""Record types with one policy each, for tests that apply the rules in this process."""
+"""Record types with one policy each, for tests that apply the rules in this process.
 
+The rules know them only inside `sample_types`. The frozen rule traces use them, so never change one.
+"""
+
+from contextlib import AbstractContextManager
+from unittest.mock import patch
+
+from lms_desktop.school import registry  # noqa: F401
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, Writers
+from lms_desktop.school.records import RECORD_TYPES, Readers, RecordContent, RecordPolicy, Writers
 
 
 class Mark(RecordContent):
@@ -36,3 +43,11 @@ class Paper(RecordContent):
 class Guide(RecordContent):
     TYPE = "test-guide"
     POLICY = RecordPolicy("Guide", Changes.ASSIGNMENTS, readers=Readers.ASSISTANTS)
+
+
+_TYPES = {kind.TYPE: RECORD_TYPES.pop(kind.TYPE) for kind in (Mark, Diary, Paper, Guide)}
+
+
+def sample_types() -> AbstractContextManager[object]:
+    """Register these types for the duration of the block."""
+    return patch.dict(RECORD_TYPES, _TYPES)

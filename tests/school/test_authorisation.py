@@ -1,6 +1,7 @@
 """The authorisation matrix: every command kind against every type of author."""
 
 import functools
+from collections.abc import Iterator
 from typing import NamedTuple
 
 import pytest
@@ -110,7 +111,7 @@ from lms_desktop.school.schema import Command
 from lms_desktop.school.submissions.receipts import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission, SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorExchange, TutorMode
-from tests.school.sample_records import Diary, Mark
+from tests.school.sample_records import Diary, Mark, sample_types
 from tests.school.world import (
     ACCESS,
     ADMIN,
@@ -244,10 +245,11 @@ class Scenario(NamedTuple):
 
 
 @pytest.fixture
-def scenario() -> Scenario:
+def scenario() -> Iterator[Scenario]:
     """A private copy of the scenario."""
-    cached = _build_scenario()
-    return cached._replace(classroom=cached.classroom.copy())
+    with sample_types():
+        cached = _build_scenario()
+        yield cached._replace(classroom=cached.classroom.copy())
 
 
 @functools.cache

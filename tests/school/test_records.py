@@ -1,5 +1,8 @@
 """Declared records: policies, versions, recipients, rewrapping and erasure."""
 
+from collections.abc import Iterator
+
+import pytest
 from msgspec.structs import replace
 
 from lms_desktop.school import limits
@@ -26,8 +29,14 @@ from lms_desktop.school.records import (
 from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.school.submissions.submissions import encrypted_blob_manifests
 from tests.school.audit.test_purge import replay_with_tombstones
-from tests.school.sample_records import Diary, Guide, Mark, Paper
+from tests.school.sample_records import Diary, Guide, Mark, Paper, sample_types
 from tests.school.world import ADMIN, Classroom, bank_comment, fake_encrypted_item, make_generation, seed
+
+
+@pytest.fixture(autouse=True)
+def _with_sample_types() -> Iterator[None]:
+    with sample_types():
+        yield
 
 
 def save(room: Classroom, kind: type[RecordContent], replaces: int | None = None) -> int:

@@ -23,7 +23,7 @@ from lms_desktop.school.machines.lifecycle import RulesUpgrade, apply_genesis
 from lms_desktop.school.schema import without_content
 from lms_desktop.trust.genesis import FIRST_MACHINE, Genesis
 from lms_desktop.wire import decode, encode
-from tests.school import sample_records  # noqa: F401
+from tests.school.sample_records import sample_types
 from tests.school.world import START, AppliedCommand, World
 
 GENESIS, NEW_EPOCH = -1, -2
@@ -88,10 +88,10 @@ class _Branch(list[Step]):
         return {step.index: (step.kind, hashlib.sha256(_erased_form(step)).digest()) for step in steps}
 
 
-def replay(steps: Sequence[Step]) -> Iterator[Result]:
+def replay(steps: Sequence[Step]) -> list[Result]:
     """Apply each step to the state that its ancestors left."""
-    branch, cluster_id = _Branch(), b""
-    with closing(sqlite3.connect(":memory:", isolation_level=None)) as db:
+    branch, cluster_id, results = _Branch(), b"", []
+    with sample_types(), closing(sqlite3.connect(":memory:", isolation_level=None)) as db:
         rules.create_tables(db)
         for step in steps:
             while len(branch) > step.depth:
@@ -106,7 +106,8 @@ def replay(steps: Sequence[Step]) -> Iterator[Result]:
                 apply_genesis(db, genesis, step.timestamp)
             elif step.kind == NEW_EPOCH:
                 rules.insert(db, "school_epochs", **msgspec.msgpack.decode(step.body))
-            yield _apply(db, branch, cluster_id) if step.kind > 0 else Result()
+            results.append(_apply(db, branch, cluster_id) if step.kind > 0 else Result())
+    return results
 
 
 def _apply(db: sqlite3.Connection, branch: _Branch, cluster_id: bytes) -> Result:

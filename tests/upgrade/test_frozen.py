@@ -10,6 +10,9 @@ from msgspec import Meta, defstruct
 
 from lms_desktop import wire
 from lms_desktop.school import limits
+from lms_desktop.school.queries import QUERIES
+from lms_desktop.school.records import RECORD_TYPES
+from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import Erasable
 from lms_desktop.wire import Record, Since, values_since
 from tests.upgrade.formats import Description, Fact, describe_formats, incompatibilities
@@ -37,6 +40,13 @@ def test_trace_accepts_and_rejects_every_command(release: Path) -> None:
     kinds = {int(name.split()[1]) for name in facts if name.startswith("command ")}
     seen = {(step.kind, not result.outcome) for step, result in load_trace(release / RULES_FILE)}
     assert {(kind, accepted) for kind in kinds for accepted in (True, False)} - seen == set()
+
+
+def test_importing_tests_adds_nothing_to_the_formats() -> None:
+    """Otherwise these checks and those of the golden schools would depend on which tests were collected."""
+    commands, queries = (spec.command for spec in COMMAND_SPECS.values()), (q.run for q in QUERIES.values())
+    registered: list[Any] = [*RECORD_TYPES.values(), *commands, *queries]
+    assert [entry for entry in registered if not entry.__module__.startswith("lms_desktop.")] == []
 
 
 def test_release_cannot_be_frozen_again() -> None:

@@ -33,7 +33,7 @@ from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.school.machines.lifecycle import RulesUpgrade
-from lms_desktop.school.records import RECORD_TYPES, RecordContent
+from lms_desktop.school.records import RECORD_TYPES
 from lms_desktop.school.rules import COMMAND_SPECS, active_rules_version
 from lms_desktop.trust.envelope import Envelope, ErasedPayload, decode_payload
 from lms_desktop.wire import encode
@@ -119,7 +119,7 @@ async def _course_content(staff: Session, ids: dict[str, int]) -> dict[str, Any]
         ],
         "tutor": [exchange.text for exchange in await list_course_exchanges(staff, course=ids["course"])],
     }
-    for name, kind in _product_record_types().items():
+    for name, kind in RECORD_TYPES.items():
         seen[f"records: {name}"] = sorted(
             [
                 _hash(encode(record.content))
@@ -168,11 +168,6 @@ async def _unfinished_work(student: Session, ids: dict[str, int]) -> dict[str, A
     }
 
 
-def _product_record_types() -> dict[str, type[RecordContent]]:
-    """Return the record types without those that other test modules register when they are imported."""
-    return {name: kind for name, kind in RECORD_TYPES.items() if kind.__module__.startswith("lms_desktop.")}
-
-
 def find_uncovered(storage: LogStorage, golden: GoldenSchool) -> list[str]:
     """Name what the school's rules version has, but the school does not use."""
     db, rules = storage.db, active_rules_version(storage.db)
@@ -192,7 +187,7 @@ def find_uncovered(storage: LogStorage, golden: GoldenSchool) -> list[str]:
         },
         **{
             name: golden.seen.get(f"records: {name}")
-            for name, kind in _product_record_types().items()
+            for name, kind in RECORD_TYPES.items()
             if kind.POLICY.since <= rules
         },
         **{name: name in scored for name, body in BODY_TYPES.items() if rules >= body.SINCE},
