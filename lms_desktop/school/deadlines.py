@@ -195,15 +195,6 @@ def format_time_left(due: int, now: int, zone_name: str) -> str:
     return _("{span} left").format(span=format_interval(now, due, zone_name))
 
 
-def format_relative_due(due: int, now: int, zone_name: str) -> str:
-    """Describe a due date for staff, such as "due in 3 days" or "was due 2 hours ago"."""
-    if due == NO_DUE_DATE:
-        return _("No due date")
-    if has_passed(due, now):
-        return _("was due {span} ago").format(span=format_interval(due, now, zone_name))
-    return _("due in {span}").format(span=format_interval(now, due, zone_name))
-
-
 def format_interval(start: int, end: int, zone_name: str) -> str:
     """Format the approximate time between two timestamps, such as "3 days" or "less than a minute"."""
     days = _days_between(start, end, zone_name)

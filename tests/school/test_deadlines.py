@@ -53,7 +53,6 @@ def test_cluster_time_decides_lateness(accepted: str, queued_at: str, timing: Ti
 def test_due_date_includes_its_whole_minute() -> None:
     due = oslo(2026, 12, 22, 1, 20)
     assert deadlines.format_time_left(due, due + 59_999, OSLO) == "less than a minute left"
-    assert deadlines.format_relative_due(due, due + 59_999, OSLO) == "due in less than a minute"
     assert deadlines.due_bucket(due, due + 59_999, OSLO) is DueBucket.TODAY
     assert deadlines.format_time_left(due, due + MINUTE, OSLO) == "1 minute overdue"
     assert deadlines.due_bucket(due, due + MINUTE, OSLO) is DueBucket.OVERDUE
@@ -121,12 +120,6 @@ def test_system_zone_data_is_ignored(tmp_path: Path) -> None:
 )
 def test_format_time_left(now: int, due: int, expected: str) -> None:
     assert deadlines.format_time_left(due, now, OSLO) == expected
-
-
-def test_format_relative_due() -> None:
-    now = oslo(2025, 10, 1, 12)
-    assert deadlines.format_relative_due(oslo(2025, 10, 4, 12), now, OSLO) == "due in 3 days"
-    assert deadlines.format_relative_due(oslo(2025, 10, 1, 10), now, OSLO) == "was due 2 hours ago"
 
 
 @pytest.mark.parametrize(
