@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 import lms_desktop.school.registry  # noqa: F401
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.link import HELLO, Link
+from lms_desktop.client.link import Link
 from lms_desktop.gateway.errors import FAILED, RefusedError, require
 from lms_desktop.gateway.limits import BoundedDict, GatewayLimits, TokenBucket
 from lms_desktop.protocol import local
@@ -248,10 +248,10 @@ class StudentRequests:
         """Submitting makes the assignment and the blob readable, so the student must already have both.
 
         It must also be able to commit without the student's help. Otherwise they could get arrival times for
-        several answers, and release one of them after the due date.
+        several answers, and release one of them after the due date. The node checks which machine it names.
         """
         command = decode(Submission, envelope.body)
-        require(envelope.seq == 0 and command.machine == (await self._call(HELLO)).machine)
+        require(envelope.seq == 0)
         require(command.remote and command.manifest == digest)
         require(command.attempt is None and command.collected_from is None)
         await self._require_visible(get_assignment, command.assignment)

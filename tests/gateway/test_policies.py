@@ -318,20 +318,26 @@ def test_only_selected_students_get_their_assignment(classroom: Classroom, tmp_p
 async def resubmit(phone: Session, item: local.OutboxItem, seq: int = 0, **changes: object) -> object:
     raw = await phone.link.call(local.GetEnvelope(*item.key))
     altered = msgspec.structs.replace(decode(Submission, Envelope.parse(raw or b"").body), **changes)
-    return await phone.link.call(
-        local.Submit(command(phone, phone, altered.KIND, altered.body(), seq), altered.manifest, "")
-    )
+    envelope = command(phone, phone, altered.KIND, altered.body(), seq)
+    return await phone.link.call(local.Submit(envelope, altered.manifest, "", item.arrival))
 
 
-@pytest.mark.parametrize(("seq", "changes"), [(1, {}), (0, {"size": 1}), (0, {"machine": 999})])
+@pytest.mark.parametrize(
+    ("seq", "changes", "refusal"),
+    [
+        (1, {}, Refusal.NOT_ALLOWED),
+        (0, {"size": 1}, Refusal.NOT_ALLOWED),
+        (0, {"machine": 999}, "not_gateway"),
+    ],
+)
 def test_work_that_could_be_held_back_gets_no_arrival_time(
-    classroom: Classroom, tmp_path: Path, seq: int, changes: dict[str, int]
+    classroom: Classroom, tmp_path: Path, seq: int, changes: dict[str, int], refusal: str
 ) -> None:
     async def scenario() -> None:
         async with open_home(classroom) as home:
             phone = await home.pair(classroom.students[0])
             own = await submit_file(phone, classroom.assignment, write_work(tmp_path, "own"))
-            assert await refusal_of(resubmit(phone, own, seq, **changes)) == Refusal.NOT_ALLOWED
+            assert await refusal_of(resubmit(phone, own, seq, **changes)) == refusal
 
     asyncio.run(scenario())
 

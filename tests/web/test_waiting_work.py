@@ -4,11 +4,12 @@ import asyncio
 from dataclasses import replace
 
 from lms_desktop.client.courses.extensions import close_assignment
+from lms_desktop.client.machines.machines import remove_machine
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import ItemState, ListOutbox
 from lms_desktop.school.submissions.submissions import list_submission_versions
-from lms_desktop.trust.receipts import ArrivalReceipt
+from lms_desktop.trust.receipts import ArrivalProof, ArrivalReceipt
 from tests.e2e.lab import Classroom, sign_in
 from tests.gateway.support import GatewayProcess, connect_home, sample_site
 from tests.support.polling import eventually
@@ -52,6 +53,19 @@ def test_lost_work_is_sent_to_the_next_gateway_and_keeps_its_time(lab: Classroom
                 await old.restart()
                 assert await phone.submitted() == [[ESSAY, SCAN]]
                 assert await app.uploads.arrivals(lab.assignment) == [arrival]
+
+    with_phone(lab, scenario)
+
+
+def test_lost_work_is_submitted_anew_if_its_gateway_was_removed(lab: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        new, folder = lab.school.nodes[1], lab.school.folder
+        arrival, admin = await strand_work(phone)
+        await remove_machine(admin, machine=ArrivalProof.parse(arrival.proof).gateway)
+        with GatewayProcess(new.data, sample_site(folder)) as gateway:
+            async with connect_home(admin, gateway.url, folder) as phone.home, phone.tab() as app:
+                assert await phone.submitted() == [[ESSAY, SCAN]]
+                assert (await app.uploads.arrivals(lab.assignment))[0] == arrival
 
     with_phone(lab, scenario)
 

@@ -430,7 +430,8 @@ async def resend_submission(
         contents: Its files, in any order.
 
     Returns:
-        None if it cannot be rebuilt: the student's keys have changed, or the receipt lists other files.
+        None if it must be submitted anew: the student's keys have changed, the receipt lists other files, or
+        it went to another gateway whose proof no longer counts.
     """
     envelope, by_hash = (
         Envelope.parse(receipt.envelope),
@@ -452,7 +453,12 @@ async def resend_submission(
     manifest = await upload_files(
         session.link, (), key=FileKey(item_key, context), on_progress=on_progress, trailer=blob
     )
-    return await session.enqueue(envelope, manifest, _outbox_label(row.content.title), receipt.proof)
+    try:
+        return await session.enqueue(envelope, manifest, _outbox_label(row.content.title), receipt.proof)
+    except NodeRequestError as error:
+        if error.code != "not_gateway":
+            raise
+        return None
 
 
 async def list_rejected_submissions(session: Session) -> tuple[OutboxItem, ...]:

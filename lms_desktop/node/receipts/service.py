@@ -82,22 +82,24 @@ class ReceiptService:
         An `earlier` proof for the same envelope is returned instead, if the ledger would count it.
 
         Raises:
-            RequestRejectedError: This machine is not the designated gateway.
+            RequestRejectedError: This machine is not the designated gateway, or the submission names another
+                machine and has no `earlier` proof that counts.
         """
         submission, cluster_id = parse_submission(envelope.raw), self._ledger.cluster_id
         if submission is None or not submission.remote:
             return None
-        if cluster_id is None or not is_gateway(self._db, self._machine):
-            raise RequestRejectedError(
-                "not_gateway",
-                translatable("The school is not accepting work from home"),
-                hint=translatable("Try again later, or submit at school."),
-            )
-        digest, now = envelope_hash(envelope.raw), self._host.cluster_time_ms()
-        attested = attested_arrival(self._db, cluster_id, digest, [earlier] if earlier else [])
-        if attested is not None and proof_counts(self._db, *attested, now):
-            return earlier
-        return ArrivalProof(self._machine, now).sign(cluster_id + digest, self._key).raw
+        if cluster_id is not None and is_gateway(self._db, self._machine):
+            digest, now = envelope_hash(envelope.raw), self._host.cluster_time_ms()
+            attested = attested_arrival(self._db, cluster_id, digest, [earlier] if earlier else [])
+            if attested is not None and proof_counts(self._db, *attested, now):
+                return earlier
+            if submission.machine == self._machine:
+                return ArrivalProof(self._machine, now).sign(cluster_id + digest, self._key).raw
+        raise RequestRejectedError(
+            "not_gateway",
+            translatable("The school is not accepting work from home"),
+            hint=translatable("Try again later, or submit at school."),
+        )
 
     async def refresh(self, key: CommandKey, attestations: Collection[bytes]) -> bool:
         """Fetch a receipt that includes these attestations, and store it unless a durable one is stored.
