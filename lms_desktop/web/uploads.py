@@ -38,6 +38,7 @@ from lms_desktop.client.submissions.submit import (
     PreparedSubmission,
     check_comment,
     has_submitted_since,
+    list_waiting_versions,
     prepare_submission,
     resend_submission,
     resume_upload,
@@ -299,7 +300,7 @@ class UploadQueue:
         ) is not None:
             await self._settle(upload_id, result.code)
             return
-        if item is None and is_superseded:
+        if item is None and (is_superseded or await self._is_newer_waiting(session, upload, queued_ms)):
             raise InvalidInputError(
                 _("You have submitted a newer version since."), hint=_("Try again only to replace it.")
             )
@@ -312,6 +313,15 @@ class UploadQueue:
             await self._settle(upload_id, item.code or 0)
         else:
             await self._update(upload_id, stage=UploadStage.DELIVERED)
+
+    async def _is_newer_waiting(self, session: Session, upload: StoredUpload, queued_ms: int) -> bool:
+        """Return whether a newer version is at the gateway. This device's own are ordered by its clock."""
+        uploads = (await self._load_all()).values()
+        not_newer = {each.client_session for each in uploads if each.queued_ms <= upload.queued_ms}
+        return any(
+            queued_at >= queued_ms and command_id.client_session not in not_newer
+            for command_id, queued_at in (await list_waiting_versions(session, upload.assignment)).items()
+        )
 
     async def _send(
         self, session: Session, upload_id: str, upload: StoredUpload, delivery: _Delivery

@@ -1,4 +1,4 @@
-"""The school changes while work waits at a gateway whose computer has lost power."""
+"""The school changes, or the student submits again, while work waits at the gateway."""
 
 import asyncio
 from dataclasses import replace
@@ -8,12 +8,12 @@ from lms_desktop.client.machines.machines import remove_machine
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import ItemState, ListOutbox
-from lms_desktop.school.submissions.submissions import list_submission_versions
+from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
 from lms_desktop.trust.receipts import ArrivalProof, ArrivalReceipt
 from tests.e2e.lab import Classroom, sign_in
 from tests.gateway.support import GatewayProcess, connect_home, sample_site
 from tests.support.polling import eventually
-from tests.web.test_app import ESSAY, SCAN, Phone, with_phone
+from tests.web.test_app import ESSAY, SCAN, Phone, failure, with_phone
 
 
 async def strand_work(phone: Phone) -> tuple[ArrivalReceipt, Session]:
@@ -87,5 +87,44 @@ def test_work_that_waited_through_a_key_reset_is_sent_again_after_pairing(lab: C
         await eventually(is_rejected)
         async with phone.tab(await phone.link()):
             assert await phone.submitted() == [[ESSAY, SCAN]]
+
+    with_phone(lab, scenario)
+
+
+def test_a_new_version_replaces_one_that_commits_during_its_upload(lab: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        student, others = phone.student, lab.school.nodes[1:]
+
+        async def list_versions() -> list[SubmissionRow]:
+            return await student.query(list_submission_versions, lab.assignment, student.person.number)
+
+        for node in others:
+            node.kill()
+        phone.cut_at = "PutChunk", 2
+        async with phone.tab() as app:
+            await app.uploads.add(lab.assignment, "Essay", [ESSAY])
+            await eventually(lambda: app.uploads.last_delivered(lab.assignment))
+            await app.uploads.add(lab.assignment, "Essay", [SCAN])
+            await eventually(lambda: phone.lost)
+            await asyncio.gather(*(node.restart() for node in others))
+            await eventually(list_versions)
+            phone.is_online = True
+            app.wake()
+            assert await phone.submitted() == [[SCAN], [ESSAY]]
+        assert [version.is_current for version in await list_versions()] == [True, False]
+
+    with_phone(lab, scenario)
+
+
+def test_old_unsent_work_does_not_replace_newer_work_that_waits(lab: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        await phone.queue_offline(ESSAY)
+        async with Phone(phone.home, lab).tab(await phone.link()) as tablet:
+            for node in lab.school.nodes[1:]:
+                node.kill()
+            await tablet.uploads.add(lab.assignment, "Essay", [SCAN])
+            await eventually(lambda: tablet.uploads.last_delivered(lab.assignment))
+        async with phone.tab() as app:
+            assert "newer version" in (await failure(app)).error
 
     with_phone(lab, scenario)

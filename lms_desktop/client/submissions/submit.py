@@ -40,7 +40,7 @@ from lms_desktop.client.submissions.decryption import DecryptedSubmission, decry
 from lms_desktop.client.submissions.file_selection import ChosenFolder, select_files
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import ItemState, OutboxItem
+from lms_desktop.protocol.local import GetEnvelope, ItemState, OutboxItem
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, RequiredFile
 from lms_desktop.school.machines.machines import list_machines
@@ -566,8 +566,8 @@ async def _encrypt_and_queue(
     files = tuple(entry.file for entry in upload.files)
     nonce = await find_claim_nonce(session, files) or generate_file_nonce()
     staff = await decryptor.staff_recipient(row.course, session.person.number)
-    last = await _last_version(session, assignment)
     node = await session.link.hello()
+    replaces = await _find_replaced(session, assignment, is_remote=node.remote)
     if node.machine is None:
         raise NodeRequestError("not_ready", _("This computer has not joined a school yet."))
 
@@ -587,7 +587,7 @@ async def _encrypt_and_queue(
     may_be_closed = row.closed or not (await session.status()).quorum
     command = Submission(
         assignment,
-        None if last is None else last.submission,
+        replaces,
         node.machine,
         upload.queued_ms,
         manifest,
@@ -665,6 +665,27 @@ def _outbox_label(title: str) -> str:
 async def _last_version(session: Session, assignment: int) -> SubmissionRow | None:
     rows = await session.query(list_submission_versions, assignment, session.person.number, ())
     return next((row for row in rows if not row.conflicting), None)
+
+
+async def _find_replaced(session: Session, assignment: int, *, is_remote: bool) -> int | None:
+    """Return the ID of the newest version. At the gateway, it may only commit while the next one uploads."""
+    waiting = await list_waiting_versions(session, assignment) if is_remote else {}
+    versions = {command_id.reference: queued_at for command_id, queued_at in waiting.items()}
+    if last := await _last_version(session, assignment):
+        versions[last.submission] = last.queued_at
+    return max(versions, key=versions.__getitem__, default=None)
+
+
+async def list_waiting_versions(session: Session, assignment: int) -> dict[CommandRef, int]:
+    """Return when the student queued each version that is in the outbox and has not committed (Unix ms)."""
+    versions = {}
+    for item in await session.outbox():
+        is_waiting = item.kind == Submission.KIND and not item.state.is_settled
+        if is_waiting and (raw := await session.link.call(GetEnvelope(*item.key))):
+            command = decode(Submission, Envelope.parse(raw).body)
+            if command.assignment == assignment:
+                versions[CommandRef(*item.key)] = command.queued_at
+    return versions
 
 
 async def has_submitted_since(session: Session, assignment: int, queued_ms: int) -> bool:
