@@ -8,6 +8,7 @@ computer loses it or is replaced.
 
 import asyncio
 import contextlib
+import hashlib
 import logging
 import tempfile
 import time
@@ -26,6 +27,7 @@ from lms_desktop.client.errors import (
     ClientError,
     InvalidFileError,
     InvalidInputError,
+    NodeRequestError,
     SignInError,
 )
 from lms_desktop.client.files.file_names import portable_paths
@@ -44,6 +46,7 @@ from lms_desktop.client.submissions.submit import (
     resume_upload,
 )
 from lms_desktop.i18n import _
+from lms_desktop.protocol.gateway import Refusal
 from lms_desktop.protocol.local import GetCommandResult, ItemState, OutboxItem
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Outcome, outcome_message
@@ -274,6 +277,11 @@ class UploadQueue:
                 await self._deliver(session, upload_id, delivery)
             except (InvalidFileError, InvalidInputError) as error:
                 await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
+            except NodeRequestError as error:
+                if error.code != Refusal.QUOTA:
+                    raise
+                # Each attempt starts over, so retries would spend the quota as fast as it refills.
+                await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
         except Exception as error:
             is_expected = isinstance(error, ClientError)
             log.warning("an upload failed: %s", error, exc_info=not is_expected)
@@ -298,7 +306,7 @@ class UploadQueue:
         if (item is None or item.code == Outcome.SEQ_USED) and (
             result := await session.link.call(GetCommandResult(*key))
         ) is not None:
-            await self._settle(upload_id, result.code)
+            await self._settle(upload_id, upload, result.code)
             return
         if item is None and (is_superseded or await self._is_newer_waiting(session, upload, queued_ms)):
             raise InvalidInputError(
@@ -310,7 +318,7 @@ class UploadQueue:
         with contextlib.suppress(CannotDecryptError):  # the student's keys have been reset since
             await self._keep_arrival(session, upload, item)
         if item.finished or item.state in (ItemState.DURABLE, ItemState.REJECTED, ItemState.DROPPED):
-            await self._settle(upload_id, item.code or 0)
+            await self._settle(upload_id, upload, item.code or 0)
         else:
             await self._update(upload_id, stage=UploadStage.DELIVERED)
 
@@ -372,13 +380,14 @@ class UploadQueue:
         if key not in kept and (receipt := await load_arrival_receipt(session, item=item)) is not None:
             await self._storage.write({**dict.fromkeys(kept[: 1 - MAX_ARRIVALS]), key: encode(receipt)})
 
-    async def _settle(self, upload_id: str, code: int) -> None:
-        """Apply the ledger's outcome. A rejection has used up the command ID."""
+    async def _settle(self, upload_id: str, upload: StoredUpload, code: int) -> None:
+        """Apply the ledger's outcome. A rejection uses up the command ID; every tab derives the same next."""
+        client_session = hashlib.sha256(upload.client_session).digest()[:CLIENT_SESSION_BYTES]
         if code == Outcome.BAD_SIGNATURE:  # The student's keys were reset while it waited.
-            await self._update(upload_id, stage=UploadStage.QUEUED, client_session=_new_client_session())
+            await self._update(upload_id, stage=UploadStage.QUEUED, client_session=client_session)
             self.wake()
         elif code:
-            error, client_session = outcome_message(code), _new_client_session()
+            error = outcome_message(code)
             await self._update(
                 upload_id, stage=UploadStage.FAILED, error=error, client_session=client_session
             )

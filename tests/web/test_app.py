@@ -17,6 +17,7 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.demo.school import submit_file
+from lms_desktop.gateway.limits import DAY_S, GatewayLimits, Rate
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.web.app import App
 from lms_desktop.web.uploads import ChosenFile, UploadStatus
@@ -121,11 +122,13 @@ class UnreliableSocket(NativeSocket):
         return message
 
 
-def with_phone(classroom: Classroom, scenario: Callable[[Phone], Awaitable[None]]) -> None:
+def with_phone(
+    classroom: Classroom, scenario: Callable[[Phone], Awaitable[None]], limits: GatewayLimits | None = None
+) -> None:
     """Run a scenario with a phone that the first student has paired."""
 
     async def run() -> None:
-        async with open_home(classroom) as home:
+        async with open_home(classroom, limits) as home:
             phone = Phone(home, classroom)
             async with phone.tab(await phone.link()) as app:
                 assert app.status.state == "online", app.status
@@ -267,6 +270,33 @@ def test_rejected_work_is_kept_and_can_be_sent_again(classroom: Classroom) -> No
             assert await phone.submitted() == [[ESSAY]]
 
     with_phone(classroom, scenario)
+
+
+def test_a_rejection_that_a_slow_tab_handles_again_does_not_submit_twice(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        await phone.queue_offline(ESSAY)
+        seen_by_both = dict(phone.storage)
+        await close_assignment(classroom.instructor, assignment=classroom.assignment)
+        for _tab in range(2):
+            phone.storage.update(seen_by_both)
+            async with phone.tab() as app:
+                upload = await failure(app)
+                await close_assignment(classroom.instructor, assignment=classroom.assignment, closed=False)
+                await app.uploads.retry(upload.id)
+                assert await phone.submitted() == [[ESSAY]]
+
+    with_phone(classroom, scenario)
+
+
+def test_retries_do_not_keep_a_quota_exhausted(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        async with phone.tab() as app:
+            await app.uploads.add(classroom.assignment, "Essay", [SCAN])
+            upload = await failure(app)
+            assert "daily limit" in upload.error
+            assert await app.uploads.files(upload.id) == [SCAN]
+
+    with_phone(classroom, scenario, GatewayLimits(upload_bytes=Rate(1_500_000, DAY_S)))
 
 
 def test_a_wrong_clock_on_the_device_is_corrected(
