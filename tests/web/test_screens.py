@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.client.courses import announcements, course, extensions
@@ -25,10 +26,11 @@ from lms_desktop.trust.receipts import FileReceipt
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import Effect, Element, call
 from lms_desktop.web.uploads import ChosenFile
+from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
 from tests.support.polling import eventually
-from tests.web.test_app import ESSAY, Phone, with_phone
+from tests.web.test_app import ESSAY, Phone, failure, with_phone
 
 
 class Tab:
@@ -258,6 +260,44 @@ def test_a_typed_answer_is_kept_when_the_assignment_closes(classroom: Classroom)
             await eventually(has_failed)
             assert "Not submitted" in await tab.open()
             assert (await tab.press("answer.txt")).download == ("answer.txt", "Un été\n\nchaud".encode())
+
+    with_phone(classroom, scenario)
+
+
+def test_a_typed_answer_can_be_read_after_the_assignment_changes_to_files(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        staff = classroom.instructor
+        files = Assignment("Essay", "Write.", None, NO_DUE_DATE, staff.zone, 100)
+        text = replace(files, submission_type=SubmissionType.TEXT)
+        work = (await course.add_assignment(staff, course=classroom.course, content=text)).record_id
+        async with phone.tab() as app:
+            await (tab := Tab(app)).open(f"assignment/{work}")
+            await tab.run(tab.find("input"), text="Un été")
+            await course.edit_assignment(staff, assignment=work, replaces=work, content=files)
+            await tab.wait_for("Take a photo")
+            assert "Un été" in tab.root.text
+
+    with_phone(classroom, scenario)
+
+
+def test_work_and_its_receipt_stay_within_reach_when_the_assignment_is_gone(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        staff, work = classroom.instructor, classroom.assignment
+        await phone.queue_offline(ESSAY)
+        await extensions.close_assignment(staff, assignment=work)
+        async with phone.tab() as app:
+            await failure(app)
+            (arrival,) = await app.uploads.arrivals(work)
+            await course.archive_assignment(staff, assignment=work)
+            with pytest.raises(InvalidInputError, match="not available"):
+                await (tab := Tab(app)).open(f"assignment/{work}")
+            tab.root = await tab.run(call("shell.failure", message="", route=tab.route))
+            await tab.refresh()
+            assert (await tab.press(ESSAY.name)).download == (ESSAY.name, ESSAY.data)
+            assert (await tab.press(arrival.code)).download == (
+                f"receipt-{arrival.code}.lms",
+                encode(arrival),
+            )
 
     with_phone(classroom, scenario)
 

@@ -230,8 +230,19 @@ async def receipt(app: App, *, assignment: str, submission: str) -> Element:
 
 
 def _arrival(session: Session, arrival: ArrivalReceipt) -> Element:
-    action = call("assignment.save_arrival", raw=encode(arrival).hex())
-    return _receipt(arrival.code, format_exact_time(arrival.time, session.zone), arrival.files, action)
+    time = format_exact_time(arrival.time, session.zone)
+    return _receipt(arrival.code, time, arrival.files, _save_action(arrival))
+
+
+def _save_action(arrival: ArrivalReceipt) -> dict[str, object]:
+    return call("assignment.save_arrival", raw=encode(arrival).hex())
+
+
+async def kept_receipts(app: App, *, assignment: str) -> Element | None:
+    """Offer this device's receipts for an assignment that cannot be loaded. Needs no connection."""
+    kept = await app.uploads.arrivals(int(assignment))
+    downloads = [button(arrival.code, _save_action(arrival), "download") for arrival in kept]
+    return card(_("Receipts on this device"), h("div.actions", downloads)) if kept else None
 
 
 def _receipt(code: str, time: str, files: Sequence[FileEntry], save: dict[str, object]) -> Element:

@@ -103,7 +103,8 @@ async def _local_work(app: App, route: str) -> Element | None:
         return None
     name, _slash, key = route.partition("/")
     if name == "assignment" and key.isdecimal():
-        return part("submission.leftovers", "uploads", assignment=key)
+        work = part("submission.leftovers", "uploads", assignment=key)
+        return h("div.stack", work, part("assignment.kept_receipts", assignment=key))
     return part("shell.unsent", "uploads")
 
 
