@@ -20,6 +20,8 @@ from lms_desktop.doctor.checks import run_checks
 from lms_desktop.node import upgrade
 from lms_desktop.node.errors import DataVersionError, DiskFullError
 from lms_desktop.node.ledger.ledger import Ledger
+from lms_desktop.node.outbox import outbox_db
+from lms_desktop.node.recovery.archive import count_unsynced_work
 from lms_desktop.node.storage import database, migrations
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.transport.cluster_file import ClusterInfo, save_cluster_info
@@ -188,6 +190,14 @@ def test_power_cut_leaves_the_old_data_and_the_update_can_be_repeated(
     assert contents(images.pop()) == before
     update(images[0])
     assert contents(images[0]) == contents(folder)
+
+
+def test_counting_unsynced_work_migrates_nothing(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """`node --reset-identity` counts it, and may then refuse."""
+    before = contents(folder)
+    monkeypatch.setattr(outbox_db, "MIGRATIONS", (*outbox_db.MIGRATIONS, NEW_TABLE))
+    assert count_unsynced_work(folder) == 0
+    assert contents(folder) == before
 
 
 def test_cancelled_update_changes_nothing(folder: Path) -> None:

@@ -1,6 +1,5 @@
 """The schema and row format of `outbox.db`, and queries that work without a running node."""
 
-import contextlib
 import sqlite3
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -9,7 +8,7 @@ from typing import Any, Final
 from lms_desktop.node.errors import corruption_error
 from lms_desktop.node.ledger.client_sessions import CommandKey
 from lms_desktop.node.storage.database import is_corruption
-from lms_desktop.node.storage.migrations import migrate
+from lms_desktop.node.storage.migrations import check_version, connect_read_only, migrate
 from lms_desktop.protocol.local import ItemState, OutboxItem, UploadProgress
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.wire import decode, encode
@@ -159,14 +158,17 @@ def connect(path: Path) -> sqlite3.Connection:
 
 
 def count_unsynced(folder: Path) -> int:
-    """Count the items of a closed outbox that are unfinished or have no other copy.
+    """Count the items of a closed outbox that are unfinished or have no other copy. Writes nothing.
 
-    A missing or corrupt outbox counts as empty. Other SQLite errors propagate.
+    A missing or corrupt outbox counts as empty. Other SQLite errors and `DataVersionError` propagate.
     """
-    if not (folder / FILE_NAME).exists():
+    path = folder / FILE_NAME
+    if not path.exists():
         return 0
     try:
-        with contextlib.closing(connect(folder / FILE_NAME)) as db:
+        with connect_read_only(path) as db:
+            if not check_version(db, path, MIGRATIONS):
+                return 0
             (count,) = db.execute(
                 "SELECT count(*) FROM outbox_items"
                 " WHERE finished_ms IS NULL OR (state = ? AND attestations = ?)",
