@@ -18,6 +18,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.demo.school import submit_file
 from lms_desktop.gateway.limits import DAY_S, GatewayLimits, Rate
+from lms_desktop.protocol.local import CatchUp
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.web.app import App
 from lms_desktop.web.uploads import ChosenFile, UploadStatus
@@ -130,6 +131,7 @@ def with_phone(
     async def run() -> None:
         async with open_home(classroom, limits) as home:
             phone = Phone(home, classroom)
+            await phone.student.link.call(CatchUp())
             async with phone.tab(await phone.link()) as app:
                 assert app.status.state == "online", app.status
             await scenario(phone)
