@@ -2,7 +2,8 @@
 
 The suite starts over 500 subprocesses, which spend most of their time on imports. One server per subcommand
 preloads them and forks on request. The result is reparented to the test process and behaves like any other
-subprocess, except that siblings share a hash seed. `tests/conftest.py` selects the tests that use it.
+subprocess, except that siblings share a hash seed and keep their priority, so that other test workers cannot
+starve them. `tests/conftest.py` selects the tests that use it.
 """
 
 import atexit
@@ -22,6 +23,7 @@ from pathlib import Path
 from typing import Any
 
 from lms_desktop.cli.main import main
+from lms_desktop.system import limited_process
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
 
 _PREVIEW_MODULES = ("server", "decoders", "image_render", "annotation_painter")
@@ -91,6 +93,7 @@ def _serve(subcommand: str) -> list[str]:
     """Fork once per request. Returns only in the forked process, with its arguments."""
     for name in PRELOADED_MODULES[subcommand]:
         importlib.import_module(name)
+    vars(limited_process)["BACKGROUND_NICENESS"] = os.getpriority(os.PRIO_PROCESS, 0)
     gc.freeze()
     connection = socket.socket(fileno=os.dup(0))
     while True:

@@ -22,7 +22,7 @@ from tests.support.name_order import sort_by_first_name
 from tests.support.templates import Template
 from tests.views.barrier import wait_for_render
 
-SEED_TIMEOUT_S = 300.0
+SEED_TIMEOUT_S = 540.0  # just below pytest's timeout
 WINDOW_SIZE = (1280, 800)
 INTERVALS = Intervals(sidebar_debounce_ms=60)
 

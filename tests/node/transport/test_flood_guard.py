@@ -81,11 +81,14 @@ def test_expensive_peer_is_temporarily_banned_and_reported(
             node1.transport.on_message(TimeoutNow, lambda sender, _: received.add(sender.machine))
             node1.transport.on_request(GetEntryPayload, expensive_handler)
 
+            async def request() -> None:
+                with suppress(PeerError):
+                    await node2.transport.request(1, GetEntryPayload(1), 5.0)
+
             async def flood() -> None:
                 while not node1.transport.dropped[RATE_LIMITED]:
-                    if uses_requests:
-                        with suppress(PeerError):
-                            await node2.transport.request(1, GetEntryPayload(1), 5.0)
+                    if uses_requests:  # One at a time, a busy computer stays below the limit.
+                        await asyncio.gather(*(request() for _ in range(20)))
                     elif not node2.transport.send(1, TimeoutNow(1)):
                         await asyncio.sleep(0.001)
 
