@@ -106,6 +106,8 @@ def test_homework_at_night_is_graded_on_an_offline_laptop(lab: Classroom, site: 
             for data in photos:
                 camera = page.get_by_label("Take a photo")
                 await camera.set_input_files({"name": "image.jpg", "mimeType": "image/jpeg", "buffer": data})
+            await see(page, "2 files")
+            await expect(page.locator("#form").get_by_text("Not submitted yet")).to_be_in_viewport(ratio=1)
             await tap(page, "Submit")
             await see(page, "The school has your work")
             async with page.expect_download() as download:

@@ -204,6 +204,17 @@ def test_chosen_photos_survive_a_closed_tab_and_are_sent_after_an_outage(classro
     with_phone(classroom, scenario)
 
 
+def test_chosen_files_are_listed_in_the_order_that_the_instructor_sees(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        async with phone.tab() as app:
+            await (tab := Tab(app)).open(f"assignment/{classroom.assignment}")
+            await tab.choose(ChosenFile("flower.txt", b"one"))
+            shown = await tab.choose(ChosenFile("china.txt", b"two"))
+            assert shown.index("china.txt") < shown.index("flower.txt")
+
+    with_phone(classroom, scenario)
+
+
 def test_work_submitted_at_night_can_be_added_to(lab: Classroom) -> None:
     async def scenario(phone: Phone) -> None:
         staff = lab.instructor

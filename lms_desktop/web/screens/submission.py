@@ -79,11 +79,14 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -
             _("Comment for your instructor (optional)"), "note", draft, await app.load_draft(draft), rows=2
         ),
         h(
-            "p.muted.unsent",
-            _("Not submitted yet. Press Submit when your files are ready."),
-            data_announce=True,
+            "div.group.pinned",
+            h(
+                "p.muted.unsent",
+                _("Not submitted yet. Press Submit when your files are ready."),
+                data_announce=True,
+            ),
+            h("button.button.primary", icon("send"), _("Submit")),
         ),
-        h("button.button.primary", icon("send"), _("Submit")),
         action=call("submission.submit_files", **key),
     )
 
@@ -134,7 +137,7 @@ async def add_files(app: App, *, assignment: str, title: str, files: Sequence[Ch
 async def _select(app: App, assignment: str, title: str, files: Sequence[ChosenFile]) -> Effect:
     """Store the selection. A file replaces its namesake, but a photo never does: cameras reuse names.
 
-    Photos are renamed so that they sort in the order in which they were taken.
+    Submitted files are sorted by name, so the selection is too, and such photos are numbered in order.
     """
     selection: dict[str, ChosenFile] = {}
     for file in files:
@@ -143,7 +146,7 @@ async def _select(app: App, assignment: str, title: str, files: Sequence[ChosenF
             names = (f"{path.stem}_{number:02}{path.suffix}" for number in count(2))
             name = next(other for other in names if other not in selection)
         selection[name] = ChosenFile(name, file.data)
-    await app.uploads.add(int(assignment), title, list(selection.values()), hold=True)
+    await app.uploads.add(int(assignment), title, [selection[name] for name in sorted(selection)], hold=True)
     return Effect()
 
 
