@@ -68,6 +68,7 @@ def _draw_panel(panel: Panel) -> Group:
     chart.bars[0].fillColor, chart.bars[0, 0].fillColor = colors.royalblue, colors.darkgray
     chart.barLabelFormat = panel.number_format.format
     chart.barLabels.boxAnchor, chart.barLabels.dx = "w", 5
+    chart.categoryAxis.labels.dx = -8
     for labels in (chart.barLabels, chart.categoryAxis.labels):
         labels.fontName, labels.fontSize = FONT, 12
     return Group(String(15, HEIGHT - 25, panel.title, fontName=FONT, fontSize=14), chart)
