@@ -88,7 +88,7 @@ def test_expensive_peer_is_temporarily_banned_and_reported(
             async def flood() -> None:
                 while not node1.transport.dropped[RATE_LIMITED]:
                     if uses_requests:  # One at a time, a busy computer stays below the limit.
-                        await asyncio.gather(*(request() for _ in range(20)))
+                        await asyncio.gather(*(request() for _ in range(8)))
                     elif not node2.transport.send(1, TimeoutNow(1)):
                         await asyncio.sleep(0.001)
 
