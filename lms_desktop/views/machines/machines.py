@@ -228,7 +228,7 @@ class MachinesPage(Page):
                     tip=lambda item: _("Update needed") if self._version_tone(item) else "",
                 ),
                 Column(
-                    _("Address"), lambda item: item.host, 125, tip=lambda item: f"{item.host}:{item.port}"
+                    _("Address"), lambda item: item.host, 135, tip=lambda item: f"{item.host}:{item.port}"
                 ),
             ],
             identity=lambda item: item.machine,
