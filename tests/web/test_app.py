@@ -91,6 +91,7 @@ class Phone:
         """Wait until the device has nothing left to send, and return every version that the school has."""
         await eventually(lambda: not self.has_files(), "the upload is finished")
         student, versions = self.student, []
+        await student.link.call(CatchUp())
         for row in await student.query(
             list_submission_versions, self.classroom.assignment, student.person.number, ()
         ):
