@@ -154,7 +154,7 @@ def test_refusal_counts_only_from_a_storage_node_and_while_not_durable(
     with pytest.raises(RequestRejectedError) as error:
         network.put(1, counter=2, wait_ms=50)
     assert error.value.code == refusal.name.lower()
-    network.replies = {}
+    network.replies = {2: None, 3: None}  # Machine 1 resumes replication while they restart.
     network.start(3)
     network.replies = {2: refusal}
     assert network.put(1, counter=3).durable
