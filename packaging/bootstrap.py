@@ -30,6 +30,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import sysconfig
 import time
 import urllib.request
 from collections.abc import Callable
@@ -56,8 +57,12 @@ PACKAGING_TOOLS = {
     "osslsigncode": "/usr/bin/osslsigncode",
     "wixl": "/usr/bin/wixl",
 }
-INTEGRATION_PACKAGES = {"chromium": "/usr/bin/chromium", "caddy": "/usr/bin/caddy"}
-"""The browser and HTTPS proxy that the web page is tested with."""
+INTEGRATION_PACKAGES = {
+    "chromium": "/usr/bin/chromium",
+    "libatomic1": f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}/libatomic.so.1",
+    "caddy": "/usr/bin/caddy",
+}
+"""The browser, a library for Playwright's driver, and the HTTPS proxy that the web page is tested with."""
 FULL_TIER_PACKAGES = {
     **INTEGRATION_PACKAGES,
     # Real windows on a virtual display
