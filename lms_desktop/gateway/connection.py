@@ -75,7 +75,7 @@ class DeviceConnection:
             raise reason
 
     async def drain(self) -> None:
-        """Wait for calls in progress. Cancelling them would free their lanes while the node still works."""
+        """Wait for calls in progress. Cancelling them would free their slots while the node still works."""
         await asyncio.gather(*self._answers)
 
     def end(self, reason: RefusedError | None = None) -> None:

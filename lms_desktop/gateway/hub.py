@@ -14,7 +14,7 @@ from lms_desktop.gateway.admission import Admission
 from lms_desktop.gateway.connection import DeviceConnection, receive_call
 from lms_desktop.gateway.errors import RefusedError, error_reply, require
 from lms_desktop.gateway.limits import MAX_FRAME_BYTES, AddressBuckets, GatewayLimits
-from lms_desktop.gateway.requests import COMMANDS, Lane, StudentRequests, Upstream, redact_status
+from lms_desktop.gateway.requests import COMMANDS, Bulkhead, StudentRequests, Upstream, redact_status
 from lms_desktop.protocol.gateway import PROTOCOLS, Challenge, Refusal, SignIn
 from lms_desktop.protocol.local import ALL_CHANGE_FLAGS, Changed, ItemChanged, StatusChanged
 from lms_desktop.protocol.pairing import ClaimPairing
@@ -123,7 +123,7 @@ class Hub:
                 return None
             public = self._verify(request, challenge)
             requests = self._admit(self.admission.student_of(public))
-            async with self._upstream.lanes[Lane.QUERY]:
+            async with self._upstream.bulkheads[Bulkhead.QUERY]:
                 grants = await self._upstream.node.query(get_grant, public)
             require(grants, Refusal.NOT_PAIRED)
         except (RefusedError, ClientError, InvalidDataError) as error:

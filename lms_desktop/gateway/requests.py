@@ -65,10 +65,10 @@ COMMAND_UNIT_BYTES: Final = 4 << 10
 log = logging.getLogger(__name__)
 
 
-class Lane(Enum):
+class Bulkhead(Enum):
     """A class of calls to the node, with how many may run at once (in all, for one student).
 
-    Lanes keep slow calls from delaying others, and leave most of the node's capacity to the lab.
+    This keeps slow calls from delaying others (Nygard, Release It!), and leaves most capacity to the lab.
     """
 
     QUERY = (2, 1)
@@ -83,7 +83,7 @@ class Upstream:
 
     def __init__(self, node: Link) -> None:
         self.node = node
-        self.lanes = {lane: asyncio.Semaphore(lane.value[0]) for lane in Lane}
+        self.bulkheads = {bulkhead: asyncio.Semaphore(bulkhead.value[0]) for bulkhead in Bulkhead}
 
 
 def redact_status(status: local.NodeStatus) -> local.NodeStatus:
@@ -114,7 +114,7 @@ class StudentRequests:
         self.calls = TokenBucket(limits.calls)
         self._upstream = upstream
         self._limits = limits
-        self._lanes = {lane: asyncio.Semaphore(lane.value[1]) for lane in Lane}
+        self._bulkheads = {bulkhead: asyncio.Semaphore(bulkhead.value[1]) for bulkhead in Bulkhead}
         self._query_ms = TokenBucket(limits.query_ms)
         self._safety_checks = TokenBucket(limits.safety_checks)
         self._upload_bytes = TokenBucket(limits.upload_bytes)
@@ -163,8 +163,8 @@ class StudentRequests:
         finally:
             self._buffered_bytes -= size
 
-    async def _call(self, request: Request[ResponseT], lane: Lane = Lane.OTHER) -> ResponseT:
-        async with self._lanes[lane], self._upstream.lanes[lane]:
+    async def _call(self, request: Request[ResponseT], bulkhead: Bulkhead = Bulkhead.OTHER) -> ResponseT:
+        async with self._bulkheads[bulkhead], self._upstream.bulkheads[bulkhead]:
             return await self._upstream.node.call(request)
 
     async def _call_as_author(self, request: Request[ResponseT]) -> ResponseT:
@@ -192,9 +192,9 @@ class StudentRequests:
         request = local.RunQuery(
             query.__name__, Raw(QUERIES[query.__name__].encode_arguments(*args, **kwargs))
         )
-        async with self._lanes[Lane.QUERY]:
+        async with self._bulkheads[Bulkhead.QUERY]:
             await self._query_ms.throttle(0)
-            async with self._upstream.lanes[Lane.QUERY]:
+            async with self._upstream.bulkheads[Bulkhead.QUERY]:
                 started = time.monotonic()
                 try:
                     return await self._upstream.node.call(request)
@@ -273,14 +273,14 @@ class StudentRequests:
         """Sending a chunk again is free. The node's disk reserve is left to the lab."""
         cost = 0 if request.digest in self._uploaded_chunks else max(len(request.data), MIN_UPLOAD_COST)
         with _spending(self._upload_bytes, cost):
-            await self._call(replace(request, essential=False), Lane.UPLOAD)
+            await self._call(replace(request, essential=False), Bulkhead.UPLOAD)
         self._uploaded_chunks[request.digest] = None
 
     async def _put_manifest(self, request: local.PutManifest) -> tuple[bytes, ...]:
         """Chunks that others uploaded count as missing, so knowing a hash reveals and grants nothing."""
         manifest = Manifest.decode(request.manifest)
         with _spending(self._upload_bytes, MIN_UPLOAD_COST):
-            missing = await self._call(request, Lane.UPLOAD)
+            missing = await self._call(request, Bulkhead.UPLOAD)
         present = self._uploaded_chunks.keys() - missing
         self._uploaded_manifests[manifest_hash(request.manifest)] = manifest
         return tuple(chunk for chunk in manifest.hashes if chunk not in present)
@@ -291,7 +291,7 @@ class StudentRequests:
 
     async def _fetch_manifest(self, request: local.FetchManifest) -> bytes:
         await self._require_blob(request.digest)
-        raw = await self._call(request, Lane.DOWNLOAD)
+        raw = await self._call(request, Bulkhead.DOWNLOAD)
         for chunk in Manifest.decode(raw).hashes:
             self._manifest_of_chunk[chunk] = request.digest
         return raw
@@ -301,7 +301,7 @@ class StudentRequests:
             raise NodeRequestError("not_found", "")
         await self._require_blob(self._manifest_of_chunk[request.digest])
         require(self._download_bytes.take(0), Refusal.QUOTA)
-        data = await self._call(request, Lane.DOWNLOAD)
+        data = await self._call(request, Bulkhead.DOWNLOAD)
         self._download_bytes.charge(len(data))
         return data
 
@@ -309,14 +309,14 @@ class StudentRequests:
 
     async def _tutor_state(self, request: local.GetTutorState) -> local.TutorState:
         await self._require_visible(get_course, request.course, self.student)
-        return replace(await self._call(request, Lane.TUTOR), machine="", model="", message="", memory=0)
+        return replace(await self._call(request, Bulkhead.TUTOR), machine="", model="", message="", memory=0)
 
     async def _ask_tutor(self, request: local.AskTutor) -> None:
         question = TutorQuestion.parse(request.question)
         require(question.author == self.student and not request.machine)
         if question.assignment:
             await self._require_visible(get_assignment, question.assignment)
-        await self._call(request, Lane.TUTOR)
+        await self._call(request, Bulkhead.TUTOR)
         self._questions[question.question_id] = None
 
     async def _read_answer(self, request: local.ReadAnswer) -> tuple[AnswerUpdate, ...]:
@@ -326,7 +326,7 @@ class StudentRequests:
             replace(update, message=FAILED)  # It quotes a peer's error.
             if isinstance(update, AnswerFailed) and update.code == "interrupted"
             else update
-            for update in await self._call(request, Lane.TUTOR)
+            for update in await self._call(request, Bulkhead.TUTOR)
         )
 
     async def _cancel_question(self, request: local.CancelQuestion) -> None:
@@ -335,4 +335,4 @@ class StudentRequests:
 
     async def _check_safety(self, request: local.CheckSafety) -> bool:
         require(self._safety_checks.take(), Refusal.BUSY)
-        return await self._call(request, Lane.TUTOR)
+        return await self._call(request, Bulkhead.TUTOR)
