@@ -53,6 +53,11 @@ def is_gateway(db: Database, machine: int) -> bool:
     return any(period.active and period.until is None for period in list_gateway_periods(db, machine))
 
 
+def can_deliver(db: Database, machine: int, now: int) -> bool:
+    """Return whether a machine is the gateway, or was so recently that its proofs count at `now`."""
+    return any(period.is_trusted(now) for period in list_gateway_periods(db, machine))
+
+
 def proof_counts(db: Database, machine: int, arrived: int, now: int) -> bool:
     """Return whether a machine's proof decides the time of work that commits at `now`."""
     return any(each.covers(arrived) and each.is_trusted(now) for each in list_gateway_periods(db, machine))

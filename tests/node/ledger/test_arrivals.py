@@ -85,7 +85,9 @@ def test_time_rests_on_the_gateway_unless_a_storage_node_confirms_it(
     assert night.current.rests_on_gateway is expected
 
 
-def test_proof_cannot_be_omitted_moved_or_forged(night: Night) -> None:
+@pytest.mark.parametrize("gateway", [MACHINE, 8, None], ids=["same gateway", "replaced", "turned off"])
+def test_proof_cannot_be_omitted_moved_or_forged(night: Night, gateway: int | None) -> None:
+    night.designate(gateway, DUE)
     work = night.work()
     substitutes = [
         b"",
