@@ -427,7 +427,7 @@ def format_assignment_status(status: SubmissionStatusRow, now: int, zone: str) -
     """
     if status.needs_resubmission:
         return _("returned")
-    if status.released is not None and not status.needs_grading:
+    if status.is_graded:
         return _("graded")
     if status.submission is not None:
         return _("submitted")

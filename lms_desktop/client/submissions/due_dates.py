@@ -60,6 +60,8 @@ class StudentDeadline:
             return _("for selected students") if self.status.selected_only else _("exempt")
         if self.status.needs_resubmission:
             return _("returned")
+        if self.status.is_graded:
+            return _("graded")
         if self.status.submission is not None:
             return _("submitted")
         if self.status.is_waived:

@@ -167,6 +167,11 @@ class SubmissionStatusRow(Row):
         return self.submission is not None and self.graded_submission != self.submission and not self.exempt
 
     @property
+    def is_graded(self) -> bool:
+        """Whether a grade has been released, and no newer submission awaits one."""
+        return self.released is not None and not self.needs_grading
+
+    @property
     def has_draft_grade(self) -> bool:
         """Whether the latest grade is unreleased."""
         return self.grade is not None and self.grade != self.released

@@ -301,6 +301,14 @@ def test_viewing_grade_clears_badge(mia: Actor) -> None:
     mia.wait_until(lambda: not badge.isVisible())
 
 
+def test_assignment_page_says_graded_like_the_course_page(mia: Actor) -> None:
+    mia.press("nav.grades")
+    line = next(line for line in mia.page.table.rows.rows if "A clear trace" in line.content.feedback)
+    mia.window.shell.navigate(Route("assignment", line.assignment))
+    mia.settle()
+    assert mia.page._status_pill.text() == "Graded"
+
+
 def test_lock_clears_keys_and_page_and_unlock_restores_them(mia: Actor, school) -> None:
     mia.press("nav.grades")
     session = mia.window.session
