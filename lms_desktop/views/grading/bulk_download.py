@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from PySide6.QtCore import QTimer, QUrl
-from PySide6.QtGui import QDesktopServices
+from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
 
+from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.grading import bulk_download as api
 from lms_desktop.client.grading.grades import GradingRoster
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.viewer.file_actions import show_folder
 from lms_desktop.views.widgets.common import Banner, ElidedLabel, button, hbox, label, named, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 
@@ -115,4 +116,7 @@ class BulkDownloadDialog(Dialog):
         QTimer.singleShot(0, self, self.fit_to_content)  # After the layout has dropped the hidden widgets.
 
     def _show_folder(self) -> None:
-        QDesktopServices.openUrl(QUrl.fromLocalFile(self._path_label.text()))
+        try:
+            show_folder(Path(self._path_label.text()))
+        except FileWriteError as error:
+            self.show_error(error)

@@ -271,6 +271,7 @@ class RecoveryKitView(QWidget):
     def __init__(self, kit: Path) -> None:
         super().__init__()
         self._kit = kit
+        self._problem = Banner("", "danger")
         card = Card(
             hbox(IconLabel("shield", "success", 32), label(_("School created"), "title"), None, gap=12),
             label(
@@ -287,6 +288,7 @@ class RecoveryKitView(QWidget):
                 gap=4,
                 padding=12,
             ),
+            self._problem,
             hbox(
                 button(_("&Open to print"), "kit.open", icon_name="print", on_click=self._open),
                 None,
@@ -298,4 +300,6 @@ class RecoveryKitView(QWidget):
         self.setLayout(vbox(centred_page(card, width=540)))
 
     def _open(self) -> None:
-        QDesktopServices.openUrl(QUrl.fromLocalFile(str(self._kit)))
+        if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(self._kit))):
+            text = _("This computer has no PDF viewer. Copy the file to a USB drive and print it elsewhere.")
+            self._problem.set_message(text, "danger")

@@ -409,12 +409,15 @@ def test_saved_comment_is_searchable_and_applies_its_points(grader: Actor, scena
 
 
 def test_bulk_download_and_return_of_annotated_files(
-    grader: Actor, scenario: GradingScenario, tmp_path: Path
+    grader: Actor, scenario: GradingScenario, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     trigger_with_file(grader, "download", tmp_path)
     dialog: Any = grader.dialog("bulk")
     grader.wait_until(lambda: dialog.outcome.text())
     assert "2 files downloaded, 1 not submitted." in dialog.outcome.text()
+    monkeypatch.setattr(QDesktopServices, "openUrl", lambda url: False)
+    grader.press("bulk.open", settle=False)
+    assert "No file manager was found" in dialog.error_banner.text()
     assert not find_label_problems(dialog)
     grader.press("bulk.ok", settle=False)
     grader.wait_until_closed("bulk")

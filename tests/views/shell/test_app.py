@@ -10,6 +10,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+from PySide6.QtGui import QDesktopServices
 from PySide6.QtWidgets import QFileDialog
 
 from lms_desktop import i18n
@@ -22,7 +23,7 @@ from lms_desktop.views.shell.crash import CrashReporter, create_error_dialog, er
 from lms_desktop.views.shell.window import MIN_SIZE, AppWindow
 from lms_desktop.views.signin.signin import PassphraseView
 from lms_desktop.views.signin.welcome import RecoveryKitView, WelcomeView
-from lms_desktop.views.widgets.common import EmptyState
+from lms_desktop.views.widgets.common import Banner, EmptyState
 from lms_desktop.views.widgets.preferences import Preferences
 from tests.views.accessibility import find_label_problems
 from tests.views.runner import Runner, find
@@ -343,3 +344,14 @@ def test_first_run_starts_node_creates_school_and_stops_node(
 def test_app_import_does_not_load_pdf_libraries(module: str) -> None:
     code = f"import sys, lms_desktop.app; sys.exit({module!r} in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code]).returncode == 0
+
+
+def test_recovery_kit_says_what_to_do_without_a_pdf_viewer(
+    qtbot, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(QDesktopServices, "openUrl", lambda url: False)
+    view = RecoveryKitView(tmp_path / "kit.pdf")
+    qtbot.addWidget(view)
+    view.show()
+    find(view, "kit.open").click()
+    assert any("no PDF viewer" in banner.text() for banner in view.findChildren(Banner))
