@@ -14,7 +14,7 @@ from tests.e2e.scenario.submission_steps import MIA, YUSUF, ZOFIA
 from tests.e2e.scenario.tutor_steps import QUESTION, ask, wait_for_tutor
 
 OFF_TOPIC = "Who is going to win the football on Saturday?"
-BORDERLINE = "What is a hash table?"  # Same subject, but not covered by the course.
+BORDERLINE = "How do trees store data?"  # Near the subject. A named topic that the course lacks is declined.
 TO_INSTRUCTOR = "I see that it never ends, but not which of the two lines I should change."
 FROM_ZOFIA = "May we write the trace by hand and photograph it?"
 
