@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 import threading
@@ -87,7 +88,21 @@ def limit_this_process(memory: int, cpu_seconds: int | None) -> None:
 
 def lower_priority() -> None:
     """Give this process a lower CPU priority than interactive programs."""
-    psutil.Process().nice(getattr(psutil, "BELOW_NORMAL_PRIORITY_CLASS", BACKGROUND_NICENESS))
+    if sys.platform == "win32":
+        psutil.Process().nice(psutil.BELOW_NORMAL_PRIORITY_CLASS)
+    else:
+        _raise_niceness(os.getpid())
+
+
+def lower_thread_priority() -> None:
+    """Do the same for this thread and those that it starts. Has an effect only on Linux."""
+    if sys.platform == "linux":
+        _raise_niceness(threading.get_native_id())
+
+
+def _raise_niceness(task: int) -> None:
+    if os.getpriority(os.PRIO_PROCESS, task) < BACKGROUND_NICENESS:  # only root may decrease it
+        os.setpriority(os.PRIO_PROCESS, task, BACKGROUND_NICENESS)
 
 
 def run_limited(

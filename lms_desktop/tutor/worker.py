@@ -59,6 +59,7 @@ from lms_desktop.protocol.tutor import (
     WorkerReport,
 )
 from lms_desktop.resources import resource
+from lms_desktop.system.limited_process import lower_thread_priority
 from lms_desktop.system.subprocesses import exit_with_parent
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.tutor.ingest.assignment_tasks import Task, parse_tasks
@@ -218,7 +219,6 @@ class SafetyThread(threading.Thread):
 
 # --- indexing ---
 
-INDEXER_NICENESS = 10
 NICE_AFTER_S = 0.5
 """Indexing that takes longer than this continues at low priority."""
 PROGRESS_INTERVAL_S = 0.25
@@ -404,7 +404,7 @@ class IndexerThread(threading.Thread):
                     return False
                 now = time.monotonic()
                 if now - started_at > NICE_AFTER_S:
-                    _lower_thread_priority()
+                    lower_thread_priority()  # other platforms rely on the encoder's thread limit
                 snapshot = self._snapshots.get(course)
                 is_text_done = progress.only_ocr_left and course in self._text_queue
                 if is_text_done or (
@@ -469,12 +469,6 @@ class IndexerThread(threading.Thread):
             if size > MAX_SNAPSHOT_BYTES and number != course:
                 size -= self._snapshots.pop(number).nbytes
         self._on_snapshot()
-
-
-def _lower_thread_priority() -> None:
-    """Lower this thread's priority on Linux. Other platforms rely on the encoder's thread limit."""
-    if sys.platform == "linux":
-        os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), INDEXER_NICENESS)
 
 
 # --- retrieval ---
