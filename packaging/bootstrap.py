@@ -75,6 +75,8 @@ FULL_TIER_PACKAGES = {
     # Students' editors
     "thonny": "/usr/bin/thonny",
     "libreoffice-writer": "/usr/bin/lowriter",
+    "libreoffice-impress": "/usr/bin/loimpress",
+    "libreoffice-calc": "/usr/bin/localc",
     # A second PDF renderer
     "poppler-utils": "/usr/bin/pdftoppm",
     # Network and disk faults
@@ -98,6 +100,8 @@ CHECKS = {
 }
 # Tests spend about half of their time waiting for nodes, so four workers keep two cores busy.
 PARALLEL = ("-n", "4", "--dist", "worksteal")
+BACKGROUND_NICENESS = 10
+"""That of the tutor's indexer and OCR. The full tier shares it, or its other tests would starve those."""
 TIERS: dict[str, dict[str, tuple[str, ...]]] = {
     "quick": {"quick tests (pytest)": (*PARALLEL, "--tier", "quick")},
     "integration": {"integration tests (pytest)": (*PARALLEL, "--tier", "integration")},
@@ -399,6 +403,8 @@ def test(arguments: list[str], tier: str) -> int:
     require_encoder()
     if tier == "all":
         print("The full tier also downloads Wine, Windows wheels and a language model (about 1 GB) once.")
+        if sys.platform == "linux":
+            os.nice(BACKGROUND_NICENESS)
     checks = {name: start_check(*command) for name, command in CHECKS.items() if tier != "integration"}
     statuses = {"Python sandbox": 1} if run(*PROGRAM, "autograde", "--prepare") else {}
     for number, (name, options) in enumerate(TIERS[tier].items()):
