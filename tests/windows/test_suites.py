@@ -1,6 +1,7 @@
 """Run the platform-independent test suites with Python for Windows under Wine."""
 
 import re
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -12,21 +13,27 @@ pytestmark = pytest.mark.windows
 SUITES = ("trust", "assessment", "school", "protocol", "node", "client", "backup", "tutor")
 PARALLEL = ("-n", "2", "--dist", "loadfile", "--max-worker-restart", "0")
 TEST_TIMEOUT_S = 120
-TOTAL_TIMEOUT_S = 1_800
+SUITE_TIMEOUT_S = 2_400
 
 
-@pytest.mark.timeout(2 * TOTAL_TIMEOUT_S)  # Longer than the subprocess timeout, which kills the child.
-def test_suites_pass_under_wine(tmp_path: Path) -> None:
+@pytest.fixture(scope="module")
+def computer(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Computer]:
+    computer = Computer(tmp_path_factory.mktemp("suites") / "windows")
+    with computer.running():
+        yield computer
+
+
+@pytest.mark.timeout(2 * SUITE_TIMEOUT_S)  # Longer than the subprocess timeout, which kills the child.
+@pytest.mark.parametrize("suite", SUITES)
+def test_suite_passes_under_wine(computer: Computer, tmp_path: Path, suite: str) -> None:
     import windows
 
-    computer = Computer(tmp_path / "windows")
     python = str(windows.prepare(None) / "python.exe")
-    suites = (windows_path(ROOT / "tests" / name) for name in SUITES)
     command = [
         *(python, "-P", "-m", "pytest", "-q", "-m", "not (slow or llm)", "--timeout", str(TEST_TIMEOUT_S)),
-        *("-o", f"cache_dir={windows_path(tmp_path / 'cache')}", "--rootdir", windows_path(ROOT), *suites),
+        *("-o", f"cache_dir={windows_path(tmp_path / 'cache')}", "--rootdir", windows_path(ROOT)),
+        *(*PARALLEL, windows_path(ROOT / "tests" / suite)),
     ]
-    with computer.running():
-        result = computer.run(*command, *PARALLEL, timeout_s=TOTAL_TIMEOUT_S, PYTHONPATH=windows_path(ROOT))
+    result = computer.run(*command, timeout_s=SUITE_TIMEOUT_S, PYTHONPATH=windows_path(ROOT))
     assert result.returncode == 0, result.stdout[-20_000:]
-    assert re.search(r"\b\d{3,} passed", result.stdout)
+    assert re.search(r"\b\d+ passed", result.stdout)
