@@ -245,6 +245,7 @@ def test_read_only_file_is_removed_where_that_prevents_deletion(
     assert restored(mia) == {"week/planets.txt": b"Mars"}
 
 
+@pytest.mark.skipif(os.name != "posix", reason="creating links needs a privilege on Windows")
 def test_folder_goes_at_sign_out_and_returns_with_its_links(tmp_path: Path, mia: Any, sheet: Path) -> None:
     sheet.write_bytes(b"Mars")
     (refs := sheet.parent / ".git" / "refs").mkdir(parents=True)
