@@ -8,6 +8,7 @@ from pathlib import Path
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.transport.peer_transport import PeerTransport
+from tests.node.blobs.files import temporary_store
 from tests.node.endpoints import connected_endpoints
 
 
@@ -30,7 +31,7 @@ async def connected_blob_peers(
             BlobPeer(
                 endpoint.number,
                 endpoint.transport,
-                BlobStore(folder / str(endpoint.number) / "blobs", reserve_bytes=0),
+                temporary_store(folder / str(endpoint.number) / "blobs", reserve_bytes=0),
             )
             for endpoint in endpoints
         ]

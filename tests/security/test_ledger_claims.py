@@ -46,6 +46,7 @@ from lms_desktop.trust.item_encryption import (
 from lms_desktop.trust.primitives import EncryptionKey, KdfParams, SigningKey, tagged_hash
 from lms_desktop.trust.receipts import FileEntry, file_commitment
 from lms_desktop.wire import WireError
+from tests.node.blobs.files import temporary_store
 from tests.node.log_builder import Author, LedgerReplica
 from tests.security.helpers import CourseFixture, assert_scenario_fails, secrets_on_disk
 from tests.support import disk_scan
@@ -306,7 +307,7 @@ def check_no_plaintext_on_disk(folder: Path) -> None:
         school.people[5], PASSPHRASE, cluster_id=school.cluster_id, person=5, derive=_quick_derivation
     )
     school.execute(school.alice, WrappedKeysSet(wrapped))
-    secrets = _submit_and_grade(school, pdf, store := BlobStore(folder / "blobs"))
+    secrets = _submit_and_grade(school, pdf, store := temporary_store(folder / "blobs"))
 
     leaked = secrets_on_disk(folder, school, secrets)
     assert store.used_bytes > len(pdf)

@@ -13,11 +13,11 @@ import pytest
 from lms_desktop.client.drafts import DraftStore, TextDraft
 from lms_desktop.client.node_client import read_address
 from lms_desktop.node.blobs.chunk_files import chunk_path
-from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.machine import identity
 from lms_desktop.node.storage.segment_files import SegmentDirectory
 from lms_desktop.system import filesystem
 from lms_desktop.trust.manifest import chunk_hash
+from tests.node.blobs.files import temporary_store
 
 HARDWARE_TRAITS = (b"a" * 32,)
 
@@ -187,7 +187,7 @@ def test_locked_draft_is_read_and_replaced(tmp_path: Path, scanner: FakeVirusSca
 
 def test_locked_chunk_is_not_reported_as_lost(tmp_path: Path, scanner: FakeVirusScanner) -> None:
     work = b"work" * 100_000
-    store, name = BlobStore(tmp_path), chunk_hash(work)
+    store, name = temporary_store(tmp_path), chunk_hash(work)
     store.put_chunk(name, work)
     scanner.lock(chunk_path(tmp_path, name))
     assert store.chunk(name) == work

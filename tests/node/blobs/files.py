@@ -1,8 +1,10 @@
 """Helpers that build and store test blobs."""
 
 import sqlite3
+import weakref
 from contextlib import closing
 from pathlib import Path
+from typing import Any
 
 from lms_desktop.node.blobs.small_objects import DATABASE_FILE
 from lms_desktop.node.blobs.store import BlobStore
@@ -10,6 +12,14 @@ from lms_desktop.trust.manifest import Manifest, chunk_hash
 
 LARGE = 100_000
 """A chunk of this size is stored as a file."""
+
+
+def temporary_store(folder: Path, **options: Any) -> BlobStore:
+    """Open a store that is closed with its last reference. Python 3.13 warns about unclosed databases."""
+    store = BlobStore(folder, **options)
+    for part in (store._small, store._files):
+        weakref.finalize(store, part.close)
+    return store
 
 
 def manifest_of(data: bytes, chunk_size: int) -> Manifest:

@@ -17,7 +17,7 @@ from lms_desktop.node.errors import DiskFullError
 from lms_desktop.protocol.peers import VerifyBlob
 from lms_desktop.trust.manifest import chunk_hash
 from tests.node.blob_peers import BlobPeer, connected_blob_peers
-from tests.node.blobs.files import LARGE, store_blob
+from tests.node.blobs.files import LARGE, store_blob, temporary_store
 from tests.node.blobs.test_swarm import run
 
 FILES = [random.Random(number).randbytes(LARGE) for number in range(4)]
@@ -72,7 +72,10 @@ class Workstation:
 @asynccontextmanager
 async def workstation(folder: Path) -> AsyncIterator[Workstation]:
     async with connected_blob_peers(folder, 3) as (*storage, machine):
-        store, storage_policy = BlobStore(folder / "cache", quota_bytes=10 * LARGE), Policy(is_storage=True)
+        store, storage_policy = (
+            temporary_store(folder / "cache", quota_bytes=10 * LARGE),
+            Policy(is_storage=True),
+        )
         policy = Policy(blobs=[store_blob(store, data, LARGE)[0] for data in FILES])
         for peer in storage:
             BlobCache(peer.store, peer.transport, storage_policy)

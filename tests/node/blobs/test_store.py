@@ -23,12 +23,12 @@ from lms_desktop.node.blobs.store import (
 from lms_desktop.node.errors import DiskFullError
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.wire import WireError, encode
-from tests.node.blobs.files import LARGE, manifest_of, overwrite_object, store_blob
+from tests.node.blobs.files import LARGE, manifest_of, overwrite_object, store_blob, temporary_store
 from tests.support.fd_limit import no_descriptors
 
 
 def open_store(folder: Path, *, quota_bytes: int = 1 << 40, reserve_bytes: int = 0) -> BlobStore:
-    return BlobStore(folder / "blobs", quota_bytes=quota_bytes, reserve_bytes=reserve_bytes)
+    return temporary_store(folder / "blobs", quota_bytes=quota_bytes, reserve_bytes=reserve_bytes)
 
 
 def chunk_files(folder: Path) -> list[Path]:
@@ -109,7 +109,7 @@ def test_good_copy_replaces_unreadable_chunk(tmp_path: Path) -> None:
 
 def test_unreadable_manifest_blocks_deletion(tmp_path: Path) -> None:
     now = [1_000_000_000.0]
-    store = BlobStore(tmp_path / "blobs", reserve_bytes=0, now=lambda: now[0])
+    store = temporary_store(tmp_path / "blobs", reserve_bytes=0, now=lambda: now[0])
     live, manifest = store_blob(store, b"kept" * 100, 150)
     erased, _ = store_blob(store, b"kept" * 100 + b"erased", 150)
     now[0] += GC_GRACE_PERIOD_S + 1e9
@@ -204,7 +204,7 @@ def test_full_disk_raises_and_keeps_stored_chunks(small_disk: Path, size: int) -
 @pytest.mark.parametrize("size", [20_000, LARGE])
 def test_garbage_is_collected_only_after_the_grace_period(tmp_path: Path, size: int) -> None:
     now = [1_000_000_000.0]
-    store = BlobStore(tmp_path / "blobs", reserve_bytes=0, now=lambda: now[0])
+    store = temporary_store(tmp_path / "blobs", reserve_bytes=0, now=lambda: now[0])
     live, live_manifest = store_blob(store, random.Random(1).randbytes(3 * size), size)
     _, dropped_manifest = store_blob(store, random.Random(2).randbytes(3 * size), size)
     now[0] += GC_GRACE_PERIOD_S - 1
@@ -217,7 +217,7 @@ def test_garbage_is_collected_only_after_the_grace_period(tmp_path: Path, size: 
 
 def test_storing_again_resets_the_grace_period(tmp_path: Path) -> None:
     now = [1_000_000_000.0]
-    store = BlobStore(tmp_path / "blobs", reserve_bytes=0, now=lambda: now[0])
+    store = temporary_store(tmp_path / "blobs", reserve_bytes=0, now=lambda: now[0])
     store.put_chunk(chunk_hash(b"data"), b"data")
     now[0] += GC_GRACE_PERIOD_S + 1
     store.put_chunk(chunk_hash(b"data"), b"data")
@@ -353,7 +353,7 @@ def test_corrupt_database_is_kept_and_its_readable_blobs_are_salvaged(tmp_path: 
     raw = path.read_bytes()
     page = raw.index(bytes([20]) * 1_500) // 4096 * 4096
     path.write_bytes(raw[:page] + bytes(4096) + raw[page + 4096 :] if fault == "page" else raw[:-4096])
-    reopened = BlobStore(tmp_path / "blobs", now=lambda: 1e10)
+    reopened = temporary_store(tmp_path / "blobs", now=lambda: 1e10)
     assert 36 <= len(reopened.complete_blobs(names)) < 40
     assert reopened.is_damaged
     assert list(path.parent.glob("small.db.damaged-*"))
@@ -365,7 +365,7 @@ def test_chunks_outlive_the_loss_of_their_manifest(tmp_path: Path) -> None:
     (tmp_path / "blobs" / "small.db").write_bytes(b"not a database" * 1_000)
     with closing(BlobReader(tmp_path / "blobs")) as reader, pytest.raises(OSError, match="not a database"):
         reader.raw_manifest(name)
-    reopened = BlobStore(tmp_path / "blobs", now=lambda: 1e10)
+    reopened = temporary_store(tmp_path / "blobs", now=lambda: 1e10)
     assert reopened.collect_garbage([name]) == 0
     assert reopened.damaged_chunks(manifest) == [2]
 
@@ -376,7 +376,7 @@ def test_reserve_is_kept_for_work_and_its_last_part_for_small_writes(
 ) -> None:
     usage = shutil.disk_usage(tmp_path)._replace(free=free_mb * 10**6)
     monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
-    store, writes = BlobStore(tmp_path), {b"answers": True, b"w" * LARGE: True, b"c" * LARGE: False}
+    store, writes = temporary_store(tmp_path), {b"answers": True, b"w" * LARGE: True, b"c" * LARGE: False}
     for data, essential in writes.items():
         with suppress(DiskFullError):
             store.put_chunk(chunk_hash(data), data, essential=essential)

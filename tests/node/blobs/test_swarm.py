@@ -17,7 +17,7 @@ from lms_desktop.protocol.peers import GetChunk, GetChunkBitmap
 from lms_desktop.protocol.rpc import Request, ResponseT
 from lms_desktop.trust.manifest import Manifest
 from tests.node.blob_peers import BlobPeer, connected_blob_peers
-from tests.node.blobs.files import store_blob
+from tests.node.blobs.files import store_blob, temporary_store
 from tests.support.polling import eventually
 
 DATA = random.Random(7).randbytes(300_000)
@@ -88,7 +88,7 @@ def test_blob_is_assembled_from_partial_holders(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with connected_blob_peers(tmp_path, 3) as machines:
             swarms = [Swarm(machine.store, machine.transport) for machine in machines]
-            _, manifest = store_blob(BlobStore(tmp_path / "source", reserve_bytes=0), DATA, CHUNK)
+            _, manifest = store_blob(temporary_store(tmp_path / "source", reserve_bytes=0), DATA, CHUNK)
             for position, chunk in enumerate(manifest.hashes):
                 machines[position % 2].store.put_chunk(chunk, DATA[position * CHUNK :][:CHUNK])
             for machine in machines[:2]:
@@ -205,7 +205,7 @@ def test_missing_blob_raises_unavailable(tmp_path: Path) -> None:
 def test_download_fails_on_full_disk_and_resumes_later(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with connected_blob_peers(tmp_path, 2) as machines:
-            small = BlobStore(tmp_path / "small", reserve_bytes=0, quota_bytes=100_000)
+            small = temporary_store(tmp_path / "small", reserve_bytes=0, quota_bytes=100_000)
             seeder, downloader = (
                 Swarm(machines[0].store, machines[0].transport),
                 Swarm(small, machines[1].transport),
@@ -215,7 +215,7 @@ def test_download_fails_on_full_disk_and_resumes_later(tmp_path: Path) -> None:
                 await downloader.fetch(name, lambda: [1])
             assert 0 < small.used_bytes <= 100_000
             await downloader.close()
-            larger = BlobStore(tmp_path / "small", reserve_bytes=0)
+            larger = temporary_store(tmp_path / "small", reserve_bytes=0)
             resumed = Swarm(larger, machines[1].transport)
             await resumed.fetch(name, lambda: [1])
             assert read_blob(larger, manifest) == DATA
@@ -260,7 +260,7 @@ def test_chunk_can_be_read_without_space_to_store_it(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with connected_blob_peers(tmp_path, 2) as (source, machine):
             Swarm(source.store, source.transport)
-            swarm = Swarm(BlobStore(tmp_path / "full", quota_bytes=0), machine.transport)
+            swarm = Swarm(temporary_store(tmp_path / "full", quota_bytes=0), machine.transport)
             _, manifest = store_blob(source.store, DATA, len(DATA))
             assert await swarm.fetch_chunk(manifest.hashes[0], lambda: [1]) == DATA
 

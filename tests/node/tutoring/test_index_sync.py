@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.errors import translatable
-from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.tutoring import library as library_module
 from lms_desktop.node.tutoring.active_courses import LEASE_S, ActiveCourses
 from lms_desktop.node.tutoring.index_sync import IndexSync
@@ -18,7 +17,7 @@ from lms_desktop.school.courses.materials import FileSet, Material, MaterialEdit
 from lms_desktop.school.people.people import Role
 from lms_desktop.trust.manifest import manifest_hash
 from lms_desktop.trust.receipts import FileEntry
-from tests.node.blobs.files import manifest_of, store_blob
+from tests.node.blobs.files import manifest_of, store_blob, temporary_store
 from tests.node.in_process import SeededSchool
 from tests.node.log_builder import LedgerReplica
 from tests.node.tutoring.cluster import HEAPS, run
@@ -33,7 +32,7 @@ def test_report_for_stale_course_version_is_ignored(tmp_path: Path) -> None:
         replica.apply(school.entries)
         known = len(school.entries)
         library = CourseLibrary(
-            replica.db, BlobStore(tmp_path / "blobs", reserve_bytes=0), tmp_path / "tutor"
+            replica.db, temporary_store(tmp_path / "blobs", reserve_bytes=0), tmp_path / "tutor"
         )
         indexer = IndexSync(library, lambda request: _record(request, requests))
         try:
@@ -68,7 +67,7 @@ def test_only_active_courses_are_indexed_newest_first(tmp_path: Path) -> None:
         instructor = world.add_person("ida", Role.INSTRUCTOR)
         quiet, busy, other = (world.add_course(instructor, title=title) for title in "ABC")
         old, new = (world.add_material(instructor, busy, title) for title in ("Old", "New"))
-        library = CourseLibrary(world.db, BlobStore(tmp_path / "blobs", reserve_bytes=0), tmp_path)
+        library = CourseLibrary(world.db, temporary_store(tmp_path / "blobs", reserve_bytes=0), tmp_path)
         indexer = IndexSync(library, lambda request: _record(request, requests), active.current)
         assert not indexer.is_behind(), "nobody has signed in"
         indexer.on_courses_added(active.renew([quiet, busy]))
@@ -87,7 +86,7 @@ def test_only_active_courses_are_indexed_newest_first(tmp_path: Path) -> None:
 def test_stream_of_changes_does_not_postpone_indexing(tmp_path: Path) -> None:
     world = World()
     course = world.add_course(world.add_person("ida", Role.INSTRUCTOR))
-    library = CourseLibrary(world.db, BlobStore(tmp_path / "blobs", reserve_bytes=0), tmp_path)
+    library = CourseLibrary(world.db, temporary_store(tmp_path / "blobs", reserve_bytes=0), tmp_path)
     indexer = IndexSync(library, lambda _: True)
     indexer.on_courses_added([course])
     indexer.on_documents_changed()
@@ -122,7 +121,7 @@ def test_files_are_assembled_only_with_enough_disk_space(
         material = Material("Heaps", FileSet(name, files))
         school.execute(school.instructor, MaterialPublish(school.course, material))
         replica.apply(school.entries)
-        store = BlobStore(tmp_path / "blobs", reserve_bytes=0)
+        store = temporary_store(tmp_path / "blobs", reserve_bytes=0)
         store_blob(store, data, 1 << 20)
         library = CourseLibrary(replica.db, store, tmp_path / "tutor")
         usage = shutil.disk_usage(tmp_path)
@@ -146,7 +145,7 @@ def test_status_outlives_the_worker_until_the_material_changes(tmp_path: Path) -
         school, replica, requests = SeededSchool(), LedgerReplica(), list[IndexCourse]()
         school.execute(school.instructor, MaterialPublish(school.course, Material("Heaps", text="Old")))
         replica.apply(school.entries)
-        store = BlobStore(tmp_path / "blobs", reserve_bytes=0)
+        store = temporary_store(tmp_path / "blobs", reserve_bytes=0)
 
         def start() -> IndexSync:
             return IndexSync(
