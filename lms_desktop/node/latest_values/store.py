@@ -238,6 +238,7 @@ class ValueStore:
         """Close the database. Values that were not acknowledged may be lost."""
         await cancel_and_wait(self._flusher)
         await asyncio.wrap_future(self._worker.submit(self._disconnect))
+        self._worker.submit(self._disconnect)  # a peer's request may have reopened it meanwhile
         self._worker.shutdown()
 
     async def _flush(self) -> None:

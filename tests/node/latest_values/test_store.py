@@ -81,3 +81,12 @@ def test_corruption_loses_only_the_values_that_it_hits(tmp_path: Path, part: str
     ]
     path.write_bytes(data[:start] + b"\xc1" * 8 + data[start + 8 :])
     assert put_all(tmp_path)[1] == (values if part == "index" else values[:4] + values[5:])
+
+
+def test_request_during_shutdown_does_not_leave_the_database_open(tmp_path: Path) -> None:
+    async def run() -> None:
+        store = ValueStore(tmp_path, CLUSTER, lambda: 0, DEFAULT_QUOTA)
+        await asyncio.gather(store.close(), store.read(GetValues("test", 1, 0)))
+        assert store.contents() is None
+
+    asyncio.run(run())
