@@ -8,6 +8,7 @@ missed corruption and false alarms fail the run.
 from __future__ import annotations
 
 import sqlite3
+import weakref
 from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
@@ -55,7 +56,8 @@ class StorageDisk(Disk):
         self._disconnect()
 
     def _connect(self) -> None:
-        db = sqlite3.connect(":memory:", isolation_level=None)
+        db = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
+        self._close = weakref.finalize(self, db.close)  # Python 3.13 warns about unclosed databases
         if self._image is not None:
             db.deserialize(self._image)
         try:
@@ -75,7 +77,7 @@ class StorageDisk(Disk):
         db = self._storage.db
         db.execute("ROLLBACK")
         self._image = db.serialize()
-        db.close()
+        self._close()
         self._steps = self._job = None
 
     # --- writing ---------------------------------------------------------------------------------------
