@@ -184,7 +184,7 @@ class MachinesPage(Page):
                 Column(
                     _("Tutor"),
                     lambda item: tutor_badge(item, self._tutor_on(item))[0],
-                    115,
+                    97,
                     tone=lambda item: tutor_badge(item, self._tutor_on(item))[1],
                     tip=self._tutor_tip,
                 ),
