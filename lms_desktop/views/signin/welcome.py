@@ -301,5 +301,5 @@ class RecoveryKitView(QWidget):
 
     def _open(self) -> None:
         if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(self._kit))):
-            text = _("This computer has no PDF viewer. Copy the file to a USB drive and print it elsewhere.")
+            text = _("This computer has no PDF viewer. Print the file elsewhere, then delete every copy.")
             self._problem.set_message(text, "danger")
