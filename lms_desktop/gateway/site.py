@@ -63,19 +63,19 @@ def prepare_site() -> Path:
     folder = WEB_FOLDER
     if not filesystem.is_writable(Path(sys.prefix)):
         folder = platformdirs.user_cache_path(APP_NAME, appauthor=False) / "web"
-    site, stamp = folder / "site", folder / "site.sha256"
+    site, version_file = folder / "site", folder / "site.sha256"
     try:
         files = _installed_files()
         version = _digest(files | {"assets": repr(ASSETS).encode(), "builder": Path(__file__).read_bytes()})
         folder.mkdir(parents=True, exist_ok=True)
         with FileLock(folder / "site.lock"):
-            if not (site.exists() and stamp.exists() and stamp.read_text("ascii") == version):
+            if not (site.exists() and version_file.exists() and version_file.read_text("ascii") == version):
                 for asset in ASSETS:
                     files |= read_asset(asset, folder / "downloads")
-                filesystem.remove(stamp, missing_ok=True)
+                filesystem.remove(version_file, missing_ok=True)
                 filesystem.remove_folder(site, ignore_errors=True)
                 _write(site, _bundle(files), "")
-                stamp.write_text(version, "ascii")
+                version_file.write_text(version, "ascii")
     except OSError as error:
         raise _write_error(folder, error) from error
     return site

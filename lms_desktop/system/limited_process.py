@@ -95,7 +95,7 @@ def lower_priority() -> None:
 
 
 def lower_thread_priority() -> None:
-    """Do the same for this thread and those that it starts. Has an effect only on Linux."""
+    """Lower the CPU priority of this thread and of those that it starts. Has an effect only on Linux."""
     if sys.platform == "linux":
         _raise_niceness(threading.get_native_id())
 

@@ -53,7 +53,7 @@ def is_gateway(db: Database, machine: int) -> bool:
     return any(period.active and period.until is None for period in list_gateway_periods(db, machine))
 
 
-def can_deliver(db: Database, machine: int, now: int) -> bool:
+def is_trusted_gateway(db: Database, machine: int, now: int) -> bool:
     """Return whether a machine is the gateway, or was so recently that its proofs count at `now`."""
     return any(period.is_trusted(now) for period in list_gateway_periods(db, machine))
 

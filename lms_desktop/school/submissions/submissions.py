@@ -57,7 +57,7 @@ from lms_desktop.school.schema import (
     Timestamp,
     Trait,
 )
-from lms_desktop.school.submissions.arrivals import can_deliver, proof_counts
+from lms_desktop.school.submissions.arrivals import is_trusted_gateway, proof_counts
 from lms_desktop.school.submissions.submission_status import (
     FIRST_ACCEPTED_SQL,
     SUBMITTED_SQL,
@@ -187,7 +187,7 @@ def _arrival_time(db: Database, command: Submission, ctx: CommandContext) -> int
         if signer == command.machine:
             return None
     # A peer with a copy must not make it late by omitting or replacing the proof. The gateway can propose it.
-    require(not can_deliver(db, command.machine, ctx.timestamp), Outcome.TOO_FEW_ATTESTATIONS)
+    require(not is_trusted_gateway(db, command.machine, ctx.timestamp), Outcome.TOO_FEW_ATTESTATIONS)
     return None
 
 
