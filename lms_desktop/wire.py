@@ -18,7 +18,7 @@ from typing import Annotated, Any, ClassVar, Final, NamedTuple, TypeVar, datacla
 import msgspec
 from msgspec import Meta
 
-RULES_VERSION = 1
+RULES_VERSION = 2
 """The newest version of the rules and formats that this build supports."""
 
 DEFAULT_MAX_BYTES: Final = 64 * 1024
