@@ -1,5 +1,6 @@
 """The score of a whole attempt: the answer key, graders' marks and withdrawn questions combined."""
 
+import dataclasses
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Annotated, Final
@@ -39,12 +40,18 @@ class ResponseResult(Record):
 
 @dataclass(frozen=True, slots=True)
 class ScoredResponse:
-    """One question of an attempt. `is_manual` means that the answer key cannot score its response."""
+    """One question of an attempt.
+
+    Attributes:
+        is_manual: The answer key cannot score its response.
+        review_reason: Why not, if it is a typed answer. Empty for essays and uploads.
+    """
 
     prompt: ItemPrompt
     response: Response
     result: ResponseResult
     is_manual: bool = False
+    review_reason: str = ""
 
     @property
     def points(self) -> int | None:
@@ -56,7 +63,7 @@ class ScoredResponse:
         review = self.result.review
         review = replace(review, points=review.points and scale.apply(review.points))
         prompt = replace(self.prompt, points=scale.apply(self.prompt.points))
-        return ScoredResponse(prompt, self.response, replace(self.result, review=review), self.is_manual)
+        return dataclasses.replace(self, prompt=prompt, result=replace(self.result, review=review))
 
 
 def score_response(
@@ -72,7 +79,9 @@ def score_response(
         review = replace(review, points=0, credit=0)
     elif not prompt.points:
         review = replace(review, points=0)
-    return ScoredResponse(prompt, response, ResponseResult(review, mark.comment, is_withdrawn), is_manual)
+    result = ResponseResult(review, mark.comment, is_withdrawn)
+    reason = item.body.evaluate(response).review_reason if is_manual else ""
+    return ScoredResponse(prompt, response, result, is_manual, reason)
 
 
 def attempt_total(responses: Sequence[ScoredResponse]) -> int | None:

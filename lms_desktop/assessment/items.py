@@ -126,14 +126,15 @@ class QuizItem(Record):
 
     def review(self, response: Response, points: int) -> ItemReview:
         """Score a response to this question where it is worth `points` hundredths."""
-        fraction, specific, parts = self.body.asked_with(self.text).evaluate(response)
+        evaluation = self.body.asked_with(self.text).evaluate(response)
+        fraction = evaluation.fraction
         overall = self.correct_feedback if fraction == 1 else self.incorrect_feedback
-        texts = (*specific, "" if fraction is None else overall, self.feedback)
+        texts = (*evaluation.feedback, "" if fraction is None else overall, self.feedback)
         return ItemReview(
             response.item,
             None if fraction is None else round(fraction * FULL_CREDIT),
             None if fraction is None else floor(fraction * points + Fraction(1, 2)),
-            tuple(round(part * FULL_CREDIT) for part in parts),
+            tuple(round(part * FULL_CREDIT) for part in evaluation.parts),
             "\n\n".join(dict.fromkeys(filter(None, texts))),
             self.body.solution(),
             used_images(self.images, texts),

@@ -37,11 +37,22 @@ class Evaluation(NamedTuple):
         fraction: The share of the points, at most 1, or None if staff must grade it.
         feedback: Markdown for this particular response. Entries may be empty.
         parts: The fraction of each field, if there are several.
+        review_reason: Why a typed answer was left to staff, localised. See `needs_review`.
     """
 
     fraction: Fraction | None
     feedback: tuple[str, ...] = ()
     parts: tuple[Fraction, ...] = ()
+    review_reason: str = ""
+
+
+def needs_review(reason: str) -> Evaluation:
+    """Return the result for a typed answer that is not fully understood. It waits for staff, like an essay.
+
+    Args:
+        reason: A localised sentence. Only staff see it.
+    """
+    return Evaluation(None, review_reason=reason)
 
 
 class WeightedAnswer(Record):

@@ -94,12 +94,23 @@ class FillInBlanks(ItemBody, tag="blanks"):
         ]
         parts = tuple(result.fraction or Fraction(0) for result in results)
         earned = sum(part * blank.weight for part, blank in zip(parts, self.blanks, strict=True))
-        if self.all_or_nothing and min(parts) < 1:
-            earned = 0
+        total = sum(blank.weight for blank in self.blanks)
         feedback = tuple(text for result in results for text in result.feedback)
-        return Evaluation(
-            Fraction(max(earned, 0), sum(blank.weight for blank in self.blanks)), feedback, parts
-        )
+        is_any_wrong = any(result.fraction is not None and result.fraction < 1 for result in results)
+        if self.all_or_nothing and is_any_wrong:
+            return Evaluation(Fraction(0), feedback, parts)
+        fraction = Fraction(max(earned, 0), total)
+        reasons = [
+            _("Blank {number}: {reason}").format(number=index + 1, reason=result.review_reason)
+            for index, result in enumerate(results)
+            if result.fraction is None and (self.blanks[index].weight or self.all_or_nothing)
+        ]
+        if not reasons:
+            return Evaluation(fraction, feedback, parts)
+        if len(reasons) < len(self.blanks) and not self.all_or_nothing:
+            others = _("Credit from the other blanks: {percent}%.")
+            reasons.append(others.format(percent=round(100 * fraction)))
+        return Evaluation(None, feedback, parts, " ".join(reasons))
 
     def solution(self) -> tuple[str, ...]:
         return tuple(blank.body.solution()[0] for blank in self.blanks)

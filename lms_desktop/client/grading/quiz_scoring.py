@@ -137,7 +137,9 @@ class QuizResults:
                     item, prompt, response, mark, is_withdrawn=prompt.item in self.quiz.withdrawn
                 )
                 self._scored[response, prompt.points, mark] = known
-            scored.append(ScoredResponse(prompt, response, known.result, known.is_manual))
+            scored.append(
+                ScoredResponse(prompt, response, known.result, known.is_manual, known.review_reason)
+            )
         return ScoredAttempt(history, version, tuple(scored))
 
     def counted(self, student: int) -> ScoredAttempt | None:

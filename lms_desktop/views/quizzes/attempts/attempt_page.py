@@ -295,6 +295,9 @@ class AttemptView(QStackedWidget):
                 points=format_points(max(0, sum(points for points, _maximum in scored))),
                 maximum=format_points(sum(maximum for _points, maximum in scored)),
             )
+            if unmarked := len(reviews) - len(scored):
+                note = ngettext("{n} answer is not marked.", "{n} answers are not marked.", unmarked)
+                message += " " + note.format(n=unmarked)
         if self.currentWidget() is not self._done and attempt.remaining_ms == 0:
             self._end_reason = (
                 _("Time is up.") if attempt.row.ended is None else _("Your instructor ended this quiz.")

@@ -108,7 +108,7 @@ class PracticePage(Page):
         view.set_read_only(True)
         scored = question.score(view.response())
         explain = explain_button("practice.explain", self.context, question.quiz, scored)
-        view.show_review(scored.result.review, is_self_marked=scored.is_manual)
+        view.show_review(scored.result.review, unmarked=None if scored.review_reason else "")
         if scored.is_manual:
             return [explain, *self._marking_buttons()]
         is_correct = scored.result.review.credit == FULL_CREDIT

@@ -53,7 +53,7 @@ class ResponseCard(Card):
         self.body.addWidget(self.view)
         if scored.result.is_withdrawn:
             self.body.addWidget(Banner(_("This question was withdrawn. Everyone gets its full points.")))
-        elif not scored.is_manual:
+        elif scored.review_reason or not scored.is_manual:
             self.view.show_review(scored.result.review)
 
 

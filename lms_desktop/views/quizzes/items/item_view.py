@@ -56,13 +56,20 @@ class ItemView(QWidget):
     def set_read_only(self, read_only: bool) -> None:
         self.answer.set_read_only(read_only)
 
-    def show_review(self, review: ItemReview | None, *, is_self_marked: bool = False) -> None:
-        """Show the score, the correct answer and the feedback, or hide them."""
+    def show_review(self, review: ItemReview | None, *, unmarked: str | None = None) -> None:
+        """Show the score, the correct answer and the feedback, or hide them.
+
+        Args:
+            review: None hides them.
+            unmarked: What to say instead of the usual notice if there is no score. Empty for no notice.
+        """
         clear_layout(self._review)
         if review is None:
             return
-        if self.prompt.fields and not is_self_marked:
-            result, tone = self._result(review)
+        result, tone = self._result(review)
+        if review.credit is None and unmarked is not None:
+            result = unmarked
+        if self.prompt.fields and result:
             self._review.addWidget(banner := Banner(result, tone))
             if tone in ("success", "accent"):  # a banner announces the other tones itself
                 announce(banner, result)
@@ -72,6 +79,8 @@ class ItemView(QWidget):
             self._review.addWidget(feedback)
 
     def _result(self, review: ItemReview) -> tuple[str, str]:
+        if review.credit is None and review.solution:
+            return _("Not marked: this answer cannot be checked automatically."), "accent"
         if review.credit is None:
             return _("This question is graded by an instructor."), "accent"
         if review.credit == FULL_CREDIT:

@@ -254,7 +254,7 @@ def _option_name(option: int) -> str:
 def _charts(row: AnalysedQuestion) -> list[tuple[str, list[Bar]]]:
     """Return a title and bars for each field. Correct answers have a tick as well as a colour."""
     statistics, fields, charts = row.statistics, row.item.body.fields(), []
-    if any(scored.is_manual for scored in statistics.responses):
+    if any(scored.is_manual and not scored.review_reason for scored in statistics.responses):
         shares = (scored.result.review.credit for scored in statistics.responses)
         return [
             (

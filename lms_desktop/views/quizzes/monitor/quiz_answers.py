@@ -266,6 +266,9 @@ class QuizAnswersPane(QWidget):
     ) -> QWidget:
         card = ResponseCard(self._page, number, scored, attempt.version.submission)
         item = results.key.items[scored.prompt.item]
+        if scored.review_reason and not scored.result.is_withdrawn:
+            notice = _("Needs review. {reason}").format(reason=scored.review_reason)
+            card.view.show_review(scored.result.review, unmarked=notice)
         if notes := getattr(item.body, "grading_notes", ""):
             card.body.addWidget(
                 ItemText(f"grading.notes.{number}", captioned(_("Notes for graders"), notes), item.images)
