@@ -9,6 +9,7 @@ import pytest
 from msgspec import Meta, defstruct
 
 from lms_desktop import wire
+from lms_desktop.assessment.items import BODY_TYPES
 from lms_desktop.school import limits
 from lms_desktop.school.queries import QUERIES
 from lms_desktop.school.records import RECORD_TYPES
@@ -16,8 +17,19 @@ from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import Erasable
 from lms_desktop.wire import Record, Since, values_since
 from tests.upgrade.formats import Description, Fact, describe_formats, incompatibilities
-from tests.upgrade.freeze import FORMATS_FILE, FROZEN, RULES_FILE, changed_formats, freeze, frozen_releases
+from tests.upgrade.freeze import (
+    FORMATS_FILE,
+    FROZEN,
+    RULES_FILE,
+    VECTORS_FILE,
+    changed_formats,
+    changed_vectors,
+    freeze,
+    frozen_releases,
+)
 from tests.upgrade.rule_traces import changed_rule, load_trace
+from tests.upgrade.vector_inputs import vector_inputs
+from tests.upgrade.vectors import Answer, changed_results, dump_vectors, load_corrections, load_vectors
 
 each_release = pytest.mark.parametrize("release", frozen_releases(), ids=lambda path: path.name)
 
@@ -26,6 +38,32 @@ each_release = pytest.mark.parametrize("release", frozen_releases(), ids=lambda 
 def test_formats_have_only_versioned_additions(release: Path) -> None:
     problems = changed_formats(release, describe_formats())
     assert not problems, "\n".join(problems)
+
+
+@each_release
+def test_draws_scores_and_totals_keep_their_results(release: Path) -> None:
+    changes = changed_vectors(release)
+    assert not changes, "\n".join(changes)
+
+
+def test_each_correction_changes_a_frozen_score() -> None:
+    corrections = load_corrections()
+    corrected = {
+        vector.name
+        for release in frozen_releases()
+        for vector in load_vectors(release / VECTORS_FILE)
+        if isinstance(vector.inputs, Answer) and corrections.get(vector.name, vector.result) != vector.result
+    }
+    assert corrected == corrections.keys()
+
+
+def test_next_release_freezes_scores_for_every_question_type(tmp_path: Path) -> None:
+    path = tmp_path / VECTORS_FILE
+    path.write_bytes(dump_vectors(vector_inputs()))
+    vectors = load_vectors(path)
+    assert not changed_results(vectors, load_corrections())
+    kinds = {vector.inputs.item.body.kind() for vector in vectors if isinstance(vector.inputs, Answer)}
+    assert kinds == BODY_TYPES.keys()
 
 
 @pytest.mark.integration

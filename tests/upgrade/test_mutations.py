@@ -11,6 +11,7 @@ import pytest
 ROOT = Path(__file__).parents[2]
 FORMATS = "upgrade/test_frozen.py::test_formats_have_only_versioned_additions"
 RULES = "upgrade/test_frozen.py::test_rules_keep_their_outcomes_and_effects"
+VECTORS = "upgrade/test_frozen.py::test_draws_scores_and_totals_keep_their_results"
 LATENESS = "school/deadlines.py", "client/gradebook/test_gradebook.py"
 MATCHING = "assessment/types/matching.py", "assessment/test_attempt_scores.py"
 WRITERS = "school/records.py", "school/test_records.py"
@@ -24,6 +25,14 @@ ASSIGNMENTS = "school/courses/assignments.py"
 NEW_RECORD = 'class Note(RecordContent):\n TYPE = "note"\n POLICY = RecordPolicy("Note", Changes.GRADES)\n'
 
 FAULTS = {
+    "changed draw": ("assessment/quiz.py", VECTORS, '"draw", position', '"slot", position'),
+    "changed question order": ("assessment/quiz.py", VECTORS, '"order", prompt', '"rank", prompt'),
+    "changed option order": ("assessment/quiz.py", VECTORS, '"options", prompt', '"choices", prompt'),
+    "changed shuffle": ("assessment/shuffling.py", VECTORS, "enumerate(values)", "enumerate(values, 1)"),
+    "changed seed": ("client/quizzes/publishing.py", VECTORS, "((student, number))", "((number, student))"),
+    "changed rounding": ("assessment/items.py", VECTORS, " + Fraction(1, 2)", ""),
+    "changed rescale": ("assessment/scaling.py", VECTORS, "numerator + self.denominator)", "numerator)"),
+    "changed dropped grades": ("assessment/totals.py", VECTORS, "surpluses[:-1]", "surpluses"),
     "late day starts early": (*LATENESS, "(submitted - end_of_minute(due))", "(submitted - due)"),
     "deadline passes late": (*LATENESS, "now >= end_of_minute(due)", "now > end_of_minute(due)"),
     "one pair earns all": (*MATCHING, "min(parts) if", "max(parts) if"),

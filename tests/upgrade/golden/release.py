@@ -140,6 +140,12 @@ async def _graded_work(staff: Session, student: Session, ids: dict[str, int]) ->
         },
         "quiz review": [response.points for response in review.responses],
     }
+    if "random quiz" in ids:  # 0.1.0 has none.
+        (attempt,) = (await QuizScorer(staff, ids["random quiz"]).load()).all_counted().values()
+        seen["random draw"] = [
+            [scored.prompt.text, list(scored.prompt.fields[0].order), scored.points]
+            for scored in attempt.responses
+        ]
     for row in (await grades.load_grading_roster(staff, assignment=ids["essay"])).rows:
         seen[f"essays of {row.name}"] = [
             await _hash_files(await grades.open_submission(staff, version=version))

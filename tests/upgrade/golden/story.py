@@ -13,7 +13,7 @@ from PIL import Image
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.assessment.prompts import Response
-from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw, build_quiz
 from lms_desktop.client import records
 from lms_desktop.client.access import devices
 from lms_desktop.client.audit import erasure
@@ -102,6 +102,7 @@ class Story:
 
     async def second_term(self) -> None:
         await self._sit_exam()
+        await self._take_random_quiz()
         await self._leave_work_unfinished()
         await self._reset_keys()
         await self._end_year()
@@ -355,6 +356,18 @@ class Story:
                     await scorer.save_mark(scored, response.response, ResponseMark(150, "Good"))
         await scorer.score()
         await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=exam))
+
+    async def _take_random_quiz(self) -> None:
+        """Mia answers every question that she draws, so any other draw would lose points."""
+        bank = {number: replace(ITEMS["single_choice"], text=f"Question {number}") for number in range(20)}
+        plan = QuizPlan((RandomDraw("", 5),), QuizSettings(shuffle_questions=True, shuffle_options=True))
+        key = build_quiz(plan, bank, b"secret")
+        quiz = await publishing.publish_quiz(self.staff, self.course, self._assignment("Random quiz"), key)
+        self.ids["random quiz"] = quiz
+        attempt = await start_attempt(self.mia, quiz)
+        for prompt in attempt.questions:
+            attempt.answer(Response(prompt.item, key.items[prompt.item].body.solution()))
+        await submit.wait_for_submission(self.mia, item=await attempt.submit(), until=ItemState.ACCEPTED)
 
     async def _leave_work_unfinished(self) -> None:
         staff, mia = self.staff, self.mia
