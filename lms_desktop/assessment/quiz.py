@@ -146,17 +146,16 @@ class QuizKey(Record):
 
         Raises:
             InvalidItemError: The question is not valid.
-            InvalidQuizError: Its options changed, which would change the meaning of stored responses.
+            InvalidQuizError: Its prompt changed. Students keep the published one, and are marked on it.
         """
         item.validate()
-        before, after = (
-            [(field.kind, field.label, field.options, field.variables) for field in version.body.fields()]
-            for version in (self.items[index], item)
-        )
-        if before != after:
+        if item.prompt() != self.items[index].prompt():
             raise InvalidQuizError(
-                _("Students have already seen these options"),
-                hint=_("Change only the correct answers, credit and feedback, or withdraw the question."),
+                _("This would change the question that students are asked"),
+                hint=_(
+                    "Change only the correct answers, credit and feedback. To ask something else, unpublish "
+                    "the quiz and edit it or, if students have started, withdraw the question."
+                ),
             )
         return replace(self, items=(*self.items[:index], item, *self.items[index + 1 :]))
 

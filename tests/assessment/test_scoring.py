@@ -5,9 +5,9 @@ from fractions import Fraction
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.assessment.items import BODY_TYPES, item_image
+from lms_desktop.assessment.items import BODY_TYPES, QuizItem, item_image
 from lms_desktop.assessment.numbers import parse_quantity
-from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.prompts import ItemImage, Response
 from lms_desktop.assessment.quiz import (
     FixedQuestion,
     InvalidQuizError,
@@ -129,6 +129,35 @@ def test_a_correction_may_change_the_key_but_not_the_options() -> None:
     assert key.review(key.content().draw(b""), [Response(0, ("1",))])[0].points == 200
     with pytest.raises(InvalidQuizError):
         key.corrected(0, replace(key.items[0], body=SingleChoice(answers(Venus=100, Mercury=0, Mars=0))))
+
+
+_PICTURE = ItemImage("flask.png", b"water")
+_ASKED = QuizItem("Name this: ![](flask.png)", SingleChoice(answers(Water=100, Oil=0)), images=(_PICTURE,))
+
+
+@pytest.mark.parametrize(
+    ("published", "changes"),
+    [
+        (_ASKED, {"text": "Do not name this: ![](flask.png)"}),
+        (_ASKED, {"images": (replace(_PICTURE, data=b"oil"),)}),
+        (_ASKED, {"body": SingleChoice(answers(Water=100, Ice=0))}),
+        (_ASKED, {"body": replace(_ASKED.body, shuffle=not _ASKED.body.shuffle)}),
+        (ITEMS["algebraic"], {"body": replace(ITEMS["algebraic"].body, form="any")}),
+        (ITEMS["short_answer"], {"body": ITEMS["essay"].body}),
+    ],
+    ids=["text", "picture", "option", "shuffling", "required form", "type"],
+)
+def test_a_correction_cannot_change_what_students_are_asked(published: QuizItem, changes: dict) -> None:
+    key = build_quiz(QuizPlan((FixedQuestion(1),), QuizSettings(shuffle_options=False)), {1: published}, b"")
+    with pytest.raises(InvalidQuizError, match="question that students are asked") as error:
+        key.corrected(0, replace(published, **changes))
+    assert "withdraw the question" in error.value.hint
+
+
+def test_a_correction_may_add_a_picture_to_the_feedback() -> None:
+    key = build_quiz(QuizPlan((FixedQuestion(1),)), {1: _ASKED}, b"")
+    item = replace(key.items[0], feedback="![](h2o.png)", images=(_PICTURE, ItemImage("h2o.png", b"model")))
+    assert key.corrected(0, item).items == (item,)
 
 
 def test_an_ambiguous_comma_in_a_key_is_refused() -> None:

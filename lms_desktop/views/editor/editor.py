@@ -78,11 +78,12 @@ class EditorArea(EditorHost):
     @property
     def active(self) -> RichTextEdit:
         """The field that the toolbar acts on."""
-        if isValid(self._active) and self._active.isVisibleTo(self):
+        if isValid(self._active) and self._is_editable(self._active):
             return self._active
-        return next(
-            (field for field in self.findChildren(RichTextEdit) if field.isVisibleTo(self)), self.field
-        )
+        return next(filter(self._is_editable, self.findChildren(RichTextEdit)), self.field)
+
+    def _is_editable(self, field: RichTextEdit) -> bool:
+        return field.isVisibleTo(self) and field.isEnabledTo(self)
 
     def _create_buttons(self) -> Iterator[QPushButton]:
         yield self._style_button()
@@ -143,6 +144,8 @@ class EditorArea(EditorHost):
             self.active.apply(lambda cursor: command(cursor, *arguments))
 
     def _run(self, action: Callable[[], object]) -> None:
+        if not self.active.isEnabledTo(self):
+            return
         self.active.setFocus()
         action()
         self._update_buttons()

@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 from msgspec.structs import replace
 from PySide6.QtCore import Qt
+from PySide6.QtGui import QAction
 from shiboken6 import isValid
 
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
@@ -33,6 +34,7 @@ from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_grading_summaries
 from lms_desktop.views.coursework.tabs import Tab
+from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.quizzes.monitor.students import MonitorRow
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH
@@ -235,6 +237,48 @@ def test_corrected_key_is_previewed_and_keeps_an_adjustment(omar: Actor, mia: Se
     assert released_points(omar, mia, quiz) == 450
     assert [scored.points for scored in omar.run(load_own_review(mia, quiz)).responses] == [200, 200, 0]
     assert last_reason(omar, mia, quiz).startswith("Answer key corrected · Question withdrawn")
+
+
+def open_correction(omar: Actor, kind: str) -> ItemDialog:
+    publish(omar, kind)
+    omar.page.tabs.setCurrentIndex(1)
+    omar.press("analysis.correct")
+    return omar.find("item_dialog")
+
+
+@pytest.mark.parametrize(
+    ("kind", "fixed", "editable"),
+    [
+        ("single_choice", ("options.1.text", "shuffle"), ("options.1.correct", "options.1.feedback")),
+        ("algebraic", ("variables", "form"), ("answers.1.text",)),
+        ("blanks", ("blank.3.options.1.text",), ("blank.2.answers.1.text", "blank.3.options.1.credit")),
+        ("matching", ("pairs.1.prompt",), ("pairs.1.answer",)),
+        ("categorisation", ("items.1.prompt",), ("items.1.answer",)),
+    ],
+)
+def test_correcting_a_key_disables_what_students_see(
+    omar: Actor, kind: str, fixed: tuple[str, ...], editable: tuple[str, ...]
+) -> None:
+    open_correction(omar, kind)
+    enabled = {name for name in ("text", *fixed, *editable) if omar.find(f"item_dialog.{name}").isEnabled()}
+    assert enabled == set(editable)
+
+
+def test_the_toolbar_cannot_change_the_text_of_a_published_question(omar: Actor) -> None:
+    dialog = open_correction(omar, "numeric")
+    dialog.findChild(QAction, "item_dialog.text.style.rule").trigger()
+    assert dialog.item().text == ITEMS["numeric"].text
+
+
+@pytest.mark.parametrize(("kind", "rows"), [("matching", "pairs"), ("categorisation", "items")])
+def test_a_prompt_can_be_given_another_of_the_published_options(omar: Actor, kind: str, rows: str) -> None:
+    dialog = open_correction(omar, kind)
+    before = dialog.item()
+    first = omar.find(f"item_dialog.{rows}.1.answer")
+    first.set_value(next(text for text in before.prompt().fields[0].options if text != first.value()))
+    after = dialog.item()
+    assert after.prompt() == before.prompt()
+    assert after.body.solution() != before.body.solution()
 
 
 @pytest.mark.parametrize("is_edited", [False, True])

@@ -1,7 +1,7 @@
 """The base class of answer key editors, and a list of editable rows."""
 
 from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
 from msgspec.structs import astuple, replace
 from PySide6.QtCore import Signal
@@ -73,12 +73,17 @@ class FlagInput(QCheckBox):
 
 
 class EditorColumn(NamedTuple):
-    """Edits one attribute of each row with the input that `create(object_name, title)` returns."""
+    """Edits one attribute of each row with the input that `create(object_name, title)` returns.
+
+    Attributes:
+        in_prompt: Students see it, so a correction of the key cannot change it.
+    """
 
     attribute: str
     title: str
     create: Callable[[str, str], Any] = ItemTextEdit
     stretch: int = 3
+    in_prompt: bool = False
 
 
 class RowsEditor(QWidget):
@@ -113,6 +118,17 @@ class RowsEditor(QWidget):
         self.rows = []
         for record in records or [self._empty] * self._initial_rows:
             self._append(record)
+
+    def lock_prompt(self) -> None:
+        """Disable the columns that students see and, if there are any, adding and removing rows."""
+        locked = [column.attribute for column in self._columns if column.in_prompt]
+        if not locked:
+            return
+        self._add.hide()
+        for number, (_record, cells) in enumerate(self.rows, 1):
+            self._grid.itemAtPosition(number, len(cells) + 1).widget().hide()
+            for attribute in locked:
+                cells[attribute].setEnabled(False)
 
     def leading_widget(self, name: str, cells: dict[str, Any]) -> QWidget | None:
         """Return an extra widget for the start of a new row."""
@@ -162,6 +178,9 @@ class RowsEditor(QWidget):
 class BodyEditor(QWidget):
     """Edits an `ItemBody`. A subclass implements `build` and calls `bind` for each attribute."""
 
+    PROMPT_ATTRIBUTES: ClassVar[tuple[str, ...]] = ()
+    """The bound attributes that students see. For rows, see `EditorColumn.in_prompt`."""
+
     changed = Signal()
 
     def __init__(self, prefix: str, body: Any, question_text: ItemTextEdit) -> None:
@@ -189,6 +208,14 @@ class BodyEditor(QWidget):
 
     def on_edit(self, *_args: object) -> None:
         self.changed.emit()
+
+    def lock_prompt(self) -> None:
+        """Disable the inputs for what students see, which leaves the key and the feedback."""
+        for attribute, field in self._inputs.items():
+            if attribute in self.PROMPT_ATTRIBUTES:
+                field.setEnabled(False)
+            elif isinstance(field, RowsEditor):
+                field.lock_prompt()
 
     def value(self) -> Any:
         """Return the body as entered, which need not be valid."""

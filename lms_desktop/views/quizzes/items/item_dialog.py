@@ -27,6 +27,7 @@ from lms_desktop.views.widgets.common import (
     Card,
     clear_layout,
     hbox,
+    label,
     named,
     vbox,
     wrap_layout,
@@ -46,8 +47,9 @@ class _KeyField(QWidget):
 
     draft_changed = Signal()
 
-    def __init__(self, body: AnyBody, text: ItemTextEdit) -> None:
+    def __init__(self, body: AnyBody, text: ItemTextEdit, *, is_correction: bool) -> None:
         super().__init__()
+        self._is_correction = is_correction
         self.setObjectName("item_dialog.key")
         self._text = text
         self.setLayout(vbox())
@@ -56,6 +58,8 @@ class _KeyField(QWidget):
     def _set_body(self, body: AnyBody) -> None:
         clear_layout(self.layout())
         self.editor = TYPE_WIDGETS[body.kind()].editor("item_dialog", body, self._text)
+        if self._is_correction:
+            self.editor.lock_prompt()
         self.editor.changed.connect(self.draft_changed)
         self.layout().addWidget(self.editor)
 
@@ -72,7 +76,8 @@ class ItemDialog(Dialog):
 
     Args:
         draft_name: Identifies the question for autosave.
-        categories: The bank's categories. None hides the name, category and points, for correcting a key.
+        categories: The bank's categories, or None to correct a published key. That hides the name, category
+            and points, and disables what students see.
     """
 
     def __init__(
@@ -96,7 +101,8 @@ class ItemDialog(Dialog):
         self.points.setEnabled(not isinstance(item.body, TextOnly))
         self.text = ItemTextEdit("item_dialog.text", _("Question text"), lines=3)
         self.text.set_value(item.text)
-        self.key = _KeyField(item.body, self.text)
+        is_correction = categories is None
+        self.key = _KeyField(item.body, self.text, is_correction=is_correction)
         self.feedback = {
             name: ItemTextEdit(f"item_dialog.{name}", _(title), lines=3)
             for name, title in FEEDBACK_TITLES.items()
@@ -117,11 +123,18 @@ class ItemDialog(Dialog):
         self.tabs.currentChanged.connect(self._update_preview)
         self.editor = EditorArea(context, course, self.text, self.tabs)
         self.editor.images = {image.name: image.data for image in item.images}
+        if is_correction:
+            hint = _("Students are marked on the question that they were asked, so its wording is fixed.")
+            self.add(label(hint, "muted", wrap=True))
         self.add(details, self.editor)
-        details.setVisible(categories is not None)
+        details.setVisible(not is_correction)
         self.on_submit = self._submit
-        self.text.setFocus()
-        FormAutosave(self, context, draft_name)
+        if is_correction:
+            self.text.setEnabled(False)
+            FormAutosave(self, context, draft_name, only=(self.key, *self.feedback.values()))
+        else:
+            self.text.setFocus()
+            FormAutosave(self, context, draft_name)
 
     def item(self) -> QuizItem:
         """Return the question as entered. Raises `InvalidInputError` if it is not valid."""

@@ -46,6 +46,8 @@ class _FormInput(ClosedWheelDropDown):
 
 
 class AlgebraicEditor(BodyEditor):
+    PROMPT_ATTRIBUTES = ("variables", "form")
+
     def build(self) -> None:
         title, hint = _("Variables"), _("List names such as x, y, v0.")
         self.bind("variables", TextInput(f"{self.prefix}.variables", title), title, hint)

@@ -7,7 +7,7 @@ from typing import Any
 from msgspec.structs import replace
 from PySide6.QtCore import QPoint, QSize, Qt
 from PySide6.QtGui import QImage, QMoveEvent, QResizeEvent, QShowEvent, QTextCursor
-from PySide6.QtWidgets import QSpinBox, QWidget
+from PySide6.QtWidgets import QPushButton, QSpinBox, QWidget
 
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.blanks import BLANK_MARKER, Blank, FillInBlanks, blank_marker
@@ -116,7 +116,8 @@ class BlanksEditor(BodyEditor):
             )
             for kind, (title, _editor) in BLANK_EDITORS.items()
         )
-        self.layout().addWidget(wrap_layout(hbox(label(_("Insert a blank:")), *buttons, None)))
+        self._insert_bar = wrap_layout(hbox(label(_("Insert a blank:")), *buttons, None))
+        self.layout().addWidget(self._insert_bar)
         self.layout().addWidget(wrap_layout(self._cards))
         self.bind_flag("all_or_nothing", _("No partial credit"))
         for blank in self.original.blanks:
@@ -127,6 +128,12 @@ class BlanksEditor(BodyEditor):
             super().value(),
             blanks=tuple(Blank(editor.value(), weight.value()) for editor, weight in self._blanks),
         )
+
+    def lock_prompt(self) -> None:
+        self._insert_bar.hide()
+        for editor, _weight in self._blanks:
+            editor.lock_prompt()
+            self.findChild(QPushButton, f"{editor.prefix}.remove").hide()
 
     def _append(self, blank: Blank) -> None:
         number = len(self._blanks) + 1

@@ -14,7 +14,8 @@ class CategorisationEditor(BodyEditor):
     """Has one row per item, so that an item can have several lines, formulas and images."""
 
     def build(self) -> None:
-        columns = (EditorColumn("prompt", _("Item")), EditorColumn("answer", _("Category")))
+        self._kept_categories: tuple[Category, ...] = ()
+        columns = (EditorColumn("prompt", _("Item"), in_prompt=True), EditorColumn("answer", _("Category")))
         self._rows = RowsEditor(f"{self.prefix}.items", columns, MatchingPair("", ""), _("Add item"), 4)
         self._rows.set_value(
             [
@@ -40,8 +41,13 @@ class CategorisationEditor(BodyEditor):
         self._sizes.setText("  ·  ".join(sizes))
         super().on_edit()
 
+    def lock_prompt(self) -> None:
+        """The categories stay, in their order, wherever the items go."""
+        self._rows.lock_prompt()
+        self._kept_categories = self.original.categories
+
     def value(self) -> Categorisation:
-        items: dict[str, tuple[str, ...]] = {}
+        items: dict[str, tuple[str, ...]] = {category.name: () for category in self._kept_categories}
         for row in self._rows.value():
             items[row.answer] = items.get(row.answer, ()) + (row.prompt,) * bool(row.prompt)
         distractors = items.pop("", ())

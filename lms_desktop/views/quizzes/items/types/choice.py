@@ -87,7 +87,7 @@ class OptionRows(RowsEditor):
     """Credits follow the "Correct" boxes until the author sets one by hand."""
 
     def __init__(self, prefix: str, default_credits: Callable[[list[bool]], list[int]]) -> None:
-        columns = (EditorColumn("text", _("Option")), *credit_columns())
+        columns = (EditorColumn("text", _("Option"), in_prompt=True), *credit_columns())
         super().__init__(f"{prefix}.options", columns, WeightedAnswer(""), _("Add option"), 4)
         self._default_credits = default_credits
         self._is_custom = False
@@ -125,12 +125,16 @@ class OptionRows(RowsEditor):
 
 
 class SingleChoiceEditor(BodyEditor):
+    PROMPT_ATTRIBUTES = ("shuffle",)
+
     def build(self) -> None:
         self.bind("options", OptionRows(self.prefix, lambda flags: [FULL_CREDIT * flag for flag in flags]))
         self.bind_flag("shuffle", _("Options may be shuffled"))
 
 
 class MultipleChoiceEditor(BodyEditor):
+    PROMPT_ATTRIBUTES = ("shuffle",)
+
     def build(self) -> None:
         self.bind("options", OptionRows(self.prefix, balanced_credits))
         self.bind_flag("shuffle", _("Options may be shuffled"))

@@ -26,14 +26,24 @@ class MatchingEditor(BodyEditor):
     def build(self) -> None:
         extra = (MatchingPair("", text) for text in self.original.distractors)
         self.original = replace(self.original, pairs=(*self.original.pairs, *extra))
-        columns = (EditorColumn("prompt", _("Prompt")), EditorColumn("answer", _("Answer")))
+        self._kept_answers: tuple[str, ...] = ()
+        columns = (EditorColumn("prompt", _("Prompt"), in_prompt=True), EditorColumn("answer", _("Answer")))
         self.bind(
             "pairs", RowsEditor(f"{self.prefix}.pairs", columns, MatchingPair("", ""), _("Add pair"), 3)
         )
-        self.layout().addWidget(label(_("Leave the prompt empty to add a wrong answer."), "small", wrap=True))
+        self._hint = label(_("Leave the prompt empty to add a wrong answer."), "small", wrap=True)
+        self.layout().addWidget(self._hint)
         self.bind_flag("all_or_nothing", _("No partial credit"))
+
+    def lock_prompt(self) -> None:
+        """An answer that no prompt uses any more stays among the options."""
+        super().lock_prompt()
+        self._kept_answers = self.value().fields()[0].options
+        self._hint.setText(_("Use only the answers that students can choose from."))
 
     def value(self) -> Matching:
         body = super().value()
+        listed = {pair.answer for pair in body.pairs}
         distractors = tuple(pair.answer for pair in body.pairs if not pair.prompt)
+        distractors += tuple(answer for answer in self._kept_answers if answer not in listed)
         return replace(body, pairs=tuple(pair for pair in body.pairs if pair.prompt), distractors=distractors)

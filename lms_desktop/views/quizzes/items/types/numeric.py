@@ -44,6 +44,8 @@ class NumericWidget(ShortAnswerWidget):
 
 
 class NumericEditor(BodyEditor):
+    PROMPT_ATTRIBUTES = ("is_percentage",)
+
     def build(self) -> None:
         columns = (
             EditorColumn("value", _("Answer"), TextInput, 1),
