@@ -4,8 +4,8 @@ The ledger is queried through the node if one is running, and read from its data
 confirms that the node is up to date, the result is authoritative and a receipt for a later entry is invalid.
 Without a quorum the report says that it relies on the local copy.
 
-Exits with 0 if the receipt is valid, 1 if it is invalid or does not match `--file`, and 2 if it cannot be
-checked.
+Exits with 0 if the receipt is valid, 1 if it is invalid, is for work that the school did not accept or does
+not match `--file`, and 2 if it cannot be checked.
 """
 
 import argparse
@@ -15,7 +15,7 @@ import hashlib
 import io
 import sqlite3
 import sys
-from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -26,9 +26,10 @@ from lms_desktop.client.errors import ClientError, NodeRequestError, NodeUnreach
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.node.errors import DataVersionError
+from lms_desktop.node.ledger.client_sessions import CommandKey, FinalOutcome, recorded_outcome
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.upgrade import require_current
-from lms_desktop.protocol.local import CatchUp, CommittedEntry, GetEntry, GetStatus
+from lms_desktop.protocol.local import CatchUp, CommittedEntry, GetCommandResult, GetEntry, GetStatus
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.courses.courses import get_course
@@ -39,6 +40,7 @@ from lms_desktop.school.machines.lifecycle import (
     list_epochs,
 )
 from lms_desktop.school.machines.machines import list_machines
+from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.people.people import Role, get_person, get_person_keys, list_signing_keys
 from lms_desktop.school.queries import P, QueryFunction, R
 from lms_desktop.school.schema import derive_record_id
@@ -48,11 +50,12 @@ from lms_desktop.school.submissions.receipts import (
     ReceiptVerification,
     RecordedEntry,
     VerificationContext,
+    collected_from,
     last_surviving_index,
     parse_submission,
     verify_receipt,
 )
-from lms_desktop.school.submissions.submissions import Submission, list_submissions_by_id
+from lms_desktop.school.submissions.submissions import Submission, SubmissionRow, list_submissions_by_id
 from lms_desktop.trust.envelope import Envelope, envelope_hash
 from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
 from lms_desktop.trust.receipts import (
@@ -73,9 +76,8 @@ MAX_RECEIPT_BYTES = 32 << 20
 RESPONSE_TIMEOUT_S = 5.0
 
 T = TypeVar("T")
-EntryReader = Callable[[int], Awaitable[CommittedEntry | None]]
-LedgerReader = Callable[["NodeClient | _OfflineLedger", EntryReader, bool], Coroutine[None, None, T]]
-"""Receives the ledger, its entries, and whether a quorum confirmed that it is up to date."""
+LedgerReader = Callable[["_NodeLedger | _OfflineLedger", bool], Coroutine[None, None, T]]
+"""Receives the ledger, and whether a quorum confirmed that it is up to date."""
 
 
 class UnverifiableError(Exception):
@@ -90,6 +92,15 @@ class ReceiptContext:
     zone: str
     names: Mapping[int, str]
     clocks: Sequence[ClockCorrectionRow]
+    version: SubmissionRow | None
+
+
+@dataclass(frozen=True, slots=True)
+class _ArrivalReport:
+    """What the ledger says about a genuine arrival receipt. `rejection` is "" unless it shows one."""
+
+    lines: Sequence[str]
+    rejection: str
 
 
 def main(argv: Sequence[str]) -> int:
@@ -171,7 +182,7 @@ def _parse_arguments(argv: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="lms-desktop verify",
         description=_("Verify a receipt or grade report against this computer's records. Works offline."),
-        epilog=_("Exit status: 0 valid, 1 invalid or file mismatch, 2 cannot be verified."),
+        epilog=_("Exit status: 0 valid, 1 invalid, rejected or file mismatch, 2 cannot be verified."),
     )
     parser.add_argument("receipt", type=Path, help=_("receipt PDF, receipt.lms file or grade report PDF"))
     parser.add_argument("--file", type=Path, help=_("also check that this file was part of the submission"))
@@ -230,13 +241,17 @@ def _parse_arrival(content: bytes) -> ArrivalReceipt | None:
 
 
 def _verify_arrival(receipt: ArrivalReceipt, data: Path, file: Path | None) -> int:
-    lines = _read_ledger(data, partial(_check_arrival, receipt))
-    if lines is None:
+    report = _read_ledger(data, partial(_check_arrival, receipt))
+    if report is None:
         print(_("This receipt is INVALID. It was altered, or not signed by this school's gateway."))
+        return EXIT_INVALID
+    if report.rejection:
+        print("\n".join([*report.lines, report.rejection]))
+        print(_("The gateway signed this receipt, but the school did NOT accept the submission."))
         return EXIT_INVALID
     if file is not None and not receipt.files:
         raise UnverifiableError(_("It does not list the files. Use the receipt issued after syncing."))
-    print("\n".join(lines))
+    print("\n".join(report.lines))
     if file is not None and not _find_submitted_name(file, receipt):
         print(_("This receipt is valid, but does not match the file."))
         return EXIT_INVALID
@@ -245,9 +260,9 @@ def _verify_arrival(receipt: ArrivalReceipt, data: Path, file: Path | None) -> i
 
 
 async def _check_arrival(
-    receipt: ArrivalReceipt, ledger: "NodeClient | _OfflineLedger", _entry_at: EntryReader, complete: bool
-) -> list[str] | None:
-    """Return the lines that describe an arrival receipt, or None for a forgery."""
+    receipt: ArrivalReceipt, ledger: "_NodeLedger | _OfflineLedger", complete: bool
+) -> _ArrivalReport | None:
+    """Look up an arrival receipt in the ledger. Return None for a forgery."""
 
     async def is_signed(record: SignedRecord, scope: bytes, signer: int) -> bool:
         return any(record.verify(scope, key.public) for key in await ledger.query(list_signing_keys, signer))
@@ -276,23 +291,60 @@ async def _check_arrival(
         and period is not None
     ):
         return None
-    record = derive_record_id(envelope.author, envelope.client_session, envelope.seq)
-    rows = await ledger.query(list_submissions_by_id, (record,))
-    counted = next((row.timestamp for row in rows if row.manifest == submission.manifest), None)
+    rejection = await _find_rejection(ledger, cluster_id, envelope)
+    version = None if rejection else await _find_version(ledger, envelope)
+    counted = None if version is None else version.timestamp
     lines = [_("Receipt {code}").format(code=receipt.code)]
     for person in await ledger.query(get_person, envelope.author):
         lines.append(_("  Submitted by  {name}").format(name=person.name))
     for assignment in await ledger.query(get_assignment, submission.assignment):
         lines.append(_("  Assignment    {title}").format(title=assignment.content.title))
     lines += [_arrival_line(proof.time, zone), *_file_lines(receipt.files), ""]
-    if counted is None:
-        lines.append(_("The submission is waiting to sync, or was rejected, erased or lost."))
-    else:
+    if version is not None:
         text = _("The school's records have this submission, dated {time}.")
-        lines.append(text.format(time=deadlines.format_time_with_zone(counted, zone)))
+        lines.append(text.format(time=deadlines.format_time_with_zone(version.timestamp, zone)))
+        lines += _version_notes(version)
+    elif not rejection:
+        lines.append(
+            _("The school has not accepted this submission yet. It is waiting to sync, or was lost.")
+        )
     if counted != proof.time and (period.until is not None or not period.active):
         lines.append(_("The signer is no longer the gateway. Whoever has it now could backdate a receipt."))
-    return [*lines, _describe_source(complete=complete)]
+    return _ArrivalReport([*lines, _describe_source(complete=complete)], rejection)
+
+
+async def _find_rejection(
+    ledger: "_NodeLedger | _OfflineLedger", cluster_id: bytes, envelope: Envelope
+) -> str:
+    """Return why the ledger has not accepted a command and never will, or "" if it shows no reason."""
+    outcome = await ledger.outcome((envelope.author, envelope.client_session, envelope.seq))
+    if outcome is None:  # An outdated signature consumes no command ID, so it has no final outcome.
+        authors = await ledger.query(get_person_keys, envelope.author)
+        if any(author.signing and envelope.verify(cluster_id, author.signing) for author in authors):
+            return ""
+        return _("The student's passphrase was reset before the submission synced.")
+    if outcome.envelope_hash != envelope_hash(envelope.raw):
+        return _("The student's device cancelled this submission, or sent another in its place.")
+    return _describe_rejection(outcome.code)
+
+
+def _describe_rejection(code: int) -> str:
+    if code == Outcome.ACCEPTED:
+        return ""
+    return _("The submission was rejected: {reason}").format(reason=outcome_message(code))
+
+
+async def _find_version(ledger: "_NodeLedger | _OfflineLedger", envelope: Envelope) -> SubmissionRow | None:
+    record = derive_record_id(envelope.author, envelope.client_session, envelope.seq)
+    return next(iter(await ledger.query(list_submissions_by_id, (record,))), None)
+
+
+def _version_notes(version: SubmissionRow) -> Iterator[str]:
+    """Yield a warning if an accepted submission is not the one that staff see first."""
+    if version.withdrawn is not None:
+        yield _("The student has unsubmitted this version.")
+    elif not version.is_current:
+        yield _("This is not the student's current version.")
 
 
 # Grade reports
@@ -319,7 +371,7 @@ def _verify_grade_report(content: bytes, data: Path) -> int:
 
 
 async def _check_report_signer(
-    report: GradeReport, ledger: "NodeClient | _OfflineLedger", _entry_at: EntryReader, complete: bool
+    report: GradeReport, ledger: "_NodeLedger | _OfflineLedger", complete: bool
 ) -> str | None:
     """Return a confirmation with the ledger's names of the signer and course, or None for a forgery."""
     courses = await ledger.query(get_course, report.course, report.author)
@@ -364,9 +416,7 @@ async def _from_node(data: Path, read: LedgerReader[T]) -> T:
         async with asyncio.timeout(4 * RESPONSE_TIMEOUT_S):
             await link.hello(timeout_s=RESPONSE_TIMEOUT_S)
             complete = await _catch_up(link)  # first, so that the reads below are up to date
-            return await read(
-                link, lambda at: link.call(GetEntry(at), timeout_s=RESPONSE_TIMEOUT_S), complete
-            )
+            return await read(_NodeLedger(link), complete)
     except TimeoutError as error:
         raise UnverifiableError(
             _("The background service is not responding. Restart or stop it, then try again.")
@@ -397,7 +447,7 @@ def _from_database(path: Path, read: LedgerReader[T]) -> T:
     try:
         require_current(path.parent)
         with contextlib.closing(_OfflineLedger(path)) as database:
-            return asyncio.run(read(database, database.entry, False))
+            return asyncio.run(read(database, False))
     except DataVersionError as error:
         raise UnverifiableError(str(error)) from error
     except (sqlite3.Error, OSError, SegmentCorruptError) as error:
@@ -409,8 +459,27 @@ def _from_database(path: Path, read: LedgerReader[T]) -> T:
         ) from error
 
 
+class _NodeLedger:
+    """The ledger of a running node."""
+
+    def __init__(self, link: NodeClient) -> None:
+        self._link = link
+
+    async def query(self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
+        return await self._link.query(query, *args, **kwargs)
+
+    async def entry(self, index: int) -> CommittedEntry | None:
+        return await self._link.call(GetEntry(index), timeout_s=RESPONSE_TIMEOUT_S)
+
+    async def outcome(self, key: CommandKey) -> FinalOutcome | None:
+        result = await self._link.call(GetCommandResult(*key), timeout_s=RESPONSE_TIMEOUT_S)
+        if result is None or (entry := await self.entry(result.index)) is None:
+            return None
+        return FinalOutcome(result.index, entry.timestamp, entry.code, entry.envelope_hash)
+
+
 class _OfflineLedger:
-    """Read-only access to `ledger.db` with the same query interface as `NodeClient`."""
+    """Read-only access to `ledger.db` with the same interface as `_NodeLedger`."""
 
     def __init__(self, path: Path) -> None:
         self._db = sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro", uri=True, timeout=RESPONSE_TIMEOUT_S)
@@ -434,12 +503,12 @@ class _OfflineLedger:
         head, timestamp, code, envelope_hash = result
         return CommittedEntry(head, timestamp, code, envelope_hash, configurations)
 
+    async def outcome(self, key: CommandKey) -> FinalOutcome | None:
+        return recorded_outcome(self._db, key)
+
 
 async def _query_context(
-    receipt: Receipt,
-    ledger: NodeClient | _OfflineLedger,
-    entry_at: EntryReader,
-    complete: bool,
+    receipt: Receipt, ledger: _NodeLedger | _OfflineLedger, complete: bool
 ) -> ReceiptContext:
     schools = await ledger.query(get_school)
     if not schools:
@@ -451,7 +520,7 @@ async def _query_context(
         names |= {row.person: row.name for row in await ledger.query(get_person, number)}
     machines = await ledger.query(list_machines)
     epochs = [row.position for row in await ledger.query(list_epochs)]
-    entry = await entry_at(last_surviving_index(receipt, epochs))
+    entry = await ledger.entry(last_surviving_index(receipt, epochs))
     facts = VerificationContext(
         schools[0].cluster_id,
         lambda principal: keys.get(principal, ()),
@@ -464,14 +533,19 @@ async def _query_context(
         complete,
     )
     names |= {row.machine: row.name for row in machines}
-    return ReceiptContext(facts, schools[0].zone, names, await ledger.query(list_clock_corrections))
+    version = None
+    if entry is not None and entry.envelope_hash == envelope_hash(receipt.envelope):
+        version = await _find_version(ledger, Envelope.parse(receipt.envelope))
+    return ReceiptContext(facts, schools[0].zone, names, await ledger.query(list_clock_corrections), version)
 
 
 def _principals(receipt: Receipt) -> set[int]:
-    """Return the IDs of the author, voters and storage nodes named in the receipt."""
+    """Return the IDs of the author, student, voters and storage nodes named in the receipt."""
     signers = {receipt.signer, *receipt.voters}
     with contextlib.suppress(InvalidDataError):
         signers.add(Envelope.parse(receipt.envelope).author)
+    if student := collected_from(receipt):
+        signers.add(student)
     for attestation in receipt.attestations:
         with contextlib.suppress(InvalidDataError):
             signers.add(StorageAttestation.parse(attestation).storage_node)
@@ -498,7 +572,12 @@ def _report(
 
     yield _("Receipt {code}").format(code=receipt.code)
     with contextlib.suppress(InvalidDataError):
-        yield _("  Submitted by  {name}").format(name=name(Envelope.parse(receipt.envelope).author))
+        author = name(Envelope.parse(receipt.envelope).author)
+        if student := collected_from(receipt):
+            yield _("  Student       {name}").format(name=name(student))
+            yield _("  Collected by  {name}").format(name=author)
+        else:
+            yield _("  Submitted by  {name}").format(name=author)
     with contextlib.suppress(ValueError, OverflowError):
         accepted = _corrected_timestamp(receipt, ledger.clocks)
         yield _("  Accepted      {time}").format(time=deadlines.format_time_with_zone(accepted, ledger.zone))
@@ -527,6 +606,11 @@ def _report(
         )
         yield f"  {marks[bool(matched_name)]:<5}  {message.format(name=matched_name)}"
     yield ""
+    entry = ledger.facts.entry
+    if ledger.version is not None:
+        yield from _version_notes(ledger.version)
+    elif entry is not None and entry.code and entry.envelope == envelope_hash(receipt.envelope):
+        yield _describe_rejection(entry.code)
     if checked.state is ReceiptState.INVALID:
         yield _("This receipt is INVALID.")
     elif checked.state is ReceiptState.LOST:

@@ -77,22 +77,13 @@ def format_time_ago(ms: int, zone: str, now_ms: int) -> str:
     return format_datetime(ms, zone, now_ms)
 
 
-def format_submission_timeline(
-    queued_ms: int, stored_ms: int | None, accepted_ms: int, zone: str, now_ms: int
-) -> str:
-    """Format the times at which a submission was queued, first stored on a storage node, and accepted."""
-    parts = [_("submitted {when}").format(when=format_datetime(queued_ms, zone, now_ms))]
-    if stored_ms is not None and stored_ms <= accepted_ms:  # work from home is copied after it is received
-        parts.append(_("uploaded {when}").format(when=format_datetime(stored_ms, zone, now_ms)))
-    return ", ".join([*parts, _("received {when}").format(when=format_datetime(accepted_ms, zone, now_ms))])
-
-
 KILOBYTE, MEGABYTE, GIGABYTE = 1_000, 1_000_000, 1_000_000_000
 
 
 def format_collected(saved_ms: int, zone: str, now_ms: int) -> str:
-    """Say that a submission was collected, and how old the work was."""
-    return _("Collected by staff, as saved {when}.").format(when=format_datetime(saved_ms, zone, now_ms))
+    """Say that a submission was collected, and when the student's device claims that it was last changed."""
+    text = _("Collected by staff. The device claims that it was last saved {when}.")
+    return text.format(when=format_datetime(saved_ms, zone, now_ms))
 
 
 def format_size(size: int) -> str:

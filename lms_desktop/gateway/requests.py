@@ -36,6 +36,8 @@ from lms_desktop.school.courses.materials import MaterialRead
 from lms_desktop.school.discussions.discussions import ThreadCreate
 from lms_desktop.school.grading.grades import GradeSeen
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
+from lms_desktop.school.schema import derive_record_id
+from lms_desktop.school.submissions.receipts import get_collector
 from lms_desktop.school.submissions.submissions import Submission, SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorExchange
 from lms_desktop.trust.envelope import Envelope
@@ -141,7 +143,7 @@ class StudentRequests:
         register(local.ListOutbox, self._list_outbox)
         register(local.GetEnvelope, self._get_envelope)
         register(local.GetCommandResult, self._call_as_author)
-        register(local.GetReceipt, self._call_as_author)
+        register(local.GetReceipt, self._get_receipt)
         register(local.PutChunk, self._put_chunk)
         register(local.PutManifest, self._put_manifest)
         register(local.FetchManifest, self._fetch_manifest)
@@ -266,6 +268,11 @@ class StudentRequests:
     async def _get_envelope(self, request: local.GetEnvelope) -> bytes | None:
         raw = await self._call_as_author(request)
         return raw if raw and Envelope.parse(raw).kind in COMMANDS else None
+
+    async def _get_receipt(self, request: local.GetReceipt) -> local.SignedReceipt | None:
+        if request.author != self.student:
+            await self._require_visible(get_collector, derive_record_id(*request.key))
+        return await self._call(request)
 
     # --- Blobs ---
 

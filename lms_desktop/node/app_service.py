@@ -235,7 +235,11 @@ class AppService:
                 translatable("The file was only partly saved on this computer"),
                 hint=translatable("Choose the file again."),
             )
-        attest = partial(self._receipts.attest_arrival, earlier=request.arrival)
+
+        def attest(envelope: Envelope) -> bytes | None:
+            waiting = self._outbox.waiting_arrivals(envelope.author)
+            return self._receipts.attest_arrival(envelope, request.arrival, waiting)
+
         return await _saved_record(self._dispatcher.submit(request.envelope, manifest, request.label, attest))
 
     async def _items(self, request: local.ListOutbox) -> tuple[OutboxItem, ...]:

@@ -570,7 +570,8 @@ MAX_BATCH_COMMANDS = 100
 class Submit(Request[OutboxItem]):
     """Add a command to the outbox. Idempotent; responds once the command is on the local disk.
 
-    The gateway's node adds an arrival proof to a remote submission. Other nodes fail with `not_gateway`.
+    The gateway's node adds an arrival proof to a remote submission, or fails with `rejected` if the ledger
+    would reject it. Other nodes fail with `not_gateway`.
 
     Attributes:
         manifest: The hash of the command's blob, which must already be complete in the local store.

@@ -89,7 +89,7 @@ class Timing(IntEnum):
 
     ON_TIME = 0
     QUEUED_ON_TIME = 1
-    """Queued before the deadline by the local clock but accepted after it. Both times are shown."""
+    """Late, although the device claims that it was queued in time. Show it like `LATE`, with the claim."""
     LATE = 2
 
 

@@ -15,7 +15,8 @@ Column conventions:
 Per-command objects are msgspec structs, which are the cheapest to create, because apply is the hot path.
 """
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from enum import IntEnum
 from functools import cache
@@ -471,18 +472,24 @@ def _audit_entry(ctx: CommandContext, kind: int, code: int, result: RuleResult) 
     )
 
 
-def dry_run(db: Database, kind: int, body: bytes, ctx: CommandContext) -> int:
-    """Return the outcome code that a verified command would get now, without changing the tables.
-
-    Storage nodes call this before accepting a blob. They pass no attestations and one voter in `ctx`, which
-    skips only the attestation check.
-    """
+@contextmanager
+def rolled_back(db: Database) -> Iterator[None]:
+    """Undo whatever the block writes to the tables, for a dry run of commands."""
     db.execute("SAVEPOINT dry_run")
     try:
-        return apply_command(db, kind, body, ctx).code
+        yield
     finally:
         db.execute("ROLLBACK TO dry_run")
         db.execute("RELEASE dry_run")
+
+
+def dry_run(db: Database, kind: int, body: bytes, ctx: CommandContext) -> int:
+    """Return the outcome code that a verified command would get now, without changing the tables.
+
+    No attestations and one voter in `ctx` skip only the attestation check.
+    """
+    with rolled_back(db):
+        return apply_command(db, kind, body, ctx).code
 
 
 def active_rules_version(db: Database) -> int:

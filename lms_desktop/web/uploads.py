@@ -278,7 +278,7 @@ class UploadQueue:
             except (InvalidFileError, InvalidInputError) as error:
                 await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
             except NodeRequestError as error:
-                if error.code != Refusal.QUOTA:
+                if error.code not in (Refusal.QUOTA, "rejected"):
                     raise
                 # Each attempt starts over, so retries would spend the quota as fast as it refills.
                 await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))

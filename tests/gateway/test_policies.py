@@ -40,6 +40,7 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.overrides import Accommodation, list_override_ids, list_overrides
 from lms_desktop.school.gradebook.gradebook import FinalOverride
 from lms_desktop.school.grading.grades import get_grade_file, list_assignment_grades
+from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.queries import QUERIES
@@ -328,9 +329,10 @@ async def resubmit(phone: Session, item: local.OutboxItem, seq: int = 0, **chang
         (1, {}, Refusal.NOT_ALLOWED),
         (0, {"size": 1}, Refusal.NOT_ALLOWED),
         (0, {"machine": 999}, "not_gateway"),
+        (0, {"size": MAX_SUBMISSION_BYTES}, "rejected"),
     ],
 )
-def test_work_that_could_be_held_back_gets_no_arrival_time(
+def test_work_that_could_be_held_back_or_rejected_gets_no_arrival_time(
     classroom: Classroom, tmp_path: Path, seq: int, changes: dict[str, int], refusal: str
 ) -> None:
     async def scenario() -> None:

@@ -14,17 +14,19 @@ from lms_desktop.client.access.devices import load_devices, revoke_device
 from lms_desktop.client.access.pairing import offer_pairing
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.session import Session
+from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.demo.school import submit_file
 from lms_desktop.gateway.limits import DAY_S, GatewayLimits, Rate
-from lms_desktop.protocol.local import CatchUp
-from lms_desktop.school.submissions.submissions import list_submission_versions
+from lms_desktop.protocol.local import CatchUp, ItemState
+from lms_desktop.school.submissions.submissions import SubmissionWithdraw, list_submission_versions
 from lms_desktop.web.app import App
-from lms_desktop.web.uploads import ChosenFile, UploadStatus
+from lms_desktop.web.uploads import ChosenFile, StoredUpload, UploadStatus
+from lms_desktop.wire import decode
 from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, Home, NativeSocket, connect_home, open_home
 from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 ESSAY = ChosenFile("essay.txt", b"Plants need light.")
 SCAN = ChosenFile("scan.bin", random.Random(1).randbytes(2_500_000))
@@ -268,6 +270,8 @@ def test_rejected_work_is_kept_and_can_be_sent_again(classroom: Classroom) -> No
         async with phone.tab() as app:
             upload = await failure(app)
             assert "closed" in upload.error
+            assert await app.uploads.arrivals(classroom.assignment) == []
+            assert await app.uploads.files(upload.id) == [ESSAY]
             await close_assignment(classroom.instructor, assignment=classroom.assignment, closed=False)
             await app.uploads.retry(upload.id)
             assert await phone.submitted() == [[ESSAY]]
@@ -275,16 +279,25 @@ def test_rejected_work_is_kept_and_can_be_sent_again(classroom: Classroom) -> No
     with_phone(classroom, scenario)
 
 
+async def reject_next_command_of(phone: Phone) -> None:
+    """Have the ledger record a rejection under the command ID of the phone's only upload."""
+    (upload,) = (decode(StoredUpload, raw) for key, raw in phone.storage.items() if "/upload/" in key)
+    student = phone.student
+    command_id = CommandRef(student.person.number, upload.client_session, 0)
+    item = await student.enqueue(student.sign(student.keys, command_id, SubmissionWithdraw(1)), None, "")
+    item = await student.wait_for_state(item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
+    assert item.state is ItemState.REJECTED
+
+
 def test_a_rejection_that_a_slow_tab_handles_again_does_not_submit_twice(classroom: Classroom) -> None:
     async def scenario(phone: Phone) -> None:
         await phone.queue_offline(ESSAY)
         seen_by_both = dict(phone.storage)
-        await close_assignment(classroom.instructor, assignment=classroom.assignment)
+        await reject_next_command_of(phone)
         for _tab in range(2):
             phone.storage.update(seen_by_both)
             async with phone.tab() as app:
                 upload = await failure(app)
-                await close_assignment(classroom.instructor, assignment=classroom.assignment, closed=False)
                 await app.uploads.retry(upload.id)
                 assert await phone.submitted() == [[ESSAY]]
 

@@ -2,7 +2,11 @@
 
 import asyncio
 from dataclasses import replace
+from pathlib import Path
 
+import pytest
+
+from lms_desktop.cli import verify
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.machines.machines import remove_machine
 from lms_desktop.client.people import people
@@ -10,6 +14,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import ItemState, ListOutbox
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
 from lms_desktop.trust.receipts import ArrivalProof, ArrivalReceipt
+from lms_desktop.wire import encode
 from tests.e2e.lab import Classroom, sign_in
 from tests.gateway.support import GatewayProcess, connect_home, sample_site
 from tests.support.polling import eventually
@@ -70,13 +75,20 @@ def test_lost_work_is_submitted_anew_if_its_gateway_was_removed(lab: Classroom) 
     with_phone(lab, scenario)
 
 
-def test_work_that_waited_through_a_key_reset_is_sent_again_after_pairing(lab: Classroom) -> None:
+def test_work_that_waited_through_a_key_reset_is_sent_again_after_pairing(
+    lab: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     async def scenario(phone: Phone) -> None:
-        _arrival, admin = await strand_work(phone)
+        arrival, admin = await strand_work(phone)
         person = next(row for row in await people.list_accounts(admin) if row.username == "mia")
         student = await lab.school.first_sign_in(
             lab.school.nodes[1], await people.reinvite(admin, person=person)
         )
+        (receipt := tmp_path / "receipt.lms").write_bytes(encode(arrival))
+        arguments = [str(receipt), "--data", str(lab.school.nodes[1].data)]
+        assert await asyncio.to_thread(verify.main, arguments) == verify.EXIT_INVALID
+        assert "passphrase was reset" in capsys.readouterr().out
+
         phone.classroom = replace(lab, students=[student])
         await lab.school.nodes[0].restart()
 

@@ -55,7 +55,7 @@ class AssignmentRoster:
                 if deadlines.has_passed(status.enforced_due, self.now_ms)
                 else SubmissionState.NOT_SUBMITTED
             )
-        return SubmissionState.LATE if status.timing == deadlines.Timing.LATE else SubmissionState.ON_TIME
+        return SubmissionState.LATE if status.is_late else SubmissionState.ON_TIME
 
 
 async def load_roster(session: Session, *, assignment: int) -> AssignmentRoster:
@@ -207,14 +207,14 @@ def _find_effects(status: SubmissionStatusRow, new: deadlines.Deadline, now_ms: 
     if status.extended is not None:
         extended = new.reason is deadlines.DeadlineSource.EXTENSION
         effects.append(_Effect.KEEPS_EXTENSION if extended else _Effect.LOSES_EXTENSION)
-    if status.submitted is None or status.queued_at is None:
+    if status.submitted is None:
         overdue = deadlines.has_passed(deadlines.enforced_due(new.due, status.absences), now_ms)
         was_overdue = deadlines.has_passed(status.enforced_due, now_ms)
         if overdue != was_overdue:
             effects.append(_Effect.BECOMES_OVERDUE if overdue else _Effect.NO_LONGER_OVERDUE)
     else:
-        late = deadlines.classify_timing(new, status.submitted, status.queued_at) is deadlines.Timing.LATE
-        if late != (status.timing == deadlines.Timing.LATE):
+        late = deadlines.has_passed(new.due, status.submitted)
+        if late != status.is_late:
             effects.append(_Effect.BECOMES_LATE if late else _Effect.BECOMES_ON_TIME)
     return effects
 

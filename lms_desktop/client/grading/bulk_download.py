@@ -36,7 +36,6 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.documents.pdf_check import check_header_and_trailer
 from lms_desktop.i18n import _
-from lms_desktop.school import deadlines
 from lms_desktop.school.submissions.submissions import SubmissionRow
 
 MAX_CONCURRENT_DOWNLOADS = 6
@@ -152,20 +151,11 @@ def student_folder_name(student: GradingRow, version: SubmissionRow, *, shares_u
     *first, last = student.name.split() or [student.username]
     display_name = f"{last}, {' '.join(first)}" if first else last
     number = f" {student.student}" if shares_username else ""
-    suffix = f"{number} ({student.username}) - v{version.number} - {_timing(version)}"
+    timing = _("late") if version.is_late else _("on time")
+    suffix = f"{number} ({student.username}) - v{version.number} - {timing}"
     return portable_name(
         display_name, suffix=suffix, max_bytes=max(_MAX_FOLDER_NAME_BYTES, len(suffix.encode()) + 1)
     )
-
-
-def _timing(version: SubmissionRow) -> str:
-    match version.timing:
-        case deadlines.Timing.ON_TIME:
-            return _("on time")
-        case deadlines.Timing.QUEUED_ON_TIME:
-            return _("received late")
-        case deadlines.Timing.LATE:
-            return _("late")
 
 
 def _assignment_folder(folder: Path, roster: GradingRoster) -> Path:
@@ -300,7 +290,7 @@ def _index_rows(
             (
                 *common,
                 f"{job.folder.name}/{relative_path}",
-                version.timing.name.lower().replace("_", " "),
+                "late" if version.is_late else "on time",
                 version.number,
                 format_iso_time(version.timestamp, zone),
                 due,

@@ -75,7 +75,7 @@ def _export_row(student: GradingRow, roster: GradingRoster, zone: str) -> tuple[
     if student.exempt:
         status = "exempt"
     elif version is not None:
-        status = version.timing.name.lower().replace("_", " ")
+        status = "late" if version.is_late else "on time"
     return (
         student.username,
         student.name,

@@ -72,7 +72,7 @@ async def export_history_csv(
         NodeRequestError: A submission's file list cannot be fetched.
     """
     file_columns = ("course", "assignment", "version", "file", "bytes", "sha256")
-    status_columns = ("submitted", "accepted", "due", "timing", "state", "withdrawn", "graded")
+    status_columns = ("claimed_by_device", "accepted", "due", "timing", "state", "withdrawn", "graded")
     zone = session.zone
     decrypted = [
         (entry.row, entry.details and await decrypt_own_details(session, entry.row)) for entry in entries

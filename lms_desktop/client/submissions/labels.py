@@ -6,13 +6,13 @@ from lms_desktop.client.formatting import (
     format_datetime,
     format_period,
     format_size,
-    format_submission_timeline,
     now_ms,
 )
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
 )
 from lms_desktop.i18n import _
+from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.submissions.submissions import SubmissionRow
 
 
@@ -23,6 +23,26 @@ def _with_reason(sentence: str, reason: str) -> str:
     return _("{sentence} Reason: {reason}").format(sentence=sentence, reason=reason)
 
 
+def describe_lateness(version: SubmissionRow, zone: str, now: int) -> str:
+    """Say how late a version is by the school's clocks. An earlier time from its device is only a claim."""
+
+    def when(time: int) -> str:
+        return format_datetime(time, zone, now)
+
+    times = []
+    if version.is_collected and version.attempt:  # Staff record when a storage node had the autosave.
+        times.append(_("saved {when}").format(when=when(version.queued_at)))
+    stored = version.earliest_attestation
+    if stored is not None and stored <= version.timestamp:  # Work from home is copied after it is received.
+        times.append(_("uploaded {when}").format(when=when(stored)))
+    times.append(_("received {when}").format(when=when(version.timestamp)))
+    text = _("{late_text}: {times}.").format(late_text=version.late_text, times=", ".join(times))
+    if version.is_collected or not has_passed(version.queued_at, version.timestamp):
+        return text
+    claim = _("The device claims that it was submitted {when}, which the school cannot confirm.")
+    return f"{text} {claim.format(when=when(version.queued_at))}"
+
+
 def describe_submission(version: SubmissionRow, zone: str) -> tuple[str, str, str]:
     """Return a submission's (timing description, status label, colour tone) for display in `zone`."""
     now = now_ms()
@@ -31,10 +51,7 @@ def describe_submission(version: SubmissionRow, zone: str) -> tuple[str, str, st
         return format_period(version.timestamp, version.withdrawn, zone, now), _("Unsubmitted"), ""
     description = f"{description}  ·  {format_size(version.size)}"
     if version.is_late:
-        timeline = format_submission_timeline(
-            version.queued_at, version.earliest_attestation, version.timestamp, zone, now
-        )
-        description = f"{version.late_text}: {timeline}"
+        description = describe_lateness(version, zone, now)
     if version.is_collected and not version.attempt:
         description = format_collected(version.queued_at, zone, now)
         if version.is_current:

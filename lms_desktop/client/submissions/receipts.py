@@ -17,6 +17,7 @@ from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.machines.machines import list_machines
+from lms_desktop.school.submissions.receipts import get_collector
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.receipts import (
@@ -45,6 +46,7 @@ class ReceiptDetails:
     version: SubmissionRow
     details: SubmissionContent
     can_become_durable: bool = True  # False with fewer than three storage nodes
+    collector: str | None = None  # The name of who collected it, if the student did not submit it.
 
 
 async def load_receipt(
@@ -76,6 +78,7 @@ async def load_receipt(
     names = {machine.machine: machine.name for machine in machines}
     members = [machine for machine in machines if machine.active and not machine.is_guest]
     replicas = _replica_machines(parsed)
+    collectors = await session.query(get_collector, version.submission) if version.is_collected else []
     return ReceiptDetails(
         raw,
         parsed.code,
@@ -85,6 +88,7 @@ async def load_receipt(
         version,
         details,
         can_become_durable=required_attestations(sum(machine.storage_node for machine in members)) > 0,
+        collector=collectors[0].name if collectors else None,
     )
 
 
@@ -189,18 +193,32 @@ async def _decrypt_envelope(session: Session, raw: bytes, timestamp: int) -> Sub
     return session.decryptor.decrypt_as_student(row, SubmissionContent)
 
 
+def describe_collection(session: Session, receipt: ReceiptDetails) -> str:
+    """Say who collected whose work, or return "" if the student submitted it."""
+    if receipt.collector is None:
+        return ""
+    text = _("Collected from {student} by {collector}.")
+    return text.format(student=session.person.name, collector=receipt.collector)
+
+
 async def render_receipt_pdf(session: Session, *, receipt: ReceiptDetails) -> bytes:
     """Render a receipt as a PDF with the machine-readable receipt embedded."""
     is_durable, version, details = receipt.state is ItemState.DURABLE, receipt.version, receipt.details
     total = _("{n} in total. “lms-desktop verify” lists them all.").format(
         n=format_integer(len(details.files))
     )
+    heading = _("Receipt for “{assignment_title}”")
+    collected_by = []
+    if receipt.collector is not None:
+        heading = _("Receipt for work collected for “{assignment_title}”")
+        collected_by = [(_("Collected by"), receipt.collector)]
     text = printouts.ReceiptText(
-        heading=_("Receipt for “{assignment_title}”").format(assignment_title=version.title),
+        heading=heading.format(assignment_title=version.title),
         short_code=receipt.short_code,
         lines=(
             (_("School"), session.school),
             (_("Student"), session.person.name),
+            *collected_by,
             (_("Course"), version.course_title),
             (_("Version"), str(version.number)),
             *((_("File"), _format_file(file)) for file in details.files[:MAX_PRINTED_FILES]),

@@ -103,6 +103,17 @@ def recorded_position(db: sqlite3.Connection, index: int) -> tuple[bytes, int] |
     return (row[0], row[1]) if row else None
 
 
+def recorded_outcome(db: sqlite3.Connection, key: CommandKey) -> FinalOutcome | None:
+    """Return the outcome of the command that consumed an ID, or None if the ID is unused."""
+    row = db.execute(
+        "SELECT idx, timestamp, code, envelope FROM ledger_client_sessions l"
+        " JOIN ledger_outcomes v ON v.client_session = l.number"
+        " WHERE l.author = ? AND l.client_session = ? AND v.seq = ?",
+        key,
+    ).fetchone()
+    return FinalOutcome(*row) if row else None
+
+
 class ClientSessions:
     """Reads and writes the outcome and session tables, and appends to the audit log.
 
@@ -162,13 +173,7 @@ class ClientSessions:
     def outcome(self, author: int, client_session: bytes, seq: int) -> FinalOutcome | None:
         """Return the outcome of the command with this ID, or None if the ID is unused."""
         self.flush()
-        row = self._db.execute(
-            "SELECT idx, timestamp, code, envelope FROM ledger_client_sessions l"
-            " JOIN ledger_outcomes v ON v.seq = ? AND v.client_session = l.number"
-            " WHERE l.author = ? AND l.client_session = ?",
-            (seq, author, client_session),
-        ).fetchone()
-        return FinalOutcome(*row) if row else None
+        return recorded_outcome(self._db, (author, client_session, seq))
 
     def check_sequence(self, envelope: AnyCommand, hash_of_envelope: bytes) -> FinalOutcome | Outcome | None:
         """Check a command's sequence number.

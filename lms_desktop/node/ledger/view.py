@@ -157,19 +157,35 @@ class LedgerView:
         """Return (principal, raw 32-byte CURVE key) of each join token that is still valid."""
         return members.token_curve_keys(self._db, self.timestamp)
 
-    def dry_run(self, envelope: Envelope, arrival: bytes | None = None) -> int:
-        """Return the outcome code that a verified command would get now, ignoring storage attestations."""
-        cluster_id, proofs = self._require_cluster_id(), [arrival] if arrival else []
-        context = rules.CommandContext(
-            1 << 62,
-            self.timestamp,
-            envelope.author,
-            envelope.client_session,
-            envelope.seq,
-            cluster_id,
-            arrival=attested_arrival(self._db, cluster_id, envelope_hash(envelope.raw), proofs),
-        )
-        return int(rules.dry_run(self._db, envelope.kind, envelope.body, context))
+    def dry_run(
+        self,
+        envelope: Envelope,
+        arrival: bytes | None,
+        now: int,
+        after: Sequence[tuple[Envelope, bytes | None]] = (),
+    ) -> int:
+        """Return the outcome code that a verified command would get, ignoring storage attestations.
+
+        Args:
+            arrival: Its arrival proof, if it has one.
+            now: Cluster time in Unix ms. The ledger's own stands still while nothing commits.
+            after: The commands, each with its arrival proof, that would be applied first.
+        """
+        cluster_id = self._require_cluster_id()
+        with rules.rolled_back(self._db):
+            for index, (command, proof) in enumerate([*after, (envelope, arrival)], start=1 << 62):
+                proofs = [proof] if proof else []
+                context = rules.CommandContext(
+                    index,
+                    now,
+                    command.author,
+                    command.client_session,
+                    command.seq,
+                    cluster_id,
+                    arrival=attested_arrival(self._db, cluster_id, envelope_hash(command.raw), proofs),
+                )
+                result = rules.apply_command(self._db, command.kind, command.body, context)
+        return int(result.code)
 
     def is_signed(self, envelope: Envelope) -> bool:
         """Return whether the author's current key signed the envelope for this cluster."""

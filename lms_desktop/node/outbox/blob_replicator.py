@@ -262,7 +262,8 @@ class BlobReplicator:
         """Return whether the local ledger agrees with a storage node that the command cannot be accepted."""
         if error.code == BAD_SIGNATURE:  # The author's keys were reset while it waited.
             return not self._ledger.is_signed(item.envelope)
-        return error.code == REJECTED and bool(self._ledger.dry_run(item.envelope, item.arrival))
+        now = self._host.cluster_time_ms()
+        return error.code == REJECTED and bool(self._ledger.dry_run(item.envelope, item.arrival, now))
 
     async def _watch(self) -> None:
         host = self._host
@@ -363,7 +364,7 @@ class BlobReplicator:
         if outcome is None:
             if envelope.seq > self._ledger.next_seq(envelope.author, envelope.client_session):
                 raise PeerError("too_early", "An earlier command of the session is not committed yet")
-            code = self._ledger.dry_run(envelope, arrival)
+            code = self._ledger.dry_run(envelope, arrival, self._host.cluster_time_ms())
         elif outcome.envelope_hash == envelope_hash(envelope.raw):
             code = outcome.code
         else:

@@ -289,7 +289,7 @@ class OrphanTracker:
     def _validate(self, envelope: Envelope, arrival: bytes | None = None) -> int:
         if not self._ledger.is_signed(envelope):
             return int(Outcome.BAD_SIGNATURE)
-        return self._ledger.dry_run(envelope, arrival)
+        return self._ledger.dry_run(envelope, arrival, self._host.cluster_time_ms())
 
 
 def _without_label(orphan: Orphan) -> Orphan:

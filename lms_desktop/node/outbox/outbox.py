@@ -185,6 +185,15 @@ class Outbox:
             await asyncio.wait(being_saved)
         return [item for item in self.items.values() if author in (None, item.envelope.author)]
 
+    def waiting_arrivals(self, author: int) -> list[tuple[Envelope, bytes]]:
+        """Return an author's remote submissions that lack an outcome, with their arrival proofs."""
+        items = [*self.items.values(), *(new.item for new in self._pending.values())]
+        return [
+            (item.envelope, item.arrival)
+            for item in items
+            if item.arrival is not None and item.envelope.author == author and item.is_pending
+        ]
+
     def is_pending(self, key: CommandKey) -> bool:
         """Return whether the outbox has a command with this ID that still lacks an outcome."""
         item = self.items.get(key)

@@ -19,6 +19,7 @@ from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.peers import SignReceipt
 from lms_desktop.school.machines.lifecycle import list_epochs
+from lms_desktop.school.outcomes import outcome_text
 from lms_desktop.school.people.people import list_signing_keys
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait, derive_record_id
@@ -76,14 +77,19 @@ class ReceiptService:
                 raise
         return await self._store.receipt(key)
 
-    def attest_arrival(self, envelope: Envelope, earlier: bytes | None = None) -> bytes | None:
+    def attest_arrival(
+        self, envelope: Envelope, earlier: bytes | None, waiting: Sequence[tuple[Envelope, bytes]]
+    ) -> bytes | None:
         """Sign an `ArrivalProof` if this is a remote submission. Its whole blob must be on disk.
 
-        An `earlier` proof for the same envelope is returned instead, if the ledger would count it.
+        Args:
+            earlier: A proof for the same envelope. It is returned instead, if the ledger would count it.
+            waiting: The author's uncommitted submissions with their proofs. They count towards the quota.
 
         Raises:
-            RequestRejectedError: This machine is not the designated gateway, or the submission names another
-                machine and has no `earlier` proof that counts.
+            RequestRejectedError: `rejected` if the ledger would reject the submission. `not_gateway` if this
+                machine is not the designated gateway, or the submission names another machine and has no
+                `earlier` proof that counts.
         """
         submission, cluster_id = parse_submission(envelope.raw), self._ledger.cluster_id
         if submission is None or not submission.remote:
@@ -94,7 +100,11 @@ class ReceiptService:
             if attested is not None and proof_counts(self._db, *attested, now):
                 return earlier
             if submission.machine == self._machine:
-                return ArrivalProof(self._machine, now).sign(cluster_id + digest, self._key).raw
+                proof = ArrivalProof(self._machine, now).sign(cluster_id + digest, self._key).raw
+                others = [pair for pair in waiting if pair[0].raw != envelope.raw]  # A retry may be saving.
+                if code := self._ledger.dry_run(envelope, proof, now, after=others):
+                    raise RequestRejectedError("rejected", outcome_text(code))
+                return proof
         raise RequestRejectedError(
             "not_gateway",
             translatable("The school is not accepting work from home"),

@@ -200,6 +200,12 @@ def parse_submission(envelope: bytes) -> Submission | None:
         return None
 
 
+def collected_from(receipt: Receipt) -> int | None:
+    """Return the student from whom staff collected the work, or None if its author is the student."""
+    submission = parse_submission(receipt.envelope)
+    return None if submission is None else submission.collected_from
+
+
 def verify_receipt(
     receipt: Receipt, context: VerificationContext, commitment: bytes | None = None
 ) -> ReceiptVerification:
@@ -224,12 +230,13 @@ def verify_receipt(
         N_("The receipt was issued by another school."),
     )
     submission = parse_submission(receipt.envelope) if _is_signed_by_author(receipt, context) else None
-    add_check(
-        "author",
-        submission is not None,
-        N_("The student's signature is valid."),
-        N_("The student's signature is invalid. The submission was altered."),
-    )
+    if collected_from(receipt):
+        is_valid = N_("The collector's signature is valid. The student did not submit this work.")
+        is_invalid = N_("The collector's signature is invalid. The submission was altered.")
+    else:
+        is_valid = N_("The student's signature is valid.")
+        is_invalid = N_("The student's signature is invalid. The submission was altered.")
+    add_check("author", submission is not None, is_valid, is_invalid)
     if commitment is not None:
         add_check(
             "files",
@@ -425,6 +432,24 @@ def _validate_claim(db: Database, command: ReceiptClaim, ctx: CommandContext) ->
     except WireError as error:
         raise RuleViolationError(Outcome.INVALID_RECEIPT) from error
     require(checked.state is ReceiptState.LOST, Outcome.INVALID_RECEIPT)
+
+
+class CollectorRow(Row):
+    """The member of staff, `name`, who collected a student's work."""
+
+    assignment: int
+    student: int
+    name: str
+
+
+@query(remote=Remote())
+def get_collector(db: Database, submission: int) -> list[CollectorRow]:
+    """Return who collected a submission, even if they have left. No rows if the student submitted it."""
+    sql = """
+        SELECT s.assignment, s.student, p.name
+        FROM school_submissions s JOIN school_people p ON p.person = s.author
+        WHERE s.submission = ? AND s.author <> s.student"""
+    return fetch_rows(CollectorRow, db.execute(sql, (submission,)))
 
 
 class ClaimRow(Row):

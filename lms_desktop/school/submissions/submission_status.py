@@ -417,7 +417,7 @@ def list_late_submissions(
 ) -> list[SubmissionStatusRow]:
     """Return the late, ungraded submissions in the courses that a person teaches, sorted by due date."""
     statuses = _select_statuses(db, accommodations, _FOR_STAFF, _LATE, person, person)
-    return [status for status in statuses if status.timing == deadlines.Timing.LATE]
+    return [status for status in statuses if status.is_late]
 
 
 @query
@@ -427,7 +427,7 @@ def list_late_assignment_submissions(
     """Like `list_late_submissions`, for one assignment."""
     where = f"a.assignment = ? AND {_LATE}"
     statuses = _select_statuses(db, accommodations, _FOR_STAFF, where, assignment, person, person)
-    return [status for status in statuses if status.timing == deadlines.Timing.LATE]
+    return [status for status in statuses if status.is_late]
 
 
 # --- Totals per course and per assignment ---

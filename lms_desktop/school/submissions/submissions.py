@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from lms_desktop.i18n import N_, _
+from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines, limits
 from lms_desktop.school.courses.assignments import (
     AssignmentInfo,
@@ -376,7 +376,7 @@ class SubmissionRow(EncryptedRow):
         number: The version number, starting at 1.
         timestamp: When the cluster first accepted it, or when it reached the gateway.
         committed: When the cluster first accepted it, if that was after it reached the gateway.
-        queued_at: When the student submitted it, by their computer's clock.
+        queued_at: When the student's device claims that they submitted it.
         earliest_attestation: When the first storage node had the whole blob.
         conflicting: It was based on a superseded version, so it never became current.
         withdrawn: When the student unsubmitted it, or None.
@@ -432,8 +432,6 @@ class SubmissionRow(EncryptedRow):
     @property
     def late_text(self) -> str:
         """A localised description of how late it was, or "" if it was on time."""
-        if self.timing is deadlines.Timing.QUEUED_ON_TIME:
-            return _("submitted on time, received late")
         submitted = (
             min(self.queued_at, self.timestamp) if self.attempt and self.is_collected else self.timestamp
         )

@@ -15,18 +15,14 @@ from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.encryption import FeedbackFiles, GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.formatting import (
-    format_collected,
-    format_datetime,
-    format_submission_timeline,
-    now_ms,
-)
+from lms_desktop.client.formatting import format_collected, format_datetime, now_ms
 from lms_desktop.client.grading.grade_history import GradeConflict
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.regrade_requests import Regrades, RegradeThread
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.grading.rubric_text import describe_adjustment
+from lms_desktop.client.submissions.labels import describe_lateness
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.deadlines import DeadlineSource
@@ -333,12 +329,8 @@ class GradingForm(QWidget):
             number=version.number, when=format_datetime(version.timestamp, self._zone, now_ms())
         )
         if version.is_late:
-            times = format_submission_timeline(
-                version.queued_at, version.earliest_attestation, version.timestamp, self._zone, now_ms()
-            )
-            text = _("Version {number}, {late_text}: {times}.").format(
-                number=version.number, late_text=version.late_text, times=times
-            )
+            lateness = describe_lateness(version, self._zone, now_ms())
+            text = _("Version {number}, {lateness}").format(number=version.number, lateness=lateness)
         if version.committed and version.rests_on_gateway:
             note = _("Sent from home. Only the gateway confirms this time; it synced {when}.")
             text = f"{text} {note.format(when=format_datetime(version.committed, self._zone, now_ms()))}"

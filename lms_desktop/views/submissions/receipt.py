@@ -118,6 +118,7 @@ class ReceiptCard(Card):
         file = _("{file_name}, version {version}, {size}").format(
             file_name=names, version=version.number, size=format_size(version.size)
         )
+        collection = api.describe_collection(context.session, receipt)
         self._details_box = wrap_layout(self._build_details())
         self._details_box.hide()
         self._details_button = button(
@@ -132,8 +133,9 @@ class ReceiptCard(Card):
                 hbox(
                     IconLabel("check-circle", "success", 32),
                     vbox(
-                        label(_("Submitted"), "display"),
+                        label(_("Collected") if version.is_collected else _("Submitted"), "display"),
                         label(format_datetime(version.timestamp, context.zone, now_ms()), "section"),
+                        *([label(collection, wrap=True)] if collection else []),
                         label(file, "muted", wrap=True),
                         gap=2,
                     ),

@@ -14,7 +14,7 @@ from lms_desktop.client.session import Session, rejection_error
 from lms_desktop.client.submissions import labels
 from lms_desktop.client.submissions import student_assignment as api
 from lms_desktop.client.submissions.decryption import decrypt_own_details
-from lms_desktop.client.submissions.receipts import load_arrival_receipt, load_receipt
+from lms_desktop.client.submissions.receipts import describe_collection, load_arrival_receipt, load_receipt
 from lms_desktop.client.submissions.submit import list_rejected_submissions
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import SubmissionType
@@ -116,9 +116,10 @@ async def _work(app: App, details: api.AssignmentDetails) -> Content:
         )
         waiting = _("The receipt is not available yet.")
         proof = (h("p", note), _arrival(session, arrival)) if arrival else h("p", waiting)
-        content.append(card("", _submitted_heading(), proof, id="submitted"))
+        content.append(card("", _done_heading(_("Submitted")), proof, id="submitted"))
     elif current:
-        content.append(card("", _submitted_heading(), _current_version(details, current), id="submitted"))
+        heading = _done_heading(_("Collected") if current.is_collected else _("Submitted"))
+        content.append(card("", heading, _current_version(details, current), id="submitted"))
     content.append(_form(details))
     if not details.pending:
         content.append(banner(*labels.late_policy_notice(details)))
@@ -129,8 +130,8 @@ async def _work(app: App, details: api.AssignmentDetails) -> Content:
     return content
 
 
-def _submitted_heading() -> Element:
-    return h("h2.done", icon("check-circle"), _("Submitted"), data_announce=True)
+def _done_heading(text: str) -> Element:
+    return h("h2.done", icon("check-circle"), text, data_announce=True)
 
 
 def _current_version(details: api.AssignmentDetails, version: SubmissionRow) -> Content:
@@ -224,8 +225,9 @@ async def receipt(app: App, *, assignment: str, submission: str) -> Element:
             raise
         return h("p.muted", str(error))
     action = call("assignment.save_receipt", assignment=assignment, submission=submission)
+    time = format_exact_time(version.timestamp, session.zone)
     return _receipt(
-        signed.short_code, format_exact_time(version.timestamp, session.zone), signed.details.files, action
+        signed.short_code, time, signed.details.files, action, describe_collection(session, signed)
     )
 
 
@@ -245,10 +247,17 @@ async def kept_receipts(app: App, *, assignment: str) -> Element | None:
     return card(_("Receipts on this device"), h("div.actions", downloads)) if kept else None
 
 
-def _receipt(code: str, time: str, files: Sequence[FileEntry], save: dict[str, object]) -> Element:
+def _receipt(
+    code: str, time: str, files: Sequence[FileEntry], save: dict[str, object], note: str = ""
+) -> Element:
     names = summarize_names([file.name for file in files]) if files else ""
     lines = facts(((_("Date received"), time), (_("Files"), names), (_("Receipt code"), code)))
-    return h("div.stack", lines, h("div.actions", button(_("Download receipt"), save, "receipt")))
+    return h(
+        "div.stack",
+        note and h("p", note),
+        lines,
+        h("div.actions", button(_("Download receipt"), save, "receipt")),
+    )
 
 
 async def save_receipt(app: App, *, assignment: str, submission: str) -> Effect:

@@ -1,17 +1,23 @@
 """Work that reaches the gateway without a quorum keeps its time, and the student can prove it."""
 
 import asyncio
+import re
 from pathlib import Path
 
 import pytest
 from msgspec.structs import astuple, replace
 
 from lms_desktop.cli import verify
+from lms_desktop.client.courses.course import archive_assignment
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.machines import disaster_recovery
+from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import receipts
-from lms_desktop.protocol.local import ItemState, PutManifest, Submit
+from lms_desktop.protocol.local import GetCommandResult, ItemState, OutboxItem, PutManifest, Submit
 from lms_desktop.school.courses.assignments import AssignmentClose
+from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
+from lms_desktop.school.outcomes import Outcome, outcome_message
+from lms_desktop.school.schema import derive_record_id
 from lms_desktop.school.submissions.receipts import parse_submission
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
 from lms_desktop.trust.envelope import Envelope, envelope_hash
@@ -19,7 +25,7 @@ from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.receipts import ArrivalProof, ArrivalReceipt, FileReceipt
 from lms_desktop.wire import encode
 from tests.client import pdfs
-from tests.e2e.lab import Classroom, assert_submitted_once, sign_in, submit_file
+from tests.e2e.lab import Classroom, assert_submitted_once, new_assignment, sign_in, submit_file
 from tests.e2e.remote import designate_gateway, submit_from_home
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
@@ -45,7 +51,7 @@ async def only_version(lab: Classroom) -> SubmissionRow:
     return version
 
 
-async def run_verify(lab: Classroom, receipt: ArrivalReceipt, file: Path) -> int:
+async def run_verify(lab: Classroom, receipt: ArrivalReceipt | FileReceipt, file: Path) -> int:
     (saved := file.with_name("receipt.lms")).write_bytes(encode(receipt))
     arguments = [str(saved), "--data", str(lab.school.nodes[-1].data), "--file", str(file)]
     return await asyncio.to_thread(verify.main, arguments)
@@ -109,6 +115,98 @@ def test_only_complete_remote_work_at_the_gateway_gets_a_proof(classroom: Classr
         envelope = student.sign(student.keys, student.new_command_id(), partial)
         with pytest.raises(NodeRequestError, match="only partly saved"):
             await student.enqueue(envelope, partial.manifest, "")
+
+    asyncio.run(run())
+
+
+async def submit_altered(student: Session, arrival: ArrivalReceipt, **changes: object) -> OutboxItem:
+    """Send a changed copy of a submission under a new command ID, as a modified app could."""
+    command = parse_submission(arrival.envelope)
+    assert command is not None
+    envelope = student.sign(student.keys, student.new_command_id(), replace(command, **changes))
+    return await student.enqueue(envelope, command.manifest, "")
+
+
+def test_work_that_would_be_rejected_gets_no_proof(lab: Classroom, tmp_path: Path) -> None:
+    async def run() -> None:
+        student = lab.students[0]
+        other = await new_assignment(lab)
+        arrival = await submit_at_night(lab, pdfs.sample(tmp_path))
+        (waiting,) = await student.outbox()
+        for changes, outcome in (
+            ({"size": MAX_SUBMISSION_BYTES}, Outcome.SUBMISSION_TOO_LARGE),
+            ({"assignment": 999}, Outcome.UNKNOWN_ASSIGNMENT),
+            # The ledger rejects this one only once the waiting submission has committed.
+            ({"assignment": other, "replaces": derive_record_id(*waiting.key)}, Outcome.UNKNOWN_SUBMISSION),
+        ):
+            with pytest.raises(NodeRequestError, match=re.escape(outcome_message(outcome))):
+                await submit_altered(student, arrival, **changes)
+        assert [item.key for item in await student.outbox()] == [waiting.key]
+        assert not await student.query(list_submission_versions, lab.assignment, student.person.number)
+
+    asyncio.run(run())
+
+
+def test_verify_names_a_rejection_that_followed_the_receipt(
+    lab: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    async def run() -> None:
+        (a, b, gateway), student, essay = lab.school.nodes, lab.students[0], pdfs.sample(tmp_path)
+        arrival = await submit_at_night(lab, essay)
+        (item,) = await student.outbox()
+        gateway.kill()
+        await asyncio.gather(a.restart(), b.restart())
+        archiving = await archive_assignment(lab.instructor, assignment=lab.assignment)
+        await lab.instructor.wait_for_state(archiving.item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
+        await gateway.restart()
+        await student.wait_for_state(item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
+
+        async def assert_rejected() -> None:
+            assert await run_verify(lab, arrival, essay) == verify.EXIT_INVALID
+            output = capsys.readouterr().out
+            assert outcome_message(Outcome.ASSIGNMENT_ARCHIVED) in output
+            assert "is valid" not in output
+
+        await assert_rejected()
+        gateway.stop()
+        await assert_rejected()
+
+    asyncio.run(run())
+
+
+def test_verify_says_that_waiting_work_was_cancelled(
+    lab: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    async def run() -> None:
+        student, essay = lab.students[0], pdfs.sample(tmp_path)
+        arrival = await submit_at_night(lab, essay)
+        (item,) = await student.outbox()
+        await student.cancel(item)
+        await asyncio.gather(*(node.restart() for node in lab.school.nodes[:-1]))
+        await eventually(lambda: student.link.call(GetCommandResult(*item.key)))
+        assert await run_verify(lab, arrival, essay) == verify.EXIT_INVALID
+        assert "cancelled this submission" in capsys.readouterr().out
+
+    asyncio.run(run())
+
+
+def test_verify_says_that_a_version_no_longer_counts(
+    classroom: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    async def run() -> None:
+        student, essay = classroom.students[0], pdfs.sample(tmp_path)
+        arrival = await submit_at_night(classroom, essay)
+        first = await only_version(classroom)
+        await run_verify(classroom, arrival, essay)
+        assert "version" not in capsys.readouterr().out
+
+        await submit_file(student, classroom.assignment, essay)
+        for receipt in (
+            arrival,
+            FileReceipt.parse((await receipts.load_receipt(student, version=first)).raw),
+        ):
+            assert await run_verify(classroom, receipt, essay) == verify.EXIT_VALID
+            assert "not the student's current version" in capsys.readouterr().out
 
     asyncio.run(run())
 

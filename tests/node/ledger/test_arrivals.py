@@ -3,6 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.school import limits
 from lms_desktop.school.access.settings import AccessSet, AccessSettings
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.courses.assignments import AssignmentClose
@@ -11,9 +12,10 @@ from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.submissions.arrivals import HANDOVER_MS
 from lms_desktop.school.submissions.submission_status import get_student_status, list_late_submissions
-from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
+from lms_desktop.school.submissions.submissions import Submission, SubmissionRow, list_submission_versions
 from lms_desktop.trust.envelope import Envelope, envelope_hash, is_erased
 from lms_desktop.trust.receipts import ArrivalProof
+from lms_desktop.wire import decode
 from tests.node.ledger.test_clock_correction import MACHINE, Lab
 from tests.node.log_builder import DUE, NOW, Author, LedgerReplica
 
@@ -63,6 +65,24 @@ class Night(Lab):
 @pytest.fixture
 def night() -> Night:
     return Night()
+
+
+def test_dry_run_uses_the_present_time_although_nothing_has_committed(night: Night) -> None:
+    night.designate(None, DUE)
+    night.replica.apply(night.school.entries)
+    work, ledger = night.work(), night.replica.ledger
+    assert ledger.dry_run(work, None, DUE + HANDOVER_MS) == Outcome.TOO_FEW_ATTESTATIONS
+    assert ledger.dry_run(work, None, DUE + HANDOVER_MS + 1) == Outcome.ACCEPTED
+
+
+def test_dry_run_counts_waiting_work_and_keeps_nothing(night: Night, monkeypatch: pytest.MonkeyPatch) -> None:
+    night.replica.apply(night.school.entries)
+    first, second, ledger = night.work(), night.work(), night.replica.ledger
+    monkeypatch.setattr(limits, "STUDENT_QUOTA_BYTES", decode(Submission, first.body).size)
+    waiting = [(first, night.proof(first))]
+    assert ledger.dry_run(second, night.proof(second), EVENING, after=waiting) == Outcome.QUOTA_EXCEEDED
+    assert ledger.dry_run(second, night.proof(second), EVENING) == Outcome.ACCEPTED
+    assert list_submission_versions(night.replica.db, night.assignment, night.student.number) == []
 
 
 def test_arrival_time_decides_lateness(night: Night) -> None:

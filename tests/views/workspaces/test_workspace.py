@@ -1,6 +1,7 @@
 """The workspace panel, the live class view and projector mode."""
 
 import os
+import re
 import tempfile
 import zipfile
 from pathlib import Path
@@ -236,10 +237,11 @@ def test_staff_follow_the_class_and_collect_with_names_hidden(open_app: OpenApp,
     zofia.wait_for_text("Collected by staff")
     assert zofia.page._collected_banner.isVisible()  # The history is below the fold.
     assert "Not submitted" not in zofia.visible_text()
+    zofia.wait_until(lambda: re.search("Collected from Zofia .* by Omar", zofia.visible_text()))
     omar.press("live.grade")
     omar.wait_for_text("Hidden for the projector")
     omar.window.toggle_projector()
-    omar.wait_for_text("Collected by staff, as saved today")
+    omar.wait_for_text("Collected by staff. The device claims that it was last saved today")
 
 
 def test_starting_the_app_removes_the_plaintext_of_an_interrupted_run(
