@@ -13,7 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum
 from functools import cache
-from typing import Annotated, Any, ClassVar, Final, NamedTuple, TypeVar, dataclass_transform, overload
+from typing import Annotated, Any, ClassVar, Final, NamedTuple, TypeVar, cast, dataclass_transform, overload
 
 import msgspec
 from msgspec import Meta
@@ -141,6 +141,19 @@ def required_version(value: object) -> int:
         versions = (added[name].version for name in fields if name in added)
         return max([value.SINCE, *versions, *map(required_version, fields.values())])
     return value.SINCE if isinstance(value, type) and issubclass(value, Record) else 1
+
+
+def at_version(value: R, version: int) -> R:
+    """Return a copy in which every field that was added after a rules version has its default."""
+    if isinstance(value, tuple):
+        return cast(R, tuple(at_version(part, version) for part in value))
+    if not (isinstance(value, Record) and has_additions(type(value))):
+        return value
+    fields = {name: at_version(part, version) for name, part in msgspec.structs.asdict(value).items()}
+    for name, added in added_fields(type(value)).items():
+        if added.version > version:
+            fields[name] = added.default
+    return cast(R, type(value)(**fields))
 
 
 def _encoded_fields(record: Record) -> dict[str, object]:

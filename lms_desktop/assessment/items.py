@@ -119,14 +119,14 @@ class QuizItem(Record):
 
     def prompt(self, index: int = 0) -> ItemPrompt:
         """Return what students see: no name, category, key, feedback or feedback images."""
-        fields = self.body.asked_with(self.text).fields()
+        fields = self.body.fields()
         texts = [self.text, *(text for field in fields for text in (field.label, *field.options))]
         points = self.points if fields else 0
         return ItemPrompt(index, self.body.kind(), self.text, points, fields, used_images(self.images, texts))
 
     def review(self, response: Response, points: int) -> ItemReview:
         """Score a response to this question where it is worth `points` hundredths."""
-        evaluation = self.body.asked_with(self.text).evaluate(response)
+        evaluation = self.body.evaluate(response)
         fraction = evaluation.fraction
         overall = self.correct_feedback if fraction == 1 else self.incorrect_feedback
         texts = (*evaluation.feedback, "" if fraction is None else overall, self.feedback)

@@ -2,12 +2,11 @@
 
 import re
 import unicodedata
-from decimal import Context, Decimal
+from decimal import ROUND_DOWN, ROUND_HALF_UP, Context, Decimal
 from fractions import Fraction
 from typing import Final, NamedTuple
 
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
-from lms_desktop.assessment.units import is_unit
 
 SUPERSCRIPTS: Final = str.maketrans("⁰¹²³⁴⁵⁶⁷⁸⁹⁻⁺", "0123456789-+")
 VULGAR_FRACTION: Final = "[¼-¾⅐-⅞]"
@@ -19,30 +18,25 @@ LEADING_NAME: Final = re.compile(
 _SIGNS: Final = str.maketrans("−–⁄’⋅", "--/'·")
 _DECIMAL: Final = r"(?:\d{1,3}(?:[ ']\d{3})+(?:[.,]\d+)?|[.,]?\d[\d.,]*)"
 _POWER: Final = r"10 ?(?:\^|\*\*) ?"
-_PERCENT: Final = r"%|per ?cent(?!im)|pour ?cent|por ?ci?ent|pro[zc]ent"
-_PERCENT_QUANTITIES: Final = r"efficiency|yield\b|humidit|interest rate|rate of interest|rendement|taux"
 _NUMBER: Final = re.compile(
     rf"(?P<sign>[-+]?) ?(?:(?:(?P<whole>\d+) )??(?P<top>{_DECIMAL}) ?/ ?(?P<bottom>-?{_DECIMAL})"
     rf"|(?:(?P<mantissa>{_DECIMAL}) ?(?:[eE]|[xX×*·] ?{_POWER})|{_POWER})"
     r"(?P<bracket>[({])?(?P<exponent>[-+]?\d{1,3})(?(bracket)[)}])"
-    rf"|(?P<plain>{_DECIMAL})) ?(?P<unit>(?![xX] ?\d|[eE][-+\d])(?:[^\W\d]|[%‰°$€£¥℃]|/[^\W\d]).*)?"
+    rf"|(?P<plain>{_DECIMAL})) ?(?P<unit>(?![xX] ?\d|[eE][-+\d])(?:[^\d .,+\-*^/=<>(]|/[^\W\d]).*)?"
 )
 
 
 class Quantity(NamedTuple):
+    """A typed number.
+
+    Attributes:
+        unit: Whatever text follows it, or the currency sign before it. It may change the meaning, as in "4π".
+        figures: The numbers of significant figures that it may have: 2 to 4 for 1500, and none for 3/2.
+    """
+
     value: Fraction
     unit: str
-
-    def without_percent(self) -> "Quantity":
-        """Return 0.5 for 50% or 500‰, and any other quantity as it is."""
-        if match := re.match(rf"(?i)\(?(?:({_PERCENT})|‰)", self.unit):
-            return Quantity(self.value / (100 if match[1] else 1000), "")
-        return self
-
-
-def is_about_percentages(text: str) -> bool:
-    """Return whether a question's plain text mentions a percentage, or something usually given as one."""
-    return re.search(rf"(?i){_PERCENT}|‰|\b(?:{_PERCENT_QUANTITIES})", text) is not None
+    figures: range
 
 
 def normalise_unit(unit: str) -> str:
@@ -50,13 +44,12 @@ def normalise_unit(unit: str) -> str:
     return re.sub(r"[\s*·^]", "", unit.translate(SUPERSCRIPTS).translate(_SIGNS)).replace("µ", "μ")
 
 
-def parse_quantity(text: str, *, decimal_comma: bool = False, any_unit: bool = False) -> Quantity | None:
+def parse_quantity(text: str, *, decimal_comma: bool = False) -> Quantity | None:
     """Read a number with an optional unit, or return None.
 
     Args:
         text: What was typed. Either a point or a comma may be the decimal separator.
         decimal_comma: Read the ambiguous "1,500" as 1.5 instead of 1500.
-        any_unit: Also accept a unit that may change the value, as in "4π". The caller must check it.
     """
     text = re.sub(VULGAR_FRACTION, lambda part: f" {unicodedata.normalize('NFKC', part[0])} ", text)
     text = LEADING_NAME.sub("", " ".join(text.translate(_SIGNS).split()))
@@ -64,28 +57,56 @@ def parse_quantity(text: str, *, decimal_comma: bool = False, any_unit: bool = F
     text = re.sub(r"^(-?)([$€£¥]) ?(.*)$", r"\1\3 \2", text)
     if len(text) > MAX_ANSWER_LENGTH or (match := _NUMBER.fullmatch(text)) is None:
         return None
-    if match["unit"] and not (any_unit or is_unit(match["unit"])):
-        return None
     whole, top = match["whole"], match["top"]
     mixed = re.fullmatch(r"(\d+) ([1-9]\d\d)/(\d+)", f"{top}/{match['bottom']}")
     if mixed and not whole and int(mixed[2]) < int(mixed[3]):  # a proper fraction, not a group of thousands
         whole, top = mixed[1], mixed[2]
+    digits = _plain_decimal(top or match["mantissa"] or match["plain"] or "1", decimal_comma)
     try:
-        value = _decimal(top or match["mantissa"] or match["plain"] or "1", decimal_comma)
-        value /= _decimal(match["bottom"] or "1", decimal_comma)
+        value = Fraction(digits) / Fraction(_plain_decimal(match["bottom"] or "1", decimal_comma))
     except (ValueError, ZeroDivisionError):
         return None
     value = (value + int(whole or 0)) * Fraction(10) ** int(match["exponent"] or 0)
-    return Quantity(-value if match["sign"] == "-" else value, match["unit"] or "")
+    figures = range(0) if top else _count_figures(digits)
+    return Quantity(-value if match["sign"] == "-" else value, match["unit"] or "", figures)
 
 
-def _decimal(text: str, decimal_comma: bool) -> Fraction:
+def _count_figures(digits: str) -> range:
+    """Trailing zeros are significant if there is a decimal point. Otherwise they may or may not be."""
+    significant = digits.replace(".", "").lstrip("0")
+    fewest = significant if "." in digits else significant.rstrip("0")
+    return range(len(fewest), len(significant) + 1)
+
+
+def _plain_decimal(text: str, decimal_comma: bool) -> str:
+    """Remove thousands separators, and make the decimal separator a point."""
     is_ambiguous = text.count(",") == 1 and "." not in text
     if re.fullmatch(r"[1-9]\d{0,2}(,\d{3})+(\.\d*)?", text) and not (decimal_comma and is_ambiguous):
         text = text.replace(",", "")
     elif re.fullmatch(r"[1-9]\d{0,2}((\.\d{3})+,\d*|(\.\d{3}){2,})", text):
         text = text.replace(".", "")
-    return Fraction(re.sub("[ ']", "", text).replace(",", "."))
+    return re.sub("[ ']", "", text).replace(",", ".")
+
+
+def _to_decimal(value: Fraction, figures: int, rounding: str) -> Decimal:
+    return Context(figures, rounding).divide(Decimal(value.numerator), Decimal(value.denominator))
+
+
+def round_to_figures(value: Fraction, figures: int) -> Fraction:
+    """Round to a number of significant figures, with halves away from zero."""
+    return Fraction(_to_decimal(value, figures, ROUND_HALF_UP))
+
+
+def last_place(value: Fraction, figures: int) -> Fraction:
+    """Return the place value of the last significant figure: 0.01 for 9.81 to three figures."""
+    return Fraction(10) ** (_to_decimal(value, 1, ROUND_DOWN).adjusted() + 1 - figures)
+
+
+def format_figures(value: Fraction, figures: int) -> str:
+    """Format with exactly this many significant figures, such as "0.0450" or "1.50e+3"."""
+    rounded = _to_decimal(value, figures, ROUND_HALF_UP)
+    decimals = figures - 1 - rounded.adjusted()
+    return format(rounded, f".{decimals}f" if 0 <= decimals < figures + 6 else f".{figures - 1}e")
 
 
 def format_number(value: Fraction, digits: int = 40) -> str:

@@ -1,10 +1,11 @@
 """What a student sees and sends. No record here has a field for an answer key or for feedback."""
 
-from typing import Annotated, Final, Literal
+from typing import Annotated, Final, Literal, Self
 
 from msgspec import Meta
+from msgspec.structs import replace
 
-from lms_desktop.wire import Count, Record
+from lms_desktop.wire import Count, Record, Since
 
 MAX_TEXT_LENGTH: Final = 100_000
 MAX_PARTS: Final = 100
@@ -43,7 +44,11 @@ class AnswerField(Record):
         order: Option IDs in the order of one attempt, or empty for the stored order.
         variables: Those that an expression may use.
         form: How an expression must be written.
-        is_percentage: "50%" is read as 50 instead of 0.5.
+        is_percentage: "50%" is read as 50.
+        units: The accepted spellings, so that students can be warned of others. A quiz that was published
+            under rules version 1 does not list them.
+        percent_is_hundredths: "50%" is read as 0.5.
+        significant_figures: How many are asked for, or 0.
     """
 
     kind: Line
@@ -55,6 +60,9 @@ class AnswerField(Record):
     variables: Annotated[tuple[Line, ...], Meta(max_length=500)] = ()
     form: AlgebraicForm = "any"
     is_percentage: bool = False
+    units: Annotated[tuple[Line, ...], PARTS, Since(2)] = ()
+    percent_is_hundredths: Annotated[bool, Since(2)] = False
+    significant_figures: Annotated[Count, Since(2)] = 0
 
     @property
     def displayed_options(self) -> list[tuple[int, str]]:
@@ -71,6 +79,14 @@ class ItemPrompt(Record):
     points: ItemPoints
     fields: Annotated[tuple[AnswerField, ...], PARTS]
     images: Annotated[tuple[ItemImage, ...], PARTS] = ()
+
+    def as_asked(self) -> Self:
+        """Return it without the settings that say how units and percent signs are read."""
+        fields = tuple(
+            replace(field, has_unit=False, units=(), is_percentage=False, percent_is_hundredths=False)
+            for field in self.fields
+        )
+        return replace(self, fields=fields)
 
 
 class ResponseFile(Record):

@@ -149,7 +149,7 @@ class QuizKey(Record):
             InvalidQuizError: Its prompt changed. Students keep the published one, and are marked on it.
         """
         item.validate()
-        if item.prompt() != self.items[index].prompt():
+        if item.prompt().as_asked() != self.items[index].prompt().as_asked():
             raise InvalidQuizError(
                 _("This would change the question that students are asked"),
                 hint=_(

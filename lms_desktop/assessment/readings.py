@@ -8,9 +8,8 @@ from lms_desktop.assessment.algebra.parser import UnreadableExpressionError, par
 from lms_desktop.assessment.numbers import format_number, parse_quantity
 from lms_desktop.assessment.prompts import AnswerField, ItemPrompt, Response
 from lms_desktop.assessment.types.algebraic import Algebraic
-from lms_desktop.assessment.types.numeric import Numeric
-from lms_desktop.assessment.units import is_unit
-from lms_desktop.i18n import _, decimal_separator
+from lms_desktop.assessment.types.numeric import Numeric, accepted_quantity
+from lms_desktop.i18n import _, decimal_separator, ngettext
 
 
 class Reading(NamedTuple):
@@ -38,20 +37,37 @@ def is_unreadable(prompt: ItemPrompt, response: Response) -> bool:
 
 
 def _read_number(text: str, field: AnswerField, decimal_comma: bool) -> Reading:
+    reading = _describe_number(text, field, decimal_comma)
+    if not field.significant_figures or reading.is_unreadable:
+        return reading
+    request = ngettext(
+        "Give {n} significant figure.", "Give {n} significant figures.", field.significant_figures
+    )
+    return Reading(f"{request.format(n=field.significant_figures)} {reading.text}")
+
+
+def _describe_number(text: str, field: AnswerField, decimal_comma: bool) -> Reading:
     if not text.strip():
         return Reading(_("Enter a number and its unit.") if field.has_unit else _("Enter a number."))
-    if (quantity := parse_quantity(text, decimal_comma=decimal_comma, any_unit=field.has_unit)) is None:
+    typed = parse_quantity(text, decimal_comma=decimal_comma)
+    if typed is None:
         return Reading(_("This is not a number. Write it like 1.5, 3/2 or 3x10^8."), True)
-    if not is_unit(quantity.unit):
-        template = _("“{unit}” does not look like a unit. Enter one number and its unit.")
-        return Reading(template.format(unit=quantity.unit), True)
-    if field.has_unit:
-        template = (
-            _("Read as {number}, unit {unit}") if quantity.unit else _("Read as {number}, with no unit")
+    quantity = accepted_quantity(typed, field)
+    if quantity is None and field.has_unit and not field.units:
+        quantity = typed
+        template = _(
+            "Read as {number}, unit {unit}. A unit that is not accepted cannot be marked automatically."
         )
+    elif quantity is None and field.has_unit:
+        warning = _("“{text}” is not an accepted unit, so this answer cannot be marked automatically.")
+        return Reading(warning.format(text=typed.unit), True)
+    elif quantity is None:
+        warning = _("Enter only a number. With “{text}”, this answer cannot be marked automatically.")
+        return Reading(warning.format(text=typed.unit), True)
+    elif quantity.unit:
+        template = _("Read as {number}, unit {unit}")
     else:
-        quantity = quantity if field.is_percentage else quantity.without_percent()
-        template = _("Read as {number}; “{unit}” is ignored") if quantity.unit else _("Read as {number}")
+        template = _("Read as {number}, with no unit") if field.has_unit else _("Read as {number}")
     return Reading(template.format(number=_localised(format_number(quantity.value, 15)), unit=quantity.unit))
 
 

@@ -62,7 +62,7 @@ def test_an_ambiguous_comma_is_scored_in_the_students_language() -> None:
         ("multiple_choice", ("2",), 0),
         ("numeric", ("155 cm",), 100),
         ("numeric", ("1.551",), 0),
-        ("numeric", ("1.5 kg",), 0),
+        ("numeric", ("1.5 kg",), None),
         ("short_answer", (" lisbon ",), 100),
         ("blanks", ("101", "snow", "0"), 75),
         ("matching", ("2", "0"), 50),
@@ -80,7 +80,8 @@ def test_the_solution_earns_everything_and_nonsense_nothing(kind: str) -> None:
     assert item.review(Response(0), 100).points == 0
     if solution := item.body.solution():
         assert item.review(Response(0, solution), 100).points == 100
-        assert item.review(Response(0, ("-1,²,999",) * 9), 100).points == 0
+        has_number = any(field.kind == "numeric" for field in item.body.fields())
+        assert item.review(Response(0, ("-1,²,999",) * 9), 100).points == (None if has_number else 0)
 
 
 def test_content_has_no_key_names_or_feedback() -> None:

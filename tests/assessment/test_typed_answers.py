@@ -1,17 +1,14 @@
-"""Numbers, short answers and algebraic expressions as students type them."""
+"""Short answers and algebraic expressions as students type them."""
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from lms_desktop.assessment.algebra.parser import UnreadableExpressionError, parse_expression
-from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import AlgebraicForm, Response
 from lms_desktop.assessment.readings import read_input
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError, ItemBody, WeightedAnswer
-from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
-from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, NumericUnit
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 
 
@@ -24,59 +21,6 @@ def check(body: ItemBody, right: str, wrong: str) -> None:
 
 def algebraic(key: str, form: AlgebraicForm = "any", variables: str = "x, y a b I N v0") -> Algebraic:
     return Algebraic((WeightedAnswer(key, FULL_CREDIT),), variables, form)
-
-
-@pytest.mark.parametrize(
-    ("key", "right", "wrong"),
-    [
-        (
-            "12",
-            "12 cm;12cm²;12 m/s^2;12 m s⁻¹;12 J/(kg·K);12 °C;1200%;12 µF;12 kΩ",
-            "12%;12²;12π;12pi;12x;12x+5;12e;12k",
-        ),
-        (
-            "12",
-            "12 legs;12 élèves;12 miles per hour;12 кг;$12",
-            "12 or 13;12 or more;12 million;12 thirds;$12m",
-        ),
-        (
-            "12",
-            "12 metres squared;12 cm3;12 KM;12 light-years",
-            "12 squared;12 au carré;12 h 30;12 m/2;12万;12!",
-        ),
-        (
-            "12",
-            "12 cm.;12 square feet;12 times",
-            "12 and a half;12 sqrt2;12√2;12 xy;12abc;12/x;12 cm + 1;12ⁿ;12ᵐ;12₃",
-        ),
-        (
-            "1.5",
-            "1½;1 ½ m;v=1.5;v_0 = 1,5 m/s;f(2) = 3/2;= 1.5;Δt ≈ 1.5",
-            "2v=1.5;v²=1.5;v<1.5;-v=1.5;1.5=2;1.5½",
-        ),
-        ("2.5", "2 100/200;1 000/400;2 250/500 m;2 500/1 000", "2100/200"),
-        ("1", "1.0", "1½;1⅓;1¹⁄₂"),
-        ("5", "$5;5 K;$5/m;5 dollars", "$5K;5K $;5m dollars;5B USD;£5 T"),
-        ("5", "cost(2) = 5", "sqrt(x)=5;ln(y) = 5;log10(x)=5"),
-        ("-500", "-$500;−5⋅10^2", "$500;-$-500"),
-        ("-0.75", "-¾", "¾"),
-        ("0.30000000000000004", "0.3;3/10", "0.3001;0.300000000001"),
-        ("3.3000000000000003", "3.3", "3.31"),
-        ("434.99999999999994", "435", "434"),
-        ("1.6e-19", "1.6e-19 C", "0;1.7e-19"),
-        ("9007199254740992", "9007199254740992", "9007199254740993"),
-    ],
-)
-def test_only_text_that_keeps_a_numbers_value_is_ignored(key: str, right: str, wrong: str) -> None:
-    check(Numeric((NumericAnswer(key),)), right, wrong)
-
-
-def test_rounding_noise_does_not_move_the_ends_of_a_range() -> None:
-    check(Numeric((NumericAnswer("0.30000000000000004", "0.1", excludes_upper=True),)), "0.2;0.39", "0.4")
-
-
-def test_a_unit_penalty_gives_no_credit_for_another_value() -> None:
-    check(Numeric((NumericAnswer("4"),), (NumericUnit("L/100km"),), FULL_CREDIT // 10), "4 L/100 km", "4π;4²")
 
 
 @pytest.mark.parametrize(
@@ -158,9 +102,9 @@ def test_an_absurdly_large_expression_is_refused(text: str) -> None:
 
 @given(st.lists(st.sampled_from([*"xye09.,+-*/^()|²½√=_ ", "999", "ln(", "tan(", "exp("])).map("".join))
 def test_any_text_is_scored_and_an_unreadable_one_earns_nothing(text: str) -> None:
-    for body in (algebraic("x", "factorised"), Numeric((NumericAnswer("9"),))):
-        fraction = body.evaluate(Response(0, (text,))).fraction
-        assert fraction in ((0,) if read_input(text, body.fields()[0], False).is_unreadable else (0, 1))
+    body = algebraic("x", "factorised")
+    fraction = body.evaluate(Response(0, (text,))).fraction
+    assert fraction in ((0,) if read_input(text, body.fields()[0], False).is_unreadable else (0, 1))
 
 
 @pytest.mark.parametrize(
@@ -201,54 +145,3 @@ def test_text_between_wildcards_must_occur_in_order_without_overlap(
     pattern: str, right: str, wrong: str
 ) -> None:
     check(ShortAnswer((WeightedAnswer(pattern, FULL_CREDIT),), wildcards=True), right, wrong)
-
-
-def test_first_matching_number_counts_and_the_best_is_the_solution() -> None:
-    answers = (
-        NumericAnswer("2", credit=0),
-        NumericAnswer("3", "1"),
-        NumericAnswer("*", credit=FULL_CREDIT // 4),
-    )
-    body = Numeric(answers, (NumericUnit("cm", "100"), NumericUnit("m")), unit_penalty=FULL_CREDIT // 2)
-    fractions = {"2 m": 0, "400 cm": 1, "4": 0.5, "9 m": 0.25, "many": 0}
-    assert {text: body.evaluate(Response(0, (text,))).fraction for text in fractions} == fractions
-    assert body.solution() == ("3 m",)
-
-
-def test_whole_key_allows_a_calculators_rounding_error() -> None:
-    check(Numeric((NumericAnswer("3"),)), "3.0000000000000004", "3.0000001")
-
-
-@pytest.mark.parametrize("key", ["three", "3 kg"])
-def test_key_must_be_a_plain_number(key: str) -> None:
-    with pytest.raises(InvalidItemError, match="is not a number"):
-        Numeric((NumericAnswer(key),)).validate("")
-
-
-@pytest.mark.parametrize(("key", "text"), [("1500.5", "1,500.5"), ("1500000", "1,500,000")])
-def test_unambiguous_thousands_separators_work_in_every_language(key: str, text: str) -> None:
-    assert Numeric((NumericAnswer(key),)).evaluate(Response(0, (text,), decimal_comma=True)).fraction == 1
-
-
-@pytest.mark.parametrize(
-    ("text", "right", "wrong"),
-    [
-        ("What is the probability of heads?", "50%", "0.5%"),
-        ("What is a tenth of 5?", "500‰", "0.5 per cent"),
-        ("Write 50 percent as a decimal.", "0.5", "50%"),
-        ("What percentage of 200 is 1?", "0.5%", "50%"),
-        ("Quelle part, en % ?", "0,5 %", "50 %"),
-        ("1 of 200 is [[blank 1]]%.", "0.5 percent", "50%"),
-    ],
-)
-def test_percent_sign_means_hundredths_unless_the_question_is_about_percentages(
-    text: str, right: str, wrong: str
-) -> None:
-    body = Numeric((NumericAnswer("0.5"),))
-    item = QuizItem(text, FillInBlanks((Blank(body),)) if "blank" in text else body)
-    assert [item.review(Response(0, (typed,)), 100).points for typed in ("0.5", right, wrong)] == [
-        100,
-        100,
-        0,
-    ]
-    assert read_input(right, item.prompt().fields[0], False).text.startswith("Read as 0.5")

@@ -30,7 +30,7 @@ async def item_bank_screens(camera: Camera, window: AppWindow) -> None:
     await wait_for_render(window)
     camera.capture("bank-questions", window)
     for row in page.bank.questions.values():
-        if (kind := row.item.body.kind()) in ("single_choice", "blanks"):
+        if (kind := row.item.body.kind()) in ("single_choice", "numeric", "blanks"):
             edit_question(page, context, page.bank, row)
             await camera.capture_open_dialog(f"bank-edit-{kind}", window, "item_dialog")
     record, *_others = await load_records(context.session, QuizDraft, course=course)

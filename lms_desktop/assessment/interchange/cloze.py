@@ -61,12 +61,11 @@ def moodle_short_answer(answers: Sequence[WeightedAnswer], case_sensitive: bool 
 
 
 def read_numeric_answer(answer: WeightedAnswer) -> NumericAnswer:
-    """Read `3.14`, `3.14:0.01` or `1..5`."""
+    """Read `3.14`, `3.14:0.01`, `3.14:1%` or `1..5`."""
     if ".." in answer.text:
         require_unambiguous(*answer.text.split(".."))
         low, high = map(exact_number, answer.text.split(".."))
         return replace(range_answer(low, high), credit=answer.credit, feedback=answer.feedback)
     value, _colon, tolerance = map(str.strip, answer.text.partition(":"))
-    return NumericAnswer(
-        value or (ANY_NUMBER if answer.credit <= 0 else ""), tolerance or "0", answer.credit, answer.feedback
-    )
+    value = value or (ANY_NUMBER if answer.credit <= 0 else "")
+    return NumericAnswer(value, credit=answer.credit, feedback=answer.feedback).with_tolerance(tolerance)

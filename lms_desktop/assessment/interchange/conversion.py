@@ -12,11 +12,12 @@ from lms_desktop.assessment.interchange.student_check import check_student_view,
 from lms_desktop.assessment.items import QuizItem, normalise_category
 from lms_desktop.assessment.numbers import format_number
 from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError
-from lms_desktop.assessment.types.numeric import NumericAnswer, exact_number
+from lms_desktop.assessment.types.blanks import FillInBlanks
+from lms_desktop.assessment.types.numeric import MAX_FIGURES, Numeric, NumericAnswer, exact_number
 from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.formats.import_report import ImportStatus
 from lms_desktop.i18n import _
-from lms_desktop.wire import encode
+from lms_desktop.wire import encode, required_version
 
 
 class ConvertedItem(NamedTuple):
@@ -42,8 +43,50 @@ class ConvertedItem(NamedTuple):
 
 
 def content_key(item: QuizItem) -> bytes:
-    """Return a hash that is equal for copies of a question, whatever their names, categories and points."""
+    """Return a hash that is equal for copies of a question, whatever their names, categories and points.
+
+    Importing a file again after the school was updated gives the same hash.
+    """
+    item = map_numeric(item, lambda body, _blank: body.with_ranges_only())
     return sha256(encode(replace(item, name="", category="", points=0, images=()))).digest()
+
+
+def map_numeric(item: QuizItem, change: Callable[[Numeric, int], Numeric]) -> QuizItem:
+    """Change a numeric question, or each numeric blank. `change` also gets the blank's number, or 0."""
+    if isinstance(item.body, Numeric):
+        return replace(item, body=change(item.body, 0))
+    if not isinstance(item.body, FillInBlanks):
+        return item
+    blanks = tuple(
+        replace(blank, body=change(blank.body, number)) if isinstance(blank.body, Numeric) else blank
+        for number, blank in enumerate(item.body.blanks, 1)
+    )
+    return replace(item, body=replace(item.body, blanks=blanks))
+
+
+def fit_to_school(item: QuizItem | None, rules_version: int) -> tuple[QuizItem | None, tuple[str, ...]]:
+    """Return a question as a school with this rules version can store it, and notes on what was lost.
+
+    The question is None if it cannot be stored at all.
+    """
+    if item is None or required_version(item) <= rules_version:
+        return item, ()
+    notes = []
+
+    def simplify(body: Numeric, _blank: int) -> Numeric:
+        if any(answer.is_relative for answer in body.answers):
+            notes.append(_("A tolerance in percent became a fixed one."))
+        if body.significant_figures:
+            notes.append(_("Significant figures became a tolerance, and are not counted."))
+        if body.percent_is_hundredths:
+            notes.append(_("Answers with a percent sign will need review."))
+        return body.with_ranges_only()
+
+    simplified = map_numeric(item, simplify)
+    advice = _("Update every computer in the school to keep all of its settings.")
+    if required_version(simplified) > rules_version:
+        return None, (_("This school cannot store the question yet."), advice)
+    return simplified, (*dict.fromkeys(notes), advice)
 
 
 def convert_item(
@@ -94,3 +137,18 @@ def to_hundredths(points: Fraction, texts: TextImporter) -> int:
 
 def range_answer(low: Fraction, high: Fraction) -> NumericAnswer:
     return NumericAnswer(format_number((low + high) / 2), format_number(abs(high - low) / 2))
+
+
+def rounding_digits(text: str) -> int:
+    """Read a number of figures or decimal places. Raises `ValueError` if it is not a plausible one."""
+    digits = int(text)
+    if not 0 <= digits <= MAX_FIGURES:
+        raise ValueError(text)
+    return digits
+
+
+def margin_answer(value: Fraction, margin: Fraction, *, is_relative: bool) -> NumericAnswer:
+    """Return `value` ± `margin`, which is in percent if it `is_relative`."""
+    return NumericAnswer(
+        format_number(value), format_number(abs(margin)), is_relative=is_relative and margin != 0
+    )

@@ -31,7 +31,8 @@ BackupFileFinder = Callable[[str, str, str, str], bytes | None]
 _FILES: Final = "@@PLUGINFILE@@"
 _FORMATS: Final = {"0": "moodle_auto_format", "2": "plain_text", "4": "markdown"}
 _SETTINGS: Final = (
-    *("single", "shuffleanswers", "usecase", "showunits", "unitgradingtype", "unitpenalty", "hint"),
+    *("single", "shuffleanswers", "usecase", "hint"),
+    *("showunits", "unitsleft", "unitgradingtype", "unitpenalty"),
     *("responseformat", "responserequired", "responsetemplate", "attachments", "attachmentsrequired"),
 )
 _TEXTS: Final = (

@@ -8,8 +8,9 @@ from html import escape
 
 from lxml import etree
 
-from lms_desktop.assessment.interchange.conversion import ConvertedItem, unsupported
+from lms_desktop.assessment.interchange.conversion import ConvertedItem, map_numeric, unsupported
 from lms_desktop.assessment.interchange.html_text import MATH_SPAN
+from lms_desktop.assessment.interchange.moodle_numeric import write_numeric_settings
 from lms_desktop.assessment.interchange.xml_tree import Element
 from lms_desktop.assessment.items import QuizItem, used_images
 from lms_desktop.assessment.numbers import format_number
@@ -95,7 +96,9 @@ class _MoodleWriter:
         self.notes: list[str] = []
 
     def write(self) -> Element:
-        item, question, text = self._item, self._question, self._html(self._item.text)
+        item = map_numeric(self._item, self._note_numeric_settings)
+        question = self._question
+        text = self._html(item.text)
         _add(_add(question, "name"), "text", item.title)
         self._rich(
             question,
@@ -180,6 +183,17 @@ class _MoodleWriter:
             case TextOnly():
                 return "description"
         raise unsupported(_(body.LABEL))
+
+    def _note_numeric_settings(self, body: Numeric, blank: int) -> Numeric:
+        """Keep what Moodle cannot express for a later import, and return the rest."""
+        simplified = body.with_ranges_only()
+        if body.significant_figures:
+            self.notes.append(_("Significant figures became a tolerance, and are not counted."))
+        if body.is_percentage or body.percent_is_hundredths:
+            self.notes.append(_("Moodle does not read percent signs."))
+        if body != simplified or body.is_percentage or (blank and body.units):
+            write_numeric_settings(self._question, body, blank)
+        return simplified
 
     def _numeric(self, body: Numeric) -> None:
         for answer in body.answers:

@@ -5,6 +5,7 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from fractions import Fraction
 from functools import partial
+from typing import Final
 from urllib.parse import unquote
 
 from msgspec.structs import replace
@@ -13,14 +14,17 @@ from lms_desktop.assessment.interchange.cloze import moodle_short_answer, read_c
 from lms_desktop.assessment.interchange.conversion import (
     ConvertedItem,
     convert_item,
+    map_numeric,
     percent_credit,
     source_label,
     to_hundredths,
     unsupported,
 )
 from lms_desktop.assessment.interchange.html_text import FileFinder, TextImporter
+from lms_desktop.assessment.interchange.moodle_numeric import read_numeric_settings
 from lms_desktop.assessment.interchange.xml_tree import Element, child_text, inner_html, require_well_formed
 from lms_desktop.assessment.items import AnyBody, QuizItem
+from lms_desktop.assessment.numbers import parse_quantity
 from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer, require_correct_answer
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks, blank_marker
@@ -33,6 +37,9 @@ from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.i18n import _
+
+_PENALTY_OF_MAXIMUM: Final = "2"
+"""Moodle's `UNITGRADEDOUTOFMAX`."""
 
 
 def read_moodle_xml(root: Element, find_file: FileFinder) -> Iterator[ConvertedItem]:
@@ -62,7 +69,8 @@ def moodle_matching(pairs: Sequence[MatchingPair]) -> Matching:
 
 def read_moodle_question(question: Element, category: str, texts: TextImporter) -> QuizItem:
     require_well_formed(question)
-    return replace(_MoodleParser(question, texts).item(), category=category)
+    item = map_numeric(_MoodleParser(question, texts).item(), partial(read_numeric_settings, question))
+    return replace(item, category=category)
 
 
 class _MoodleParser:
@@ -154,6 +162,13 @@ class _MoodleParser:
         )
         if units and child_text(question, "showunits") in ("1", "2"):
             self._texts.notes.append(_("Students type the unit instead of choosing it."))
+        if self._flag("unitsleft", False) and not all(parse_quantity(f"{unit.name}1") for unit in units):
+            self._texts.notes.append(_("Students type the unit after the number."))
+        has_partial_credit = any(0 < answer.credit < FULL_CREDIT for answer in answers)
+        if penalty and has_partial_credit and child_text(question, "unitgradingtype") == _PENALTY_OF_MAXIMUM:
+            self._texts.notes.append(
+                _("The unit penalty is a share of the answer's credit, not of all points.")
+            )
         return Numeric(tuple(map(read_numeric_answer, answers)), units, round(penalty * FULL_CREDIT))
 
     def _drop_downs(self, source: str) -> tuple[str, FillInBlanks]:

@@ -12,7 +12,13 @@ from typing import Final, Literal
 
 from msgspec.structs import replace
 
-from lms_desktop.assessment.interchange.conversion import range_answer, to_hundredths, unsupported
+from lms_desktop.assessment.interchange.conversion import (
+    margin_answer,
+    range_answer,
+    rounding_digits,
+    to_hundredths,
+    unsupported,
+)
 from lms_desktop.assessment.interchange.html_text import TextImporter, text_to_html
 from lms_desktop.assessment.interchange.qti_scoring import (
     Interaction,
@@ -22,7 +28,7 @@ from lms_desktop.assessment.interchange.qti_scoring import (
 )
 from lms_desktop.assessment.interchange.xml_tree import Element, child_text, inner_html, require_well_formed
 from lms_desktop.assessment.items import AnyBody, QuizItem
-from lms_desktop.assessment.numbers import LEADING_NAME, parse_quantity
+from lms_desktop.assessment.numbers import LEADING_NAME, last_place, parse_quantity
 from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.base import require_correct_answer
 from lms_desktop.assessment.types.blanks import blank_marker
@@ -168,9 +174,9 @@ class _Qti12Parser:
         value = exact_number(child_text(variant, "answer"))
         tolerance = child_text(self._item, ".//answer_tolerance", "0")
         is_relative = "%" in tolerance or self._item.xpath(".//answer_tolerance/@margin_type = 'percent'")
-        margin = exact_number(tolerance.rstrip("%")) * (value / 100 if is_relative else 1)
+        answer = margin_answer(value, exact_number(tolerance.rstrip("%")), is_relative=is_relative)
         self._texts.notes.append(_("Every student gets the same numbers instead of random ones."))
-        return QuizItem(self._texts.convert(html), Numeric((range_answer(value - margin, value + margin),)))
+        return QuizItem(self._texts.convert(html), Numeric((answer,)))
 
     def _with_feedback(self, item: QuizItem) -> QuizItem:
         item = replace(
@@ -239,6 +245,7 @@ class _Qti12Parser:
             part.kind = "number"
         if part.kind == "number":
             part.ranges = list(dict.fromkeys(map(_range, rewarded if self._type else tests)))
+            part.figures = _common_figures(rewarded)
         elif part.kind != "text":
             part.options = {name: self._texts.convert(html) for name, html in labels.items()}
         elif labels:  # Canvas writes the accepted texts of a blank as its options
@@ -376,15 +383,38 @@ def _is_number(text: str) -> bool:
     return quantity is not None and not quantity.unit and not LEADING_NAME.match(text)
 
 
+def _common_figures(tests: list[Element]) -> int | None:
+    """Return the significant digits of Canvas's "precise response", if every answer has the same."""
+    keys = [test for test in tests if test.tag == "varequal"]
+    precisions = {(key.get("precisiontype"), key.get("precision")) for key in keys}
+    has_plain_range = any(not test.xpath("ancestor::conditionvar//varequal") for test in tests)
+    if len(precisions) != 1 or has_plain_range:
+        return None
+    kind, digits = precisions.pop()
+    return int(digits) if kind == "significantDigits" else None
+
+
+def _precision_range(test: Element, value: Fraction) -> NumericAnswer:
+    """Return the bounds that Canvas writes for a "precise response": half of the last place either way."""
+    digits = rounding_digits(test.get("precision"))
+    match test.get("precisiontype"):
+        case "significantDigits":
+            place = last_place(value, digits)
+        case "decimals":
+            place = Fraction(1, 10**digits)
+        case other:
+            raise unsupported(other)
+    return replace(range_answer(value - place / 2, value + place / 2), excludes_lower=True)
+
+
 def _range(test: Element) -> NumericAnswer:
     """Return the range that a comparison, together with its opposite, describes."""
     require_unambiguous(child_text(test, "."))
     if test.tag == "varequal":
         value, margin = exact_number(test.text or ""), exact_number(test.get("margin") or "0")
-        margin *= value / 100 if test.get("margintype") == "percent" else 1
         if test.get("precisiontype") and not test.xpath("..//varlte | ..//varlt"):
-            raise unsupported("precisiontype")
-        return range_answer(value - margin, value + margin)
+            return _precision_range(test, value)
+        return margin_answer(value, margin, is_relative=test.get("margintype") == "percent")
     path = "../*[starts-with(name(), $prefix) and @respident=$name]"
     lows, highs = (
         test.xpath(path, prefix=prefix, name=test.get("respident")) for prefix in ("vargt", "varlt")

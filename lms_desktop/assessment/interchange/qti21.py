@@ -9,7 +9,12 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.interchange.conversion import range_answer, to_hundredths, unsupported
 from lms_desktop.assessment.interchange.html_text import TextImporter
-from lms_desktop.assessment.interchange.qti21_processing import Qti21Processor, equal_range
+from lms_desktop.assessment.interchange.qti21_processing import (
+    Qti21Processor,
+    equal_range,
+    rounded_figures,
+    rounded_range,
+)
 from lms_desktop.assessment.interchange.qti_scoring import (
     Interaction,
     Selection,
@@ -125,11 +130,17 @@ class _Qti21Parser:
             for operand in test.xpath("*[not(self::variable and @identifier=$name)]", name=name):
                 if test.tag == "equal":
                     part.ranges.append(equal_range(test, self._processor.evaluate(operand)[0]))
+                elif test.tag == "equalRounded":
+                    part.ranges.append(rounded_range(test, self._processor.evaluate(operand)[0]))
                 elif test.tag in ("lt", "lte", "gt", "gte"):
                     bounds.append(self._processor.evaluate(operand)[0])
         if len(bounds) % 2:
             raise unsupported("gt/lt")
         part.ranges += map(range_answer, bounds[::2], bounds[1::2])
+        figures = {rounded_figures(test) for test in tests if test.tag != "isNull"}
+        if len(figures) > 1:
+            raise unsupported("equalRounded")
+        part.figures = next(iter(figures), None)
         return part
 
     def _pairs(self, element: Element) -> list[Interaction]:

@@ -1,5 +1,6 @@
 """Runs QTI 2.1 response processing (IMS QTI 2.1 Information Model, sections 8 and 15)."""
 
+import math
 import operator
 import re
 from collections.abc import Callable, Iterable
@@ -9,7 +10,12 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from lms_desktop.assessment.interchange.conversion import range_answer, unsupported
+from lms_desktop.assessment.interchange.conversion import (
+    margin_answer,
+    range_answer,
+    rounding_digits,
+    unsupported,
+)
 from lms_desktop.assessment.interchange.xml_tree import Element
 from lms_desktop.assessment.types.numeric import NumericAnswer, exact_number
 
@@ -48,11 +54,30 @@ def equal_range(test: Element, value: Fraction) -> NumericAnswer:
     scale = abs(value) / 100 if mode == "relative" else 1
     margins = [exact_number(text) * scale for text in test.get("tolerance", "0").split()]
     answer = range_answer(value - margins[0], value + margins[-1])
+    if mode == "relative" and margins[0] == margins[-1] != 0:
+        answer = margin_answer(value, margins[0] / scale, is_relative=True)
     return replace(
         answer,
         excludes_lower=test.get("includeLowerBound") == "false",
         excludes_upper=test.get("includeUpperBound") == "false",
     )
+
+
+def rounded_figures(test: Element) -> int | None:
+    """Return the significant figures of an `equalRounded` expression. None for any other comparison."""
+    if test.tag != "equalRounded" or test.get("roundingMode") == "decimalPlaces":
+        return None
+    return rounding_digits(test.get("figures"))
+
+
+def rounded_range(test: Element, value: Fraction) -> NumericAnswer:
+    """Return the answer for an `equalRounded` expression. Apply it with `rounded_figures`."""
+    if rounded_figures(test) is not None:
+        return range_answer(value, value)
+    place = Fraction(1, 10 ** rounding_digits(test.get("figures")))
+    centre = math.floor(abs(value) / place + Fraction(1, 2)) * place * (-1 if value < 0 else 1)
+    answer = range_answer(centre - place / 2, centre + place / 2)
+    return replace(answer, excludes_lower=centre <= 0, excludes_upper=centre >= 0)
 
 
 class Qti21Processor:
@@ -197,6 +222,9 @@ def _operate(expression: Element, operands: list[_Values], values: _Values) -> A
         case "equal":
             response, key = values if expression[0].tag == "variable" else values[::-1]
             return equal_range(expression, key).accepts(response)
+        case "equalRounded":
+            response, key = values if expression[0].tag == "variable" else values[::-1]
+            return rounded_range(expression, key).accepts(response, rounded_figures(expression))
         case _ if tag in _BINARY:
             return _BINARY[tag](*values)
         case _ if tag in _AGGREGATES and not any(isinstance(value, str) for value in values):

@@ -14,7 +14,7 @@ from typing import Final, Literal
 
 from msgspec.structs import replace
 
-from lms_desktop.assessment.interchange.conversion import unsupported
+from lms_desktop.assessment.interchange.conversion import map_numeric, unsupported
 from lms_desktop.assessment.interchange.html_text import TextImporter
 from lms_desktop.assessment.items import AnyBody, QuizItem
 from lms_desktop.assessment.numbers import format_number
@@ -55,6 +55,7 @@ class Interaction:
         keys: The texts that the program compares a typed response with; likewise `ranges` for a number.
         correct: The options or texts that the file marks as correct.
         label: The prompt, in a matching question.
+        figures: The significant figures to which the program compares a number, if it does.
     """
 
     identifier: str
@@ -65,6 +66,7 @@ class Interaction:
     ranges: list[NumericAnswer] = field(default_factory=list)
     correct: Selection = ()
     label: str = ""
+    figures: int | None = None
 
     def probes(self) -> list[Selection]:
         """Return responses on both sides of every boundary, the likeliest correct one first."""
@@ -94,7 +96,7 @@ class Interaction:
 
 
 def _point(answer: NumericAnswer, step: Fraction | int) -> str:
-    return format_number(exact_number(answer.value) + step * exact_number(answer.tolerance))
+    return format_number(exact_number(answer.value) + step * answer.margin)
 
 
 def derive_item(
@@ -118,7 +120,14 @@ def derive_item(
     if isinstance(body, FillInBlanks) and interactions[0].label:
         body = _as_matching(body, interactions, texts)
     general, correct, incorrect = map("\n\n".join, (prober.general, prober.correct, prober.incorrect))
-    return QuizItem(text, _as_true_false(body), 0, "", "", general, correct, incorrect), prober.total
+    item = QuizItem(text, _as_true_false(body), 0, "", "", general, correct, incorrect)
+    return map_numeric(item, partial(_with_figures, interactions)), prober.total
+
+
+def _with_figures(interactions: list[Interaction], body: Numeric, blank: int) -> Numeric:
+    """QTI compares rounded values, and never counts the figures that were typed."""
+    figures = interactions[max(blank - 1, 0)].figures
+    return body if figures is None else replace(body, significant_figures=figures, figures_penalty=0)
 
 
 class _Prober:
@@ -196,9 +205,7 @@ class _Prober:
 
     def _numeric(self, index: int) -> Numeric:
         answers: list[NumericAnswer] = []
-        for answer in sorted(
-            self._interactions[index].ranges, key=lambda answer: -exact_number(answer.tolerance)
-        ):
+        for answer in sorted(self._interactions[index].ranges, key=lambda answer: -answer.margin):
             measured = self._answer(index, (_point(answer, Fraction(999, 1000)),))
             ends = (Response(0, (_point(answer, step),)) for step in (-1, 0, 1))
             expected = Evaluation(credit_fraction(measured.credit), (measured.feedback,))

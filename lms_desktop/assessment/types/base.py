@@ -79,10 +79,6 @@ class ItemBody(Record):
     def validate(self, text: str) -> None:
         """Raise `InvalidItemError` unless this makes a usable question together with `text`."""
 
-    def asked_with(self, text: str) -> Self:
-        """Return the body with the settings that the question's text implies."""
-        return self
-
     def scrambled(self, seed: bytes) -> Self:
         """Forget the author's order of whatever is shuffled: authors often put the correct option first."""
         return self

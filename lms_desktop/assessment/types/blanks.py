@@ -66,11 +66,6 @@ class FillInBlanks(ItemBody, tag="blanks"):
                 error.location = _("Blank {number}").format(number=number)
                 raise
 
-    def asked_with(self, text: str) -> Self:
-        return replace(
-            self, blanks=tuple(replace(blank, body=blank.body.asked_with(text)) for blank in self.blanks)
-        )
-
     def scrambled(self, seed: bytes) -> Self:
         blanks = (
             replace(blank, body=blank.body.scrambled(derive_seed(seed, index)))

@@ -7,15 +7,16 @@ from typing import Annotated, Final, Self
 from msgspec import Meta
 from msgspec.structs import replace
 
-from lms_desktop.assessment.numbers import is_about_percentages, normalise_unit, parse_quantity
-from lms_desktop.assessment.prompts import (
-    PARTS,
-    AnswerField,
-    Line,
-    Markdown,
-    Response,
+from lms_desktop.assessment.numbers import (
+    Quantity,
+    format_figures,
+    format_number,
+    last_place,
+    normalise_unit,
+    parse_quantity,
+    round_to_figures,
 )
-from lms_desktop.assessment.text import item_plain_text
+from lms_desktop.assessment.prompts import PARTS, AnswerField, Line, Markdown, Response
 from lms_desktop.assessment.types.base import (
     FULL_CREDIT,
     Credit,
@@ -23,19 +24,27 @@ from lms_desktop.assessment.types.base import (
     InvalidItemError,
     ItemBody,
     credit_fraction,
+    needs_review,
     require_correct_answer,
 )
-from lms_desktop.assessment.units import is_unit
 from lms_desktop.i18n import N_, _
-from lms_desktop.wire import Record
+from lms_desktop.wire import Int64, Record, Since
 
 ANY_NUMBER: Final = "*"
+PERCENT: Final = "%"
+MAX_FIGURES: Final = 20
 _FLOAT_NOISE: Final = Fraction(1, 10**14)
 """The relative error that Moodle allows, because generated keys look like 0.30000000000000004."""
 
+Penalty = Annotated[int, Meta(ge=0, le=FULL_CREDIT)]
+"""The share of an answer's credit that is lost."""
+
 
 class NumericAnswer(Record):
-    """Accepts `value` ± `tolerance`, both as `parse_quantity` reads them. `value` may be `ANY_NUMBER`."""
+    """Accepts `value` ± `tolerance`, both as `parse_quantity` reads them.
+
+    `value` may be `ANY_NUMBER`. If the tolerance `is_relative`, it is a percentage of `value`.
+    """
 
     value: Line
     tolerance: Line = "0"
@@ -43,84 +52,187 @@ class NumericAnswer(Record):
     feedback: Markdown = ""
     excludes_lower: bool = False
     excludes_upper: bool = False
+    is_relative: Annotated[bool, Since(2)] = False
 
-    def accepts(self, number: Fraction) -> bool:
+    @property
+    def margin(self) -> Fraction:
+        """The largest accepted distance from `value`."""
+        tolerance = abs(exact_number(self.tolerance))
+        return tolerance * abs(exact_number(self.value)) / 100 if self.is_relative else tolerance
+
+    @property
+    def tolerance_text(self) -> str:
+        """The tolerance as authors write it: "0.05" or "1%"."""
+        return self.tolerance + PERCENT if self.is_relative else self.tolerance
+
+    def with_tolerance(self, text: str) -> Self:
+        """Return a copy with this `tolerance_text`. Empty means 0."""
+        text = text.strip()
+        is_relative = text.endswith(PERCENT)
+        tolerance = text.removesuffix(PERCENT).strip() if is_relative else text or "0"
+        return replace(self, tolerance=tolerance, is_relative=is_relative)
+
+    def validate(self) -> None:
+        require_unambiguous(self.value, self.tolerance)
+        if self.value != ANY_NUMBER:
+            exact_number(self.value)
+        elif not self.is_relative:
+            return
+        tolerance = abs(exact_number(self.tolerance))
+        if self.is_relative and tolerance >= 100:
+            raise InvalidItemError(
+                _("A tolerance of {tolerance} would accept 0 and twice the answer").format(
+                    tolerance=self.tolerance_text[:40]
+                ),
+                hint=_("Enter a smaller percentage, or a number without the percent sign."),
+            )
+
+    def accepts(self, number: Fraction, figures: int | None = None, multiplier: Fraction | int = 1) -> bool:
+        """Return whether a number is in range, or equals `value` when both are rounded to `figures`.
+
+        Args:
+            number: As typed.
+            figures: A number of significant figures, or None not to round.
+            multiplier: That of the typed unit.
+        """
         if self.value == ANY_NUMBER:
             return True
-        value, tolerance = exact_number(self.value), abs(exact_number(self.tolerance))
-        excess = abs(number - value) - tolerance
+        value = exact_number(self.value)
+        if figures and round_to_figures(number, figures) == round_to_figures(value * multiplier, figures):
+            return True
+        number /= multiplier
+        margin = self.margin
+        excess = abs(number - value) - margin
         is_whole = "." not in self.value and excess.denominator == 1
-        if abs(excess) > (0 if is_whole else _FLOAT_NOISE * max(abs(value), tolerance)):
+        if abs(excess) > (0 if is_whole else _FLOAT_NOISE * max(abs(value), margin)):
             return excess < 0
         return not (self.excludes_lower if number < value else self.excludes_upper)
 
+    def as_range(self, figures: int | None = None) -> Self:
+        """Return it with an absolute tolerance that is wide enough for rounding to `figures`."""
+        if self.value == ANY_NUMBER:
+            return replace(self, is_relative=False)
+        value = exact_number(self.value)
+        rounding = last_place(value, figures) / 2 if figures and value else 0
+        if not self.is_relative and rounding <= self.margin:
+            return self
+        return replace(self, tolerance=format_number(max(self.margin, Fraction(rounding))), is_relative=False)
+
 
 class NumericUnit(Record):
-    """An accepted unit. If the answers are in metres, "cm" has the multiplier 100, as in Moodle."""
+    """An accepted spelling of a unit. If answers are in metres, "cm" has the multiplier 100, as in Moodle."""
 
     name: Line
     multiplier: Line = "1"
 
 
 class Numeric(ItemBody, tag="numeric"):
-    """A missing or unknown unit loses the share `unit_penalty` of the credit.
+    """A response needs review if it is not a number, or if text follows it that no setting accepts.
 
-    Without a penalty the unit is optional, but an unknown one is wrong: 5 kg is not 5 m.
-    Without units, "50%" is 0.5, unless the answer `is_percentage`.
+    Attributes:
+        units: Empty if the answer has no unit.
+        unit_penalty: For leaving out the unit. The unit is optional if it is 0, and otherwise required.
+        is_percentage: "50%" is read as 50.
+        percent_is_hundredths: "50%" is read as 0.5. Without either setting, it needs review.
+        significant_figures: A response is also correct if it equals an answer to this many figures.
+        figures_penalty: For writing another number of figures than `significant_figures`.
     """
 
     LABEL = N_("Numeric")
 
     answers: Annotated[tuple[NumericAnswer, ...], PARTS] = ()
     units: Annotated[tuple[NumericUnit, ...], PARTS] = ()
-    unit_penalty: Annotated[int, Meta(ge=0, le=FULL_CREDIT)] = 0
+    unit_penalty: Penalty = 0
     is_percentage: bool = False
-
-    def asked_with(self, text: str) -> Self:
-        return replace(self, is_percentage=self.is_percentage or _is_about_percentages(text))
+    percent_is_hundredths: Annotated[bool, Since(2)] = False
+    significant_figures: Annotated[Int64 | None, Since(2)] = None
+    figures_penalty: Annotated[Penalty, Since(2)] = FULL_CREDIT
 
     def fields(self) -> tuple[AnswerField, ...]:
-        return (AnswerField(self.kind(), has_unit=bool(self.units), is_percentage=self.is_percentage),)
+        field = AnswerField(
+            self.kind(),
+            has_unit=bool(self.units),
+            is_percentage=self.is_percentage,
+            units=tuple(sorted({unit.name for unit in self.units})),
+            percent_is_hundredths=self.percent_is_hundredths,
+            significant_figures=self.significant_figures or 0,
+        )
+        return (field,)
 
     def validate(self, text: str) -> None:
         require_correct_answer(answer.credit for answer in self.answers)
         for answer in self.answers:
-            answer.accepts(Fraction(0))
-            require_unambiguous(answer.value, answer.tolerance)
+            answer.validate()
+        if not all(unit.name.strip() for unit in self.units):
+            raise InvalidItemError(
+                _("The unit has no accepted spelling"),
+                hint=_("List how students may write it, such as “m, metres”, or choose “No unit”."),
+            )
         require_unambiguous(*(unit.multiplier for unit in self.units))
-        if not all(unit.name.strip() and exact_number(unit.multiplier) > 0 for unit in self.units):
-            raise InvalidItemError(_("Each unit needs a name and a multiplier above zero"))
+        if not all(exact_number(unit.multiplier) > 0 for unit in self.units):
+            raise InvalidItemError(_("Each unit needs a multiplier above zero"))
+        if self.significant_figures is not None and not 1 <= self.significant_figures <= MAX_FIGURES:
+            raise InvalidItemError(
+                _("The number of significant figures must be a whole number from 1 to {limit}").format(
+                    limit=MAX_FIGURES
+                ),
+                hint=_("Leave it empty to accept any number of figures."),
+            )
 
     def evaluate(self, response: Response) -> Evaluation:
-        quantity = parse_quantity(response.value(), decimal_comma=response.decimal_comma, any_unit=True)
+        if not response.value().strip():
+            return Evaluation(Fraction(0))
+        typed = parse_quantity(response.value(), decimal_comma=response.decimal_comma)
+        if typed is None:
+            return needs_review(_("The answer cannot be read as a number."))
+        quantity = accepted_quantity(typed, self.fields()[0])
+        if quantity is None and typed.unit == PERCENT:
+            return needs_review(_("The question does not say how to read a percent sign."))
         if quantity is None:
-            return Evaluation(Fraction(0))
-        if not (self.units or self.is_percentage) and is_unit(quantity.unit):
-            quantity = quantity.without_percent()
+            reason = _("“{text}” follows the number, and is not an accepted unit.")
+            return needs_review(reason.format(text=typed.unit))
         multipliers = {normalise_unit(unit.name): unit.multiplier for unit in self.units}
-        number, share = quantity.value, Fraction(1)
-        if multiplier := multipliers.get(normalise_unit(quantity.unit)):
-            number /= exact_number(multiplier)
-        elif quantity.unit and not is_unit(quantity.unit):
-            return Evaluation(Fraction(0))
-        elif self.units and self.unit_penalty:
-            share -= credit_fraction(self.unit_penalty)
-        elif self.units and quantity.unit:
-            return Evaluation(Fraction(0))
+        multiplier = exact_number(multipliers.get(normalise_unit(quantity.unit), "1"))
         for answer in self.answers:
-            if answer.accepts(number):
-                return Evaluation(credit_fraction(answer.credit) * share, (answer.feedback,))
+            if answer.accepts(quantity.value, self.significant_figures, multiplier):
+                return self._with_penalties(answer, quantity)
         return Evaluation(Fraction(0))
+
+    def _with_penalties(self, answer: NumericAnswer, quantity: Quantity) -> Evaluation:
+        fraction = credit_fraction(answer.credit)
+        if self.units and not quantity.unit:
+            fraction *= 1 - credit_fraction(self.unit_penalty)
+        if self.significant_figures and quantity.value and self.significant_figures not in quantity.figures:
+            fraction *= 1 - credit_fraction(self.figures_penalty)
+        return Evaluation(fraction, (answer.feedback,))
 
     def solution(self) -> tuple[str, ...]:
         value = max(self.answers, key=lambda answer: answer.credit).value
+        if value == ANY_NUMBER:
+            value = "0"
+        elif self.significant_figures:
+            value = format_figures(exact_number(value), self.significant_figures)
         unit = next((unit.name for unit in self.units if exact_number(unit.multiplier) == 1), "")
-        return (f"{0 if value == ANY_NUMBER else value} {unit}".strip(),)
+        return (f"{value} {unit}".strip(),)
+
+    def with_ranges_only(self) -> "Numeric":
+        """Return the nearest question that rules version 1 and Moodle can express."""
+        answers = tuple(answer.as_range(self.significant_figures) for answer in self.answers)
+        return Numeric(answers, self.units, self.unit_penalty, self.is_percentage)
 
 
-@lru_cache(maxsize=256)
-def _is_about_percentages(text: str) -> bool:
-    return is_about_percentages(item_plain_text(text))
+def accepted_quantity(typed: Quantity, field: AnswerField) -> Quantity | None:
+    """Apply a percent sign, or return None if the field does not accept the text after the number.
+
+    Scoring and the warning that students see both use this, so they agree.
+    """
+    if not typed.unit or normalise_unit(typed.unit) in map(normalise_unit, field.units):
+        return typed
+    if typed.unit == PERCENT and field.is_percentage:
+        return typed._replace(unit="")
+    if typed.unit == PERCENT and field.percent_is_hundredths:
+        return typed._replace(value=typed.value / 100, unit="")
+    return None
 
 
 def require_unambiguous(*numbers: str) -> None:

@@ -27,7 +27,7 @@ from lms_desktop.school.records import RecordAddress, RecordContent
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.item_encryption import generate_item_key, pad, unpad
 from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
-from lms_desktop.wire import InvalidDataError, decode, encode
+from lms_desktop.wire import InvalidDataError, at_version, decode, encode
 
 _CONTENT_TAG: Final = domain_tag("quiz-content")
 _SEED_TAG: Final = domain_tag("attempt-seed")
@@ -58,10 +58,11 @@ async def publish_quiz(
         InvalidInputError: A field of `content` is invalid.
         CommandRejectedError: The user may not publish in this course.
     """
-    await session.require_supported((content, key, key.content()))
+    await session.require_supported((content, key))
+    questions = at_version(key.content(), session.rules_version)  # loses only hints, as the key is supported
     settings, content_key = key.settings, generate_item_key()
     ciphertext = await asyncio.to_thread(
-        lambda: encrypt(content_key, pad(encode(key if settings.practice else key.content())), _CONTENT_TAG)
+        lambda: encrypt(content_key, pad(encode(key if settings.practice else questions)), _CONTENT_TAG)
     )
     manifest = await upload_files(session.link, (), trailer=ciphertext)
     answer_key = QuizAnswerKey(

@@ -16,7 +16,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import MAX_CATEGORIES, GradingScheme
-from lms_desktop.assessment.interchange.conversion import content_key
+from lms_desktop.assessment.interchange.conversion import content_key, fit_to_school
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import QuizPlan, RandomDraw, in_category
 from lms_desktop.client.courses import drafts
@@ -86,7 +86,8 @@ class CourseImport:
     """One export and the course that it goes into."""
 
     def __init__(self, session: Session, course: int, source: CheckedCourse) -> None:
-        self._session, self._course, self._model, self._files = session, course, source.model, source.files
+        self._session, self._course, self._files = session, course, source.files
+        self._model = _fit_questions(source.model, session.rules_version)
         self._bank = ItemBank(session, course)
         self._present: set[int] = set()  # plan IDs
         self._question_ids: dict[int, int] = {}  # bank IDs by index in the model
@@ -344,6 +345,15 @@ class CourseImport:
 
 def _settings(scheme: GradingScheme) -> GradingScheme:
     return replace(scheme, rules=())
+
+
+def _fit_questions(model: CourseModel, rules_version: int) -> CourseModel:
+    """Replace the settings that the school cannot store yet."""
+    questions = []
+    for question in model.questions:
+        item, lost = fit_to_school(question.item, rules_version)
+        questions.append(replace(question, item=item, notes=question.notes + lost))
+    return replace(model, questions=tuple(questions))
 
 
 def _match_questions(model: CourseModel, bank: ItemBank) -> dict[int, int]:

@@ -250,6 +250,7 @@ def open_correction(omar: Actor, kind: str) -> ItemDialog:
     ("kind", "fixed", "editable"),
     [
         ("single_choice", ("options.1.text", "shuffle"), ("options.1.correct", "options.1.feedback")),
+        ("numeric", ("significant_figures",), ("answers.1.tolerance", "percent", "units.1.name")),
         ("algebraic", ("variables", "form"), ("answers.1.text",)),
         ("blanks", ("blank.3.options.1.text",), ("blank.2.answers.1.text", "blank.3.options.1.credit")),
         ("matching", ("pairs.1.prompt",), ("pairs.1.answer",)),

@@ -388,8 +388,8 @@ class AttemptView(QStackedWidget):
             questions = (prompt for prompt in self.attempt.prompts if prompt.fields)
             numbers = [str(number) for number, prompt in enumerate(questions, 1) if prompt.item in unreadable]
             text = ngettext(
-                "Your answer to question {numbers} cannot be read, so it may earn no points.",
-                "Your answers to questions {numbers} cannot be read, so they may earn no points.",
+                "Your answer to question {numbers} cannot be read, so it cannot be marked automatically.",
+                "Your answers to questions {numbers} cannot be read, so they cannot be marked automatically.",
                 len(numbers),
             )
             warnings.insert(0, text.format(numbers=", ".join(numbers)))

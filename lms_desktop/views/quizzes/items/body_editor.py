@@ -1,6 +1,6 @@
 """The base class of answer key editors, and a list of editable rows."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, NamedTuple
 
 from msgspec.structs import astuple, replace
@@ -57,6 +57,22 @@ class CreditInput(ClosedWheelDropDown):
         if self.findData(credit) < 0:
             self.addItem(f"{format_points(round(credit * 10_000 / FULL_CREDIT))}%", credit)
         self.setCurrentIndex(self.findData(credit))
+
+
+class ChoiceInput(ClosedWheelDropDown):
+    """Offers values by their untranslated titles."""
+
+    def __init__(self, object_name: str, title: str, titles: Mapping[Any, str]) -> None:
+        super().__init__(object_name, title)
+        for value, text in titles.items():
+            self.addItem(_(text), value)
+        self.changed = self.currentIndexChanged
+
+    def value(self) -> str:
+        return self.currentData()
+
+    def set_value(self, value: str) -> None:
+        self.setCurrentIndex(self.findData(value))
 
 
 class FlagInput(QCheckBox):
@@ -176,15 +192,25 @@ class RowsEditor(QWidget):
 
 
 class BodyEditor(QWidget):
-    """Edits an `ItemBody`. A subclass implements `build` and calls `bind` for each attribute."""
+    """Edits an `ItemBody`. A subclass implements `build` and calls `bind` for each attribute.
+
+    `supports` is `Session.supports`. Offer a setting only if it accepts a body that uses the setting.
+    """
 
     PROMPT_ATTRIBUTES: ClassVar[tuple[str, ...]] = ()
     """The bound attributes that students see. For rows, see `EditorColumn.in_prompt`."""
 
     changed = Signal()
 
-    def __init__(self, prefix: str, body: Any, question_text: ItemTextEdit) -> None:
+    def __init__(
+        self,
+        prefix: str,
+        body: Any,
+        question_text: ItemTextEdit,
+        supports: Callable[[object], bool] = lambda _value: True,
+    ) -> None:
         super().__init__()
+        self.supports = supports
         self.prefix, self.original, self.question_text = prefix, body, question_text
         self._inputs: dict[str, Any] = {}
         self.setLayout(vbox())

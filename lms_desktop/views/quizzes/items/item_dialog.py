@@ -47,17 +47,20 @@ class _KeyField(QWidget):
 
     draft_changed = Signal()
 
-    def __init__(self, body: AnyBody, text: ItemTextEdit, *, is_correction: bool) -> None:
+    def __init__(
+        self, body: AnyBody, text: ItemTextEdit, supports: Callable[[object], bool], *, is_correction: bool
+    ) -> None:
         super().__init__()
         self._is_correction = is_correction
         self.setObjectName("item_dialog.key")
         self._text = text
+        self._supports = supports
         self.setLayout(vbox())
         self._set_body(body)
 
     def _set_body(self, body: AnyBody) -> None:
         clear_layout(self.layout())
-        self.editor = TYPE_WIDGETS[body.kind()].editor("item_dialog", body, self._text)
+        self.editor = TYPE_WIDGETS[body.kind()].editor("item_dialog", body, self._text, self._supports)
         if self._is_correction:
             self.editor.lock_prompt()
         self.editor.changed.connect(self.draft_changed)
@@ -102,7 +105,7 @@ class ItemDialog(Dialog):
         self.text = ItemTextEdit("item_dialog.text", _("Question text"), lines=3)
         self.text.set_value(item.text)
         is_correction = categories is None
-        self.key = _KeyField(item.body, self.text, is_correction=is_correction)
+        self.key = _KeyField(item.body, self.text, context.session.supports, is_correction=is_correction)
         self.feedback = {
             name: ItemTextEdit(f"item_dialog.{name}", _(title), lines=3)
             for name, title in FEEDBACK_TITLES.items()

@@ -18,6 +18,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 from msgspec.structs import replace
 
+from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.assessment.grading_scheme import GradeCategory, GradeItemRule, GradingScheme, LatePolicy
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import Response
@@ -30,7 +31,7 @@ from lms_desktop.assessment.rubrics import (
     RubricSelection,
     set_score,
 )
-from lms_desktop.assessment.types.short_answer import ShortAnswer
+from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.client.bulk_publishing import publish_items
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import copy, extensions
@@ -62,7 +63,6 @@ from tests.e2e.gradebook.model import checks, oracle
 from tests.e2e.lab import COURSE, ONE_NODE, copy_classroom, submit_file
 from tests.e2e.remote import designate_gateway, submit_from_home
 from tests.node.launcher import TRIGGER_FILE, node_command, set_clock
-from tests.support import quiz_items
 from tests.support.polling import eventually
 from tests.support.templates import Templates
 
@@ -85,7 +85,8 @@ def titles(*allowed: str) -> st.SearchStrategy[str]:
 STUDENTS = st.sampled_from(["mia"] * 4 + ["yusuf"])
 TITLES = titles(*ITEMS)
 ASSIGNMENTS = titles("quiz", "essay", "report")
-ANSWERS = st.sampled_from(["aa", "ab", "ba", "  "])
+ANSWERS = st.sampled_from(["aa", "ab", "ba", "  ", "a?"])
+TYPED = {"a": "1", "b": "2", " ": " ", oracle.REVIEWED: "1 million"}
 PERCENTS = st.sampled_from([90, 0, 33, 100])
 SCHEMES = st.builds(
     oracle.Scheme,
@@ -542,8 +543,24 @@ class SchoolYear(RuleBasedStateMachine):
     async def _answer(self, course: Course, student: str, answers: str) -> None:
         attempt = await start_attempt(self.students[student], course.items["quiz"])
         for prompt, answer in zip(attempt.prompts, answers, strict=True):
-            attempt.answer(Response(prompt.item, (answer,)))
+            attempt.answer(Response(prompt.item, (TYPED[answer],)))
         await self.students[student].wait_for_outcome(await attempt.submit(), "")
+        if answers.endswith(oracle.REVIEWED):
+            await self._review_last_answer(course, student)
+
+    async def _review_last_answer(self, course: Course, student: str) -> None:
+        """The attempt has no total until staff give the answer its points."""
+        scorer = QuizScorer(self.staff, course.items["quiz"])
+        assert await scorer.score()
+        results = await scorer.load()
+        history = results.histories[self.ids[student]][-1]
+        assert history.submitted is not None
+        attempt = results.score(history, history.submitted)
+        response = attempt.responses[-1].response
+        is_marked = results.mark(attempt.version, response).points is not None  # before it was reopened
+        assert (attempt.total is not None) == is_marked
+        await scorer.save_mark(attempt, response, ResponseMark(oracle.REVIEWED_POINTS))
+        assert await scorer.score()
 
     async def _score_quiz(self, course: Course) -> None:
         assert await QuizScorer(self.staff, course.items["quiz"]).score()
@@ -613,7 +630,7 @@ class SchoolYear(RuleBasedStateMachine):
 
 def _questions(key: str) -> list[QuizItem]:
     return [
-        QuizItem("Which letter?", ShortAnswer(quiz_items.answers(**{letter: 100})), points)
+        QuizItem("Which number?", Numeric((NumericAnswer(TYPED[letter]),)), points)
         for letter, points in zip(key, oracle.QUESTION_POINTS, strict=True)
     ]
 

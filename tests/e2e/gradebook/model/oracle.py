@@ -12,6 +12,9 @@ from math import floor
 from operator import eq
 from typing import NamedTuple
 
+REVIEWED = "?"
+"""An answer that needs review, to which staff give `REVIEWED_POINTS`."""
+REVIEWED_POINTS = 100
 QUESTION_POINTS = (300, 400)
 PENALTY = 400
 NEVER = 10**6
@@ -139,7 +142,8 @@ class Item:
     def _quiz_total(self, answers: str) -> int:
         if self.withdrawn:  # the first question earns full points
             answers = self.key[0] + answers[1:]
-        return self._clamp(sum(compress(QUESTION_POINTS, map(eq, answers, self.key))) * self.factor)
+        points = sum(compress(QUESTION_POINTS, map(eq, answers, self.key)))
+        return self._clamp((points + REVIEWED_POINTS * answers.count(REVIEWED)) * self.factor)
 
 
 class View(NamedTuple):

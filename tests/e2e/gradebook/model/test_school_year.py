@@ -52,6 +52,15 @@ def state(templates: Templates, tmp_path: Path) -> Iterator[SchoolYear]:
     machine.teardown()
 
 
+def test_an_answer_that_needs_review_counts_once_it_is_marked(state: SchoolYear) -> None:
+    state.start(Scheme(), answers="ba")
+    state.take_quiz("mia", "a?", release=True)
+    state.take_quiz("yusuf", "a?", release=True)
+    state.reopen_attempt("yusuf", "a?")
+    state.correct_key("mia", "bb")
+    state.check(everything=True)
+
+
 def play_first_term(state: SchoolYear) -> None:
     state.start(Scheme(), answers="ba", percent=90)
     state.grade("yusuf", "oral", 33, release=True)

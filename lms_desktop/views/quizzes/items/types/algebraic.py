@@ -3,8 +3,14 @@
 from lms_desktop.assessment.readings import read_input
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.i18n import N_, _
-from lms_desktop.views.quizzes.items.answer_widget import ClosedWheelDropDown, TextInput
-from lms_desktop.views.quizzes.items.body_editor import BodyEditor, EditorColumn, RowsEditor, credit_columns
+from lms_desktop.views.quizzes.items.answer_widget import TextInput
+from lms_desktop.views.quizzes.items.body_editor import (
+    BodyEditor,
+    ChoiceInput,
+    EditorColumn,
+    RowsEditor,
+    credit_columns,
+)
 from lms_desktop.views.quizzes.items.types.numeric import reading_label
 from lms_desktop.views.quizzes.items.types.short_answer import ShortAnswerWidget
 from lms_desktop.views.widgets.common import label
@@ -31,20 +37,6 @@ class AlgebraicWidget(ShortAnswerWidget):
         self.body.addWidget(reading_label(self, 0))
 
 
-class _FormInput(ClosedWheelDropDown):
-    def __init__(self, object_name: str, title: str) -> None:
-        super().__init__(object_name, title)
-        for form, text in FORM_TITLES.items():
-            self.addItem(_(text), form)
-        self.changed = self.currentIndexChanged
-
-    def value(self) -> str:
-        return self.currentData()
-
-    def set_value(self, form: str) -> None:
-        self.setCurrentIndex(self.findData(form))
-
-
 class AlgebraicEditor(BodyEditor):
     PROMPT_ATTRIBUTES = ("variables", "form")
 
@@ -59,7 +51,7 @@ class AlgebraicEditor(BodyEditor):
         self._readings = label("", "small", wrap=True)
         self.layout().addWidget(self._readings)
         title = _("Required form")
-        self.bind("form", _FormInput(f"{self.prefix}.form", title), title)
+        self.bind("form", ChoiceInput(f"{self.prefix}.form", title, FORM_TITLES), title)
         self.on_edit()
 
     def on_edit(self, *_args: object) -> None:

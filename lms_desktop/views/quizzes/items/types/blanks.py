@@ -138,7 +138,7 @@ class BlanksEditor(BodyEditor):
     def _append(self, blank: Blank) -> None:
         number = len(self._blanks) + 1
         name, title = f"{self.prefix}.blank.{number}", _("Blank {number}").format(number=number)
-        editor = BLANK_EDITORS[type(blank.body)][1](name, blank.body, self.question_text)
+        editor = BLANK_EDITORS[type(blank.body)][1](name, blank.body, self.question_text, self.supports)
         weight = named(QSpinBox(maximum=max(100, blank.weight)), f"{name}.weight", _("Weight"))
         weight.setValue(blank.weight)
         remove = button(_("Remove"), f"{name}.remove", kind="quiet", on_click=lambda: self._remove(number))

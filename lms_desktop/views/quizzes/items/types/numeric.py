@@ -1,24 +1,36 @@
 """Numeric answers, with a line that shows how the input was read."""
 
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
-from PySide6.QtWidgets import QLabel
+from msgspec.structs import replace
+from PySide6.QtWidgets import QLabel, QSizePolicy
 
 from lms_desktop.assessment.numbers import format_number
+from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
 from lms_desktop.assessment.readings import read_input
-from lms_desktop.assessment.types.base import InvalidItemError
-from lms_desktop.assessment.types.numeric import NumericAnswer, NumericUnit, exact_number
-from lms_desktop.i18n import _, decimal_separator
+from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError
+from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, NumericUnit, exact_number
+from lms_desktop.i18n import N_, _, decimal_separator
 from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget, TextInput
 from lms_desktop.views.quizzes.items.body_editor import (
     BodyEditor,
+    ChoiceInput,
     CreditInput,
     EditorColumn,
     RowsEditor,
     credit_columns,
 )
 from lms_desktop.views.quizzes.items.types.short_answer import ShortAnswerWidget
-from lms_desktop.views.widgets.common import label, restyle
+from lms_desktop.views.widgets.common import hbox, label, restyle, wrap_layout
+from lms_desktop.views.widgets.dialogs import form_field
+
+_UNIT_TITLES = {"none": N_("No unit"), "optional": N_("Optional"), "required": N_("Required")}
+_PERCENT_TITLES = {
+    "review": N_("Needs review"),
+    "number": N_("Read 50% as 50"),
+    "hundredths": N_("Read 50% as 0.5"),
+}
 
 
 def reading_label(owner: AnswerWidget, index: int, caption: str = "") -> QLabel:
@@ -43,42 +55,154 @@ class NumericWidget(ShortAnswerWidget):
         self.body.addWidget(reading_label(self, 0))
 
 
-class NumericEditor(BodyEditor):
-    PROMPT_ATTRIBUTES = ("is_percentage",)
+class _AnswerRows(RowsEditor):
+    """The tolerance column holds `NumericAnswer.tolerance_text`."""
 
-    def build(self) -> None:
+    def __init__(self, prefix: str, tolerance_title: str) -> None:
         columns = (
             EditorColumn("value", _("Answer"), TextInput, 1),
-            EditorColumn("tolerance", _("Tolerance (±)"), TextInput, 1),
+            EditorColumn("tolerance", tolerance_title, TextInput, 1),
             *credit_columns(),
         )
-        self.bind(
-            "answers", RowsEditor(f"{self.prefix}.answers", columns, NumericAnswer(""), _("Add answer"))
+        super().__init__(prefix, columns, NumericAnswer(""), _("Add answer"))
+
+    def value(self) -> tuple[NumericAnswer, ...]:
+        return tuple(row.with_tolerance(row.tolerance) for row in super().value())
+
+    def set_value(self, records: Sequence[NumericAnswer]) -> None:
+        super().set_value([replace(answer, tolerance=answer.tolerance_text) for answer in records])
+
+
+class _UnitRows(RowsEditor):
+    """Each row has the spellings of one unit, separated by commas."""
+
+    def __init__(self, prefix: str) -> None:
+        columns = (
+            EditorColumn("name", _("Accepted spellings, such as m, metres"), TextInput),
+            EditorColumn("multiplier", _("Multiplier (m: 1, cm: 100)"), TextInput, 1),
         )
+        super().__init__(prefix, columns, NumericUnit(""), _("Add unit"))
+
+    def value(self) -> tuple[NumericUnit, ...]:
+        """Never empty, so that a unit without spellings fails validation."""
+        units = []
+        for row in super().value():
+            names = [name.strip() for name in row.name.split(",") if name.strip()]
+            units += [NumericUnit(name, row.multiplier) for name in names or [""]]
+        return tuple(units) or (NumericUnit(""),)
+
+    def set_value(self, records: Sequence[NumericUnit]) -> None:
+        rows: list[NumericUnit] = []
+        for unit in records:
+            joined = f"{rows[-1].name}, {unit.name}" if rows else ""
+            if rows and rows[-1].multiplier == unit.multiplier and len(joined) <= MAX_ANSWER_LENGTH:
+                rows[-1] = replace(unit, name=joined)
+            else:
+                rows.append(unit)
+        super().set_value(rows)
+
+
+class NumericEditor(BodyEditor):
+    def build(self) -> None:
+        body: Numeric = self.original
+        has_relative = self.supports(NumericAnswer("", is_relative=True))
+        title = _("Tolerance (0.5 or 1%)") if has_relative else _("Tolerance (±)")
+        self.bind("answers", _AnswerRows(f"{self.prefix}.answers", title))
         self._ranges = label("", "small", wrap=True)
         self.layout().addWidget(self._ranges)
-        self.bind_flag("is_percentage", _("Always read 50% as 50, not as 0.5"))
-        units = (
-            EditorColumn("name", _("Unit"), TextInput),
-            EditorColumn("multiplier", _("Multiplier (m: 1, cm: 100)"), TextInput),
+
+        self._unit = self._drop_down("unit", _("Unit"), _UNIT_TITLES, _unit_choice(body))
+        self._unit_penalty = CreditInput(
+            f"{self.prefix}.unit_penalty", _("Penalty without it"), negative=False
         )
-        self.bind("units", RowsEditor(f"{self.prefix}.units", units, NumericUnit(""), _("Add unit"), 0))
-        title = _("Penalty for a missing or wrong unit")
-        self._penalty = CreditInput(f"{self.prefix}.unit_penalty", title, negative=False)
-        self.bind(
-            "unit_penalty",
-            self._penalty,
-            title,
-            _("With no penalty the unit is optional, but a wrong one earns nothing."),
+        self._unit_penalty.removeItem(self._unit_penalty.findData(0))
+        self._unit_penalty.set_value(body.unit_penalty or FULL_CREDIT)
+        self._units = _UnitRows(f"{self.prefix}.units")
+        self._units.set_value(body.units)
+        titles = dict(_PERCENT_TITLES)
+        if not self.supports(Numeric(percent_is_hundredths=True)):
+            del titles["hundredths"]
+        self._percent = self._drop_down("percent", _("Percent sign"), titles, _percent_choice(body))
+        self._figures = TextInput(f"{self.prefix}.significant_figures", _("Significant figures"))
+        self._figures.setMaxLength(4)
+        self._figures.setPlaceholderText(_("Any"))
+        self._figures.set_value("" if body.significant_figures is None else str(body.significant_figures))
+        self._figures_penalty = CreditInput(
+            f"{self.prefix}.figures_penalty", _("Penalty for more or fewer"), negative=False
         )
+        self._figures_penalty.set_value(body.figures_penalty)
+
+        fields = (self._percent, self._figures, self._figures_penalty, self._unit, self._unit_penalty)
+        row = hbox(*(form_field(field.accessibleName(), field) for field in fields), None, gap=12)
+        self.layout().addWidget(wrap_layout(row))
+        self.layout().addWidget(self._units)
+        self.layout().addWidget(
+            label(
+                _("Students are warned of any other text after the number. It needs review."),
+                "small",
+                wrap=True,
+            )
+        )
+        self._figures.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
+        self._figures.parentWidget().setVisible(self.supports(Numeric(significant_figures=1)))
+        for field in (*fields, self._units):
+            field.changed.connect(self.on_edit)
         self.on_edit()
 
+    def _drop_down(self, name: str, title: str, titles: Mapping[str, str], choice: str) -> ChoiceInput:
+        field = ChoiceInput(f"{self.prefix}.{name}", title, titles)
+        field.set_value(choice)
+        return field
+
+    def lock_prompt(self) -> None:
+        """A correction can accept more spellings, but cannot ask students for something new."""
+        self._figures.setEnabled(False)
+        if self._unit.value() != "required":
+            self._unit.removeItem(self._unit.findData("required"))
+
+    def value(self) -> Numeric:
+        unit = self._unit.value()
+        figures = _read_figures(self._figures.value())
+        return replace(
+            super().value(),
+            units=() if unit == "none" else self._units.value(),
+            unit_penalty=self._unit_penalty.value() if unit == "required" else 0,
+            is_percentage=self._percent.value() == "number",
+            percent_is_hundredths=self._percent.value() == "hundredths",
+            significant_figures=figures,
+            figures_penalty=FULL_CREDIT if figures is None else self._figures_penalty.value(),
+        )
+
     def on_edit(self, *_args: object) -> None:
-        body, ranges = self.value(), []
+        body = self.value()
+        ranges = []
         for answer in body.answers:
             with suppress(InvalidItemError):
-                numbers = (format_number(exact_number(text), 15) for text in (answer.value, answer.tolerance))
+                numbers = (
+                    format_number(number, 15) for number in (exact_number(answer.value), answer.margin)
+                )
                 ranges.append(" ± ".join(numbers).replace(".", decimal_separator()))
         self._ranges.setText(_("Read as {number}").format(number="; ".join(ranges)) if ranges else "")
-        self._penalty.parentWidget().setVisible(bool(body.units))
+        self._units.setVisible(bool(body.units))
+        self._unit_penalty.parentWidget().setVisible(bool(body.unit_penalty))
+        self._figures_penalty.parentWidget().setVisible(body.significant_figures is not None)
         super().on_edit()
+
+
+def _unit_choice(body: Numeric) -> str:
+    if not body.units:
+        return "none"
+    return "required" if body.unit_penalty else "optional"
+
+
+def _percent_choice(body: Numeric) -> str:
+    if body.is_percentage:
+        return "number"
+    return "hundredths" if body.percent_is_hundredths else "review"
+
+
+def _read_figures(text: str) -> int | None:
+    """Return None if nothing is entered, and 0, which fails validation, for anything but a whole number."""
+    if not text.strip():
+        return None
+    return int(text) if text.strip().isdecimal() else 0

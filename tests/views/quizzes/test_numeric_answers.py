@@ -1,0 +1,174 @@
+"""Setting up a numeric question, and reviewing an answer that its settings do not cover."""
+
+import zipfile
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, build_quiz
+from lms_desktop.assessment.types.base import FULL_CREDIT
+from lms_desktop.assessment.types.numeric import NumericUnit
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.errors import FeatureUnavailableError
+from lms_desktop.client.quizzes.attempt import start_attempt
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.publishing import load_student_paper
+from lms_desktop.client.session import Session
+from lms_desktop.client.transfer.importer import CourseImport, ImportOptions
+from lms_desktop.client.transfer.reading import read_course
+from lms_desktop.school.quizzes.quizzes import QuizRow
+from lms_desktop.views.quizzes.bank.transfer_dialogs import QuestionImportDialog
+from lms_desktop.views.screen.page import Route
+from lms_desktop.wire import required_version
+from tests.assessment.test_numeric import METRES, number
+from tests.support.exams import open_exam
+from tests.views.actor import Actor
+from tests.views.course_page import open_tab
+from tests.views.quizzes.test_quiz_results import confirm, mias_row, released_points
+from tests.views.school import open_session
+
+LENGTH = QuizItem("How long is the room?", number("5", units=METRES), 200, category="Rooms")
+
+
+@pytest.fixture
+def omar(open_app: Callable[..., Actor]) -> Actor:
+    return open_app("A").sign_in("omar")
+
+
+@pytest.fixture
+def course(omar: Actor) -> int:
+    return omar.run(list_courses(omar.window.session))[0].course
+
+
+@pytest.fixture
+def old_school(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Every app sees rules version 1, as while some computer has not been updated."""
+    version = property(lambda _session: 1, lambda _session, _value: None)
+    monkeypatch.setattr(Session, "rules_version", version, raising=False)
+
+
+def publish(omar: Actor, course: int, item: QuizItem = LENGTH, *, practice: bool = False) -> QuizRow:
+    key = build_quiz(QuizPlan((FixedQuestion(1),), QuizSettings(practice=practice)), {1: item}, b"secret")
+    return omar.run(open_exam(omar.window.session, course, key=key))
+
+
+def open_bank(omar: Actor, course: int) -> None:
+    omar.window.shell.navigate(Route("course", course))
+    open_tab(omar, "item_bank")
+
+
+def newest_question(omar: Actor, course: int) -> QuizItem:
+    bank = ItemBank(omar.window.session, course)
+    omar.run(bank.load())
+    return list(bank.items.values())[-1]
+
+
+def choose(omar: Actor, name: str, text: str) -> None:
+    omar.find(f"item_dialog.{name}").setCurrentText(text)
+
+
+def test_the_editor_explains_bad_settings_and_saves_good_ones(omar: Actor, course: int) -> None:
+    open_bank(omar, course)
+    omar.choose_menu_item("bank.new", "bank.new.numeric")
+    omar.dialog("item_dialog").text.set_value("How many moles?")
+    omar.type("item_dialog.answers.1.value", "0.0450")
+    omar.type("item_dialog.answers.1.tolerance", "200%")
+    omar.type("item_dialog.significant_figures", "0")
+    choose(omar, "unit", "Required")
+    choose(omar, "percent", "Read 50% as 0.5")
+    for message, field, text in (
+        ("A tolerance of 200%", "answers.1.tolerance", "1%"),
+        ("no accepted spelling", "units.1.name", "mol, moles"),
+        ("from 1 to 20", "significant_figures", "3"),
+    ):
+        omar.press("item_dialog.ok")
+        omar.wait_for_text(message)
+        omar.type(f"item_dialog.{field}", text)
+    omar.wait_for_text("Read as 0.045 ± 0.00045")
+    confirm(omar, "item_dialog")
+    assert newest_question(omar, course).body == number(
+        "0.0450",
+        "1%",
+        units=(NumericUnit("mol"), NumericUnit("moles")),
+        unit_penalty=FULL_CREDIT,
+        percent_is_hundredths=True,
+        significant_figures=3,
+    )
+
+
+def test_other_text_waits_for_staff_who_see_why(omar: Actor, course: int, school, run) -> None:
+    mia = run(open_session(school, "mia"))
+    quiz = publish(omar, course)
+    omar.window.shell.navigate(Route("coursework", quiz.assignment))
+    attempt = omar.run(start_attempt(mia, quiz.assignment))
+    attempt.answer(Response(0, ("5 metros",)))
+    assert attempt.unreadable == {0}
+    omar.run(attempt.submit())
+    omar.settle()
+    omar.wait_until(lambda: mias_row(omar).points == "To grade")
+    omar.settle()
+    assert mias_row(omar).grading.needs_grading
+    assert mias_row(omar).grading.saved_grade is None
+    omar.press("coursework.grade")
+    omar.wait_for_text("Needs review. “metros” follows the number")
+    omar.wait_for_text("Correct answer: 5 m")
+    omar.type("grading.mark.1.points", "1.5")
+    omar.press("grading.release")
+    confirm(omar, "release")
+    assert released_points(omar, mia, quiz) == 150
+
+
+def test_practice_warns_and_says_not_marked(omar: Actor, course: int, open_app) -> None:
+    quiz = publish(omar, course, practice=True)
+    mia = open_app("B").sign_in("mia")
+    mia.window.shell.navigate(Route("practice", course, item="Rooms"))
+    mia.type("item.0.answer", "5 millones")
+    mia.wait_for_text("“millones” is not an accepted unit")
+    mia.press("practice.check")
+    mia.wait_for_text("Not marked")
+    assert "Incorrect" not in mia.visible_text()
+    attempt = mia.run(start_attempt(mia.window.session, quiz.assignment))
+    attempt.answer(Response(0, ("5 millones",)))
+    mia.run(mia.window.session.wait_for_outcome(mia.run(attempt.submit()), ""))
+    mia.window.shell.navigate(Route("quiz_review", quiz.assignment))
+    mia.wait_for_text("Attempt 1")
+    mia.wait_for_text("Not marked")
+
+
+def test_a_school_that_is_not_updated_keeps_to_the_old_settings(
+    old_school: None, omar: Actor, course: int, school, run
+) -> None:
+    mia = run(open_session(school, "mia"))
+    paper = run(load_student_paper(mia, publish(omar, course)))
+    assert required_version(paper.content) == 1
+    with pytest.raises(FeatureUnavailableError):
+        publish(omar, course, QuizItem("How many?", number("5", "1%")))
+    open_bank(omar, course)
+    omar.choose_menu_item("bank.new", "bank.new.numeric")
+    omar.wait_for_text("Percent sign")
+    assert "Significant figures" not in omar.visible_text()
+    assert omar.find("item_dialog.percent").count() == 2
+
+
+def test_a_school_that_is_not_updated_imports_a_fixed_tolerance(
+    old_school: None, omar: Actor, course: int, tmp_path: Path
+) -> None:
+    session = omar.window.session
+    with zipfile.ZipFile(tmp_path / "course.zip", "w") as archive:
+        archive.writestr("questions.gift", "How far? {#200:1%}")
+    job = CourseImport(session, course, omar.run(read_course(tmp_path / "course.zip", tmp_path)))
+    assert "became a fixed one" in str(omar.run(job.preview()).rows)
+    omar.run(job.run(ImportOptions()))
+    assert newest_question(omar, course).body == number("200", "2")
+
+    (tmp_path / "more.gift").write_text("How high? {#300:1%}")
+    open_bank(omar, course)
+    QuestionImportDialog(
+        omar.page, omar.page.context, ItemBank(session, course), tmp_path / "more.gift"
+    ).open()
+    omar.wait_for_text("(1 changed)")
+    confirm(omar, "question_import")
+    assert newest_question(omar, course).body == number("300", "3")
