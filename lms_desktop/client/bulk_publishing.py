@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.audience import load_audience
-from lms_desktop.client.courses.copy import shift_by_days
 from lms_desktop.client.courses.course import get_assignment, get_material
+from lms_desktop.client.courses.dates import shift_by_days
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.materials import get_section
 from lms_desktop.client.courses.placement import Placement, match_placement
@@ -139,7 +139,10 @@ async def post_items(
         if item.record or publish_at:
             require_due_after(due, publish_at or now)
         if note := await post_to_course(
-            session, course=plan.course.course, item=item.plan_id, target=PostTarget(course, due, publish_at)
+            session,
+            course=plan.course.course,
+            item=item.plan_id,
+            target=PostTarget(course, publish_at=publish_at, days=days),
         ):
             notes.append((item.title, note))
 

@@ -115,3 +115,12 @@ def format_last_deadline(deadline: int | None, zone: str) -> str:
 def format_schedule(publish_at: int, zone: str) -> str:
     """Say when a draft will be published (Unix ms)."""
     return _("Scheduled for {time}").format(time=format_datetime(publish_at, zone, now_ms()))
+
+
+def format_availability(availability: deadlines.Availability, now: int, zone: str) -> str:
+    """Return a label such as "Closed" for work that cannot be submitted at `now` (Unix ms), or else ""."""
+    if availability.has_closed(now):
+        return _("Closed")
+    if availability.opens is not None and availability.is_upcoming(now):
+        return _("Opens {time}").format(time=format_datetime(availability.opens, zone, now))
+    return ""

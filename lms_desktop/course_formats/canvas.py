@@ -60,9 +60,9 @@ def hides_pages(settings: Element) -> bool:
         return True
 
 
-def _due_date(settings: Element) -> int:
+def _date(settings: Element, tag: str) -> int:
     """Return ms UTC, or 0. Canvas writes UTC without a suffix."""
-    if not (text := child_text(settings, "due_at")):
+    if not (text := child_text(settings, tag)):
         return 0
     time = datetime.fromisoformat(text.removesuffix(" UTC"))
     return int(time.replace(tzinfo=time.tzinfo or UTC).timestamp()) * 1000
@@ -70,12 +70,11 @@ def _due_date(settings: Element) -> int:
 
 def _read_coursework(entry: SourceItem, settings: Element, dropped: dict[str, object]) -> None:
     read_visibility(entry, settings)
+    entry.set_dates(_date(settings, "unlock_at"), _date(settings, "lock_at"))
     is_counted = not is_set(settings, ".//omit_from_final_grade")
     entry.category = child_text(settings, ".//assignment_group_identifierref") if is_counted else None
     entry.note_dropped(
         {
-            _("opening date"): is_set(settings, "unlock_at"),
-            _("closing date"): is_set(settings, "lock_at"),
             _("dates for particular students"): settings.xpath("assignment_overrides/*"),
             **dropped,
         }
@@ -90,7 +89,7 @@ def read_assignment(entry: SourceItem, settings: Element, rubrics: Element) -> N
     has_text = bool(types & {"online_text_entry", "online_url"})
     entry.set_assignment(
         0 if grading == "not_graded" else hundredths(settings, "points_possible"),
-        _due_date(settings),
+        _date(settings, "due_at"),
         is_typed=has_text and not types & {"online_upload", "media_recording"},
         is_pass_fail=grading == "pass_fail",
         suffixes=[] if has_text else re.findall(r"\w[\w.]*", child_text(settings, "allowed_extensions")),
@@ -142,7 +141,8 @@ def read_quiz(entry: SourceItem, meta: Element) -> None:
         and child_text(meta, "hide_results") != "always",
     )
     assignment = child(meta, "assignment")
-    due, points = _due_date(meta) or _due_date(assignment), hundredths(meta, "points_possible")
+    due = _date(meta, "due_at") or _date(assignment, "due_at")
+    points = hundredths(meta, "points_possible")
     entry.quiz = QuizDraft(
         clean_title(entry.title), "", due or NO_DUE_DATE, QuizPlan((), settings), points=points
     )

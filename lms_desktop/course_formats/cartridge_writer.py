@@ -95,6 +95,7 @@ class CartridgeWriter:
         lost = {
             _("visibility"): item.kind in (Kind.SECTION, Kind.LABEL) and not item.published,
             _("due date"): item.due,
+            _("opening and closing dates"): item.has_availability_dates,
             _("rubric"): item.rubric,
             _("file types"): item.assignment and item.assignment.required_files,
             _("grading scale"): item.assignment and item.assignment.grading is GradingType.COMPLETION,

@@ -25,7 +25,7 @@ from lms_desktop.course_formats.parsing import clean_title
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment, GradingType, RequiredFile, SubmissionType
-from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.deadlines import NO_DUE_DATE, dates_are_ordered
 from lms_desktop.school.limits import DEFAULT_SUBMISSION_BYTES, MAX_FILE_PATTERNS, MAX_SUBMISSION_BYTES
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.wire import WireError, decode, encode
@@ -163,6 +163,23 @@ class SourceItem:
             grading=GradingType.COMPLETION if is_pass_fail else grading,
             submission_type=SubmissionType.TEXT if is_typed else SubmissionType.FILES,
         )
+
+    def set_dates(self, opens: int, closes: int) -> None:
+        """Give an assignment or quiz its opening and closing dates, in ms UTC or 0.
+
+        A date that contradicts the others is reported and left out.
+        """
+        work = self.assignment or self.quiz
+        assert work is not None
+        keeps_closing = dates_are_ordered(None, work.due, closes)
+        closes = closes if keeps_closing else 0
+        keeps_opening = dates_are_ordered(opens, work.due, closes)
+        opens = opens if keeps_opening else 0
+        self.note_dropped({_("opening date"): not keeps_opening, _("closing date"): not keeps_closing})
+        if self.assignment:
+            self.assignment = replace(self.assignment, opens=opens or None, closes=closes or None)
+        elif self.quiz:
+            self.quiz = replace(self.quiz, opens=opens or None, closes=closes or None)
 
     def set_rubric(self, criteria: Iterable[SourceCriterion]) -> None:
         """Give an assignment a rubric, scaled to its points."""

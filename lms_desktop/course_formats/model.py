@@ -101,6 +101,12 @@ class CourseItem(Struct, frozen=True, omit_defaults=True):
         return work.due if work and 0 < work.due < NO_DUE_DATE else None
 
     @property
+    def has_availability_dates(self) -> bool:
+        """Whether it has an opening or a closing date."""
+        work = self.assignment or self.quiz
+        return work is not None and (work.opens is not None or work.closes is not None)
+
+    @property
     def report_row(self) -> ImportRow:
         """Its title and kind, with what becomes of it."""
         status = _status(self.is_skipped, self.notes)

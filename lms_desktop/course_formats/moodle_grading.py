@@ -117,14 +117,14 @@ def read_quiz(entry: SourceItem, quiz: Element, questions: QuestionIndex) -> Non
     entry.quiz = QuizDraft(
         clean_title(entry.title), "", due or NO_DUE_DATE, QuizPlan((), settings), points=points
     )
+    entry.set_dates(integer(quiz, "timeopen") * 1000, due)
     restrictions: dict[str, object] = {
-        _("opening date"): is_set(quiz, "timeopen"),
         _("password"): child_text(quiz, "password"),
         _("network restriction"): child_text(quiz, "subnet"),
         _("secure browser"): is_set(quiz, ".//requiresafeexambrowser")
         or child_text(quiz, "browsersecurity", "-") != "-",
     }
-    if any(restrictions.values()):
+    if is_set(quiz, "timeopen") or any(restrictions.values()):
         entry.restrict()
     entry.note_dropped(
         {
@@ -165,7 +165,9 @@ def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None
         suffixes=[name[1:] for name in types if has_suffixes],
         max_bytes=integer(option("file", "maxsubmissionsizebytes"), "value"),
     )
-    opens = is_set(assign, "allowsubmissionsfromdate") or is_set(assign, "timeavailable")
+    opens = integer(assign, "allowsubmissionsfromdate") or integer(assign, "timeavailable")
+    closes = integer(assign, "timedue" if is_set(assign, "preventlate") else "cutoffdate")
+    entry.set_dates(opens * 1000, closes * 1000)
     if (
         (opens and (child_text(assign, "activity") or not is_set(assign, "alwaysshowdescription")))
         or is_set(assign, "timelimit")
@@ -176,8 +178,6 @@ def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None
         entry.notes.append(_("The journal becomes an assignment with a typed answer."))
     entry.note_dropped(
         {
-            _("opening date"): opens,
-            _("closing date"): is_set(assign, "cutoffdate"),
             _("time limit"): is_set(assign, "timelimit"),
             _("group work"): is_set(assign, "teamsubmission"),
             _("anonymous grading"): is_set(assign, "blindmarking"),

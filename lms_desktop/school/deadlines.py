@@ -79,9 +79,62 @@ def days_late(due: int, submitted: int | None) -> int:
     return (submitted - end_of_minute(due)) // DAY + 1
 
 
-def accepts_submissions(deadline: Deadline, *, closed: bool, now: int) -> bool:
-    """Return whether a student may submit. A closed assignment requires an unexpired extension."""
-    return not closed or (deadline.reason is DeadlineSource.EXTENSION and not has_passed(deadline.due, now))
+@dataclass(frozen=True, slots=True)
+class Availability:
+    """When one student may submit work or start a quiz attempt. Rules and screens both use it.
+
+    Attributes:
+        opens: The assignment's opening date, if any.
+        closes: Its closing date, if any. Like a due date, it includes its whole minute.
+        extension: The end of the student's extension, if any.
+        closed: Staff have closed the assignment by hand.
+    """
+
+    deadline: Deadline
+    opens: int | None
+    closes: int | None
+    extension: int | None
+    closed: bool
+
+    @property
+    def closing(self) -> int | None:
+        """The student's closing date. An extension that ends after the regular one replaces it."""
+        return None if self.closes is None else max(self.closes, self.extension or 0)
+
+    @property
+    def transitions(self) -> list[int]:
+        """The minutes at whose end the work opens, becomes overdue or closes."""
+        opening = None if self.opens is None else self.opens - 1
+        return [time for time in (opening, self.deadline.due, self.closing) if time is not None]
+
+    def is_upcoming(self, now: int) -> bool:
+        """Return whether the opening date is still to come."""
+        return self.opens is not None and now < self.opens
+
+    def is_past_closing(self, now: int) -> bool:
+        """Return whether the student's closing date is over."""
+        return self.closing is not None and has_passed(self.closing, now)
+
+    def is_closed_by_staff(self, now: int) -> bool:
+        """Return whether staff have closed it, and the student has no unexpired extension."""
+        if self.extension is None or has_passed(self.extension, now):
+            return self.closed
+        extends_due_date = self.deadline.reason is DeadlineSource.EXTENSION
+        return self.closed and not (extends_due_date or self.closing != self.closes)
+
+    def has_closed(self, now: int) -> bool:
+        """Return whether it is too late, for either reason."""
+        return self.is_closed_by_staff(now) or self.is_past_closing(now)
+
+    def is_open(self, now: int) -> bool:
+        """Return whether it is neither too early nor too late."""
+        return not (self.is_upcoming(now) or self.has_closed(now))
+
+
+def dates_are_ordered(opens: int | None, due: int, closes: int | None) -> bool:
+    """Return whether opening, due and closing dates are in that order. Absent ones are skipped."""
+    dates = [date for date in (opens, due, closes) if date and date != NO_DUE_DATE]
+    return dates == sorted(dates)
 
 
 class Timing(IntEnum):

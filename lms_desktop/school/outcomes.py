@@ -87,6 +87,8 @@ class Outcome(IntEnum):
     WRONG_KEY = 98
     QUOTA_EXCEEDED = 99
     ASSIGNMENT_CLOSED = 100
+    ASSIGNMENT_NOT_OPEN = 520
+    DATES_OUT_OF_ORDER = 521
     SUBMISSION_REPLACED = 101
     PAST_DUE = 102
     ALREADY_GRADED = 103
@@ -276,6 +278,10 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.ON_STAFF: N_("This person is still teaching a course. Remove them from its staff first."),
     Outcome.STILL_ENROLLED: N_("This person is still enrolled in a course. Unenrol them first."),
     Outcome.GUEST_MACHINE: N_("A guest computer cannot be a storage computer or a GPU host."),
+    Outcome.ASSIGNMENT_NOT_OPEN: N_("This assignment is not open yet. Try again after its opening date."),
+    Outcome.DATES_OUT_OF_ORDER: N_(
+        "The opening date, the due date and the closing date must be in that order. Correct the dates."
+    ),
     Outcome.ASSIGNMENT_CLOSED: N_(
         "This assignment is closed. Ask your instructor to reopen it or grant you an extension."
     ),

@@ -34,7 +34,9 @@ CREATE TABLE IF NOT EXISTS school_revisions (
     content BLOB NOT NULL,
     title TEXT NOT NULL,
     code TEXT,
+    opens INTEGER,
     due INTEGER,
+    closes INTEGER,
     zone TEXT,
     points INTEGER,
     scale BLOB,
@@ -53,7 +55,18 @@ CREATE TABLE IF NOT EXISTS school_revisions (
 CREATE INDEX IF NOT EXISTS school_revisions_item ON school_revisions (item);
 CREATE INDEX IF NOT EXISTS school_revisions_conflicting ON school_revisions (author) WHERE conflicting;
 """)
-_DENORMALISED_FIELDS = ("title", "code", "due", "zone", "points", "grading", "max_bytes", "selected_only")
+_DENORMALISED_FIELDS = (
+    "title",
+    "code",
+    "opens",
+    "due",
+    "closes",
+    "zone",
+    "points",
+    "grading",
+    "max_bytes",
+    "selected_only",
+)
 """Content fields that are copied to columns of the same name for queries. NULL if the type lacks them."""
 
 C = TypeVar("C")

@@ -28,6 +28,7 @@ from tests.support.course_exports import (
 )
 
 Read = Callable[..., CourseModel]
+DAY_S = 86_400
 
 
 @pytest.fixture
@@ -226,6 +227,7 @@ def test_a_canvas_export_keeps_visibility_links_and_settings(read: Read) -> None
         750,
         SubmissionType.TEXT,
     )
+    assert essay.assignment.closes == (DUE_S + DAY_S) * 1000
     assert model.scheme.weighted
     assert model.scheme.rule_for(essay.plan_id).category == 1
     assert quiz
@@ -379,3 +381,25 @@ def test_without_the_pages_tab_only_reachable_pages_are_published(read: Read, en
     assert not find(model, "Welcome").draft_reason
     for title in ("Extra", "Plan", "key.txt"):
         assert bool(find(model, title).draft_reason) == (not entrance)
+
+
+def test_moodle_opening_and_closing_dates_are_kept(read: Read) -> None:
+    backup = moodle_course()
+    opens = DUE_S - DAY_S
+    backup.add("assign", "Essay", allowsubmissionsfromdate=opens, duedate=DUE_S, cutoffdate=DUE_S + DAY_S)
+    backup.add("quiz", "Exam", quiz_slots(2), grade=10, timeopen=opens, timeclose=DUE_S)
+    model = read(backup.finish())
+    essay = find(model, "Essay").assignment
+    quiz = find(model, "Exam").quiz
+    assert essay
+    assert quiz
+    assert (essay.opens, essay.closes) == (opens * 1000, (DUE_S + DAY_S) * 1000)
+    assert (quiz.opens, quiz.closes) == (opens * 1000, DUE_S * 1000)
+
+
+def test_a_closing_date_before_the_due_date_is_reported(read: Read, backup: MoodleBackup) -> None:
+    backup.add("assign", "Essay", duedate=DUE_S, cutoffdate=DUE_S - DAY_S)
+    essay = find(read(backup.finish()), "Essay")
+    assert essay.assignment
+    assert essay.assignment.closes is None
+    assert "closing date" in " ".join(essay.notes)

@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager, closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeVar
+from unittest.mock import patch
 
 from msgspec.structs import replace
 
@@ -233,3 +234,9 @@ async def assert_submitted_once(
     await eventually(has_caught_up)  # The verifier may have been killed and still be catching up.
     exit_status = await asyncio.to_thread(verify.main, [str(saved), "--data", str(verifier.data)])
     assert exit_status == verify.EXIT_VALID
+
+
+async def submit_claiming(student: Session, assignment: int, path: Path, queued_at: int) -> OutboxItem:
+    """Submit a file as a computer would that queued it at `queued_at` (Unix ms) and was offline since."""
+    with patch.object(student, "now_ms", return_value=queued_at):
+        return await submit_file(student, assignment, path)

@@ -109,7 +109,7 @@ from lms_desktop.school.quizzes.quizzes import (
 from lms_desktop.school.records import OwnRecordSave, RecordDelete, RecordSave, RecordShare, SharedKey
 from lms_desktop.school.schema import Command
 from lms_desktop.school.submissions.receipts import ReceiptClaim
-from lms_desktop.school.submissions.submissions import Submission, SubmissionWithdraw
+from lms_desktop.school.submissions.submissions import Submission, SubmissionAccept, SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorExchange, TutorMode
 from tests.school.sample_records import Diary, Mark, sample_types
 from tests.school.world import (
@@ -217,6 +217,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     DraftDelete: STAFF,
     ClassAnswerWithdraw: STAFF,
     SubmissionWithdraw: STUDENT,
+    SubmissionAccept: STAFF_OF_THE_STUDENT,
     RecordSave: STAFF_OF_THE_STUDENT,
     RegradeWindowSet: STAFF,
     OwnRecordSave: STUDENT,
@@ -304,6 +305,9 @@ def _build_scenario() -> Scenario:
     untouched = world.accept(
         instructor, AssignmentPublish(course, Assignment("Essay", "", None, START + DAY, ZONE, 1_000))
     )
+    expired = Assignment("Expired", "", None, START - DAY, ZONE, 1_000, closes=START - DAY)
+    closed = world.accept(instructor, AssignmentPublish(course, expired))
+    held = world.accept(classroom.ann, world.make_submission(closed, queued_at=START - DAY))
     saved_draft = world.accept(instructor, DraftSave(course, None, fake_encrypted_item()))
     class_answer = world.accept(
         instructor, ClassAnswer(course, None, None, "When is it due?", "On Friday.", ())
@@ -395,6 +399,7 @@ def _build_scenario() -> Scenario:
         DraftDelete(saved_draft),
         ClassAnswerWithdraw(class_answer),
         SubmissionWithdraw(submission),
+        SubmissionAccept(closed, held),
         save_mark,
         RegradeWindowSet(assignment, START + DAY),
         OwnRecordSave(Diary.TYPE, course, None, classroom.ann, 0, None, fake_encrypted_item(student=1)),

@@ -216,6 +216,7 @@ def canvas_course() -> Files:
     )
     essay = tags(
         due_at="2026-01-15T21:00:00",
+        lock_at="2026-01-16T21:00:00",
         points_possible=7.5,
         submission_types="online_text_entry",
         rubric_identifierref="r",

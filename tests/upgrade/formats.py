@@ -46,6 +46,8 @@ _TUNABLE = re.compile(
     r"PROTOCOLS|BATCH_\w+|\w*(VERSION|_S|_ROWS|_PER_QUERY|_PASSPHRASE_WORDS|_COLUMNS|_FIELDS|_ORIGIN)"
 )
 """Constants of those modules that may change: negotiated versions, timeouts, page sizes and column lists."""
+IN_MEMORY_ROWS = ("client.GradingRow", "client.StudentGradeEntry")
+"""They extend a query's row inside the app and are never encoded. A field added to that row moves theirs."""
 
 
 class Fact(NamedTuple):
@@ -63,6 +65,8 @@ class Fact(NamedTuple):
 
 def incompatibilities(released: Mapping[str, str], version: int, facts: Mapping[str, Fact]) -> list[str]:
     """Return what a release with rules version `version` could not read, or would read differently."""
+    released = {name: text for name, text in released.items() if not name.startswith(IN_MEMORY_ROWS)}
+    facts = {name: fact for name, fact in facts.items() if not name.startswith(IN_MEMORY_ROWS)}
     problems = [f"{name} was removed or changed" for name in released if name not in facts]
     for name, fact in facts.items():
         if name in released:

@@ -16,7 +16,7 @@ from lms_desktop.school.records import RECORD_TYPES
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import Erasable
 from lms_desktop.wire import Record, Since, values_since
-from tests.upgrade.formats import Description, Fact, describe_formats, incompatibilities
+from tests.upgrade.formats import IN_MEMORY_ROWS, Description, Fact, describe_formats, incompatibilities
 from tests.upgrade.freeze import (
     FORMATS_FILE,
     FROZEN,
@@ -85,6 +85,11 @@ def test_importing_tests_adds_nothing_to_the_formats() -> None:
     commands, queries = (spec.command for spec in COMMAND_SPECS.values()), (q.run for q in QUERIES.values())
     registered: list[Any] = [*RECORD_TYPES.values(), *commands, *queries]
     assert [entry for entry in registered if not entry.__module__.startswith("lms_desktop.")] == []
+
+
+def test_no_format_contains_an_in_memory_row() -> None:
+    texts = [fact.text for fact in describe_formats().values()]
+    assert [row for row in IN_MEMORY_ROWS if any(row in text for text in texts)] == []
 
 
 def test_release_cannot_be_frozen_again() -> None:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.batch import BatchResult, wait_for_all
 from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.courses.dates import shift_by_days, shift_dates, shift_optional
 from lms_desktop.client.courses.drafts import (
     Content,
     Draft,
@@ -34,7 +35,7 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.records import LoadedRecord, load_copyable_records, save_record
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school import deadlines, limits
+from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import (
     Assignment,
     AssignmentPublish,
@@ -82,7 +83,7 @@ class Visibility:
 
 @dataclass(frozen=True, slots=True)
 class CopiedAssignment:
-    """An assignment with its due date shifted to the new term.
+    """An assignment with its dates shifted to the new term.
 
     Attributes:
         is_dst_adjusted: The due time fell in a daylight saving gap and was moved forward.
@@ -136,20 +137,6 @@ class CopyPreview:
         return assignments + sum(visibility.is_draft for _content, visibility in self.contents)
 
 
-def shift_by_days(due_ms: int, days: int, zone: str) -> tuple[int, bool]:
-    """Shift a timestamp by whole days, preserving its wall-clock time in `zone`.
-
-    Returns:
-        The new timestamp in ms UTC, and whether it fell in a daylight saving gap. If so, it is moved forward
-        by the length of the gap.
-    """
-    if due_ms == deadlines.NO_DUE_DATE:
-        return due_ms, False
-    wall_time = deadlines.to_local(due_ms, zone).replace(tzinfo=None) + timedelta(days=days)
-    shifted_ms = int(wall_time.replace(tzinfo=deadlines.load_zone(zone)).timestamp()) * 1000
-    return shifted_ms, deadlines.to_local(shifted_ms, zone).replace(tzinfo=None) != wall_time
-
-
 async def preview_copy(
     session: Session, *, course: int, days: int, setup_ms: int | None = SETUP_WINDOW_MS
 ) -> CopyPreview:
@@ -174,15 +161,14 @@ async def preview_copy(
     records = await load_course_records(session, course, assignments)
     now = await session.now_ms()
     start = min([now, *(row.published for row in materials), *(row.published for row in assignments)])
+    offset = timedelta(days=days)
 
-    def shift_optional(timestamp: int | None) -> int | None:
-        return None if timestamp is None else shift_by_days(timestamp, days, session.zone)[0]
+    def shift(timestamp: int | None) -> int | None:
+        return shift_optional(timestamp, offset, session.zone)
 
     def shift_record(record: LoadedRecord[RecordContent]) -> LoadedRecord[RecordContent]:
         if isinstance(quiz := record.content, QuizDraft):
-            return LoadedRecord(
-                record.row, replace(quiz, students=(), due=shift_optional(quiz.due or None) or 0)
-            )
+            return LoadedRecord(record.row, shift_dates(replace(quiz, students=()), offset, session.zone))
         return record
 
     def get_visibility(row: MaterialRow | AssignmentRow | SectionRow, record: int) -> Visibility:
@@ -197,10 +183,9 @@ async def preview_copy(
     def copy_assignment(
         content: Assignment, number: int, stable_id: int, visibility: Visibility
     ) -> CopiedAssignment:
-        due, is_dst_adjusted = shift_by_days(content.due, days, content.zone)
-        return CopiedAssignment(
-            replace(content, due=due), content.due, is_dst_adjusted, number, stable_id, visibility
-        )
+        shifted = shift_dates(content, offset, content.zone)
+        _due, is_dst_adjusted = shift_by_days(content.due, days, content.zone)
+        return CopiedAssignment(shifted, content.due, is_dst_adjusted, number, stable_id, visibility)
 
     copied = [
         copy_assignment(row.content, row.assignment, row.stable_id, get_visibility(row, row.assignment))
@@ -212,7 +197,7 @@ async def preview_copy(
         *((row.content, get_visibility(row, row.material)) for row in materials if not row.archived),
     ]
     for draft in await list_drafts(session, course=course):
-        publish_at = None if get_solved_assignment(draft.content) else shift_optional(draft.row.scheduled_at)
+        publish_at = None if get_solved_assignment(draft.content) else shift(draft.row.scheduled_at)
         hidden = Visibility(
             True,
             publish_at if publish_at is not None and publish_at > now else None,
@@ -224,7 +209,7 @@ async def preview_copy(
         else:
             contents.append((draft.content, hidden))
     tutor = {
-        row.assignment: replace(row, starts=shift_optional(row.starts), ends=shift_optional(row.ends))
+        row.assignment: replace(row, starts=shift(row.starts), ends=shift(row.ends))
         for row in await session.query(list_stored_tutor_settings, course)
     }
     quizzes = {record.row.slot for record in records if isinstance(record.content, QuizDraft)}

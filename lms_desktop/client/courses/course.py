@@ -10,6 +10,7 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from lms_desktop.client.courses.announcements import list_announcements
+from lms_desktop.client.courses.dates import require_ordered_dates
 from lms_desktop.client.courses.drafts import (
     Content,
     Draft,
@@ -387,6 +388,7 @@ async def edit_assignment(
         InvalidFileError: A file is unreadable or damaged.
         InvalidInputError: A field is invalid or a limit is exceeded.
     """
+    require_ordered_dates(content)
     if paths:
         content = replace(content, files=await upload_unencrypted(session, await validate_files(paths)))
     if revisions := await list_revisions(session, Assignment, assignment):
@@ -431,6 +433,8 @@ def format_assignment_status(status: SubmissionStatusRow, now: int, zone: str) -
         return _("graded")
     if status.submission is not None:
         return _("submitted")
+    if status.held is not None:
+        return _("waiting to be accepted")
     if status.is_waived:
         return _("not required")
     if status.due == deadlines.NO_DUE_DATE:

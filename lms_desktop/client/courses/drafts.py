@@ -13,6 +13,7 @@ from typing import Any, Generic, TypeVar
 
 from msgspec.structs import replace
 
+from lms_desktop.client.courses.dates import require_ordered_dates
 from lms_desktop.client.courses.placement import Placement, reserve
 from lms_desktop.client.courses.previews import make_previews
 from lms_desktop.client.courses.versions import list_revisions
@@ -169,6 +170,7 @@ async def publish(
         InvalidFileError, InvalidInputError: A file or field is invalid.
         CommandRejectedError: The command was rejected.
     """
+    _validate_dates(content)
     if draft is None and get_solved_assignment(content) is not None:
         return await save_draft(
             session, course=course, content=content, files=files, on_progress=on_progress, place=place
@@ -335,6 +337,11 @@ async def publish_overdue(session: Session, *, course: int) -> None:
                     await publish(session, course=course, content=draft.content, draft=draft)
 
 
+def _validate_dates(content: Content) -> None:
+    if isinstance(content, Assignment):
+        require_ordered_dates(content)
+
+
 async def _send_draft(
     session: Session,
     course: int,
@@ -348,6 +355,7 @@ async def _send_draft(
     """Send a draft in its own client session, so that other commands do not wait for its files."""
     # Nodes cannot check encrypted content, and an invalid draft could never be decoded again.
     encode_command(_PUBLISH_COMMANDS[type(content)](course, content))
+    _validate_dates(content)
     payload, files = encrypted
     if isinstance(content, Material) and content.solutions is not None:  # chosen at each release
         content = replace(content, solutions=replace(content.solutions, opened=False))

@@ -1,4 +1,4 @@
-"""Grant per-student extensions and exemptions, and close assignments to submissions."""
+"""Grant per-student extensions and exemptions, close assignments, and accept work after closing."""
 
 import dataclasses
 from collections.abc import Callable, Mapping, Sequence
@@ -14,12 +14,14 @@ from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses import assignments
-from lms_desktop.school.courses.assignments import AssignmentClose, AssignmentRow
+from lms_desktop.school.courses.assignments import Assignment, AssignmentClose, AssignmentRow
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.revisions import EditConflictRow
 from lms_desktop.school.schema import CommandError, Reason, validate_field
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
+from lms_desktop.school.submissions.submissions import SubmissionAccept
 from lms_desktop.trust.item_encryption import generate_item_key, permit_commitment, wrap_item_key
 from lms_desktop.trust.primitives import EncryptionKey, random_bytes
 
@@ -35,10 +37,15 @@ def _queued_name(assignment: int, student: int) -> str:
     return f"override/{assignment}/{student}"
 
 
+def extendable_date(content: Assignment) -> int | None:
+    """Return the date that an extension must be later than: the due date, or else the closing date."""
+    return content.closes if content.due == NO_DUE_DATE else content.due
+
+
 async def grant_extension(
     session: Session, *, assignment: int, students: Sequence[int], due_ms: int, reason: str
 ) -> BatchResult:
-    """Give students a later due date, which applies even if the assignment is closed.
+    """Give students a later due date. It also moves an earlier closing date, and overrides closing by hand.
 
     The extension and its reason are visible only to the student and the staff.
 
@@ -46,11 +53,12 @@ async def grant_extension(
         InvalidInputError: `due_ms` is not after the assignment's due date, or the reason is invalid.
     """
     row = await get_assignment(session, assignment)
-    if row.content.due == NO_DUE_DATE:
+    regular = extendable_date(row.content)
+    if regular is None:
         raise InvalidInputError(
             _("This assignment has no due date to extend."), hint=_("Set a due date first.")
         )
-    if due_ms <= row.content.due:
+    if due_ms <= regular:
         raise InvalidInputError(
             _("An extension must end after the assignment's due date."), location=row.content.title
         )
@@ -106,6 +114,17 @@ async def close_assignment(session: Session, *, assignment: int, closed: bool = 
     title = (await get_assignment(session, assignment)).content.title
     label = _("Close “{title}”") if closed else _("Reopen “{title}”")
     return await session.send(AssignmentClose(assignment, closed), label=label.format(title=title))
+
+
+async def accept_held_submission(session: Session, status: SubmissionStatusRow) -> WriteResult:
+    """Let the work count that a student's `status` has as ``held``.
+
+    Raises:
+        CommandRejectedError: It has been accepted already, or the student has submitted again.
+    """
+    assert status.held is not None
+    label = _("Accept work for “{title}”").format(title=status.title)
+    return await session.send(SubmissionAccept(status.assignment, status.held), label=label)
 
 
 async def _update_overrides(

@@ -13,6 +13,7 @@ from lms_desktop.client.encryption import OverrideContent
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.overrides import (
     MAX_ACCOMMODATIONS,
     Accommodation,
@@ -21,6 +22,7 @@ from lms_desktop.school.courses.overrides import (
     OverrideRow,
     list_override_ids,
 )
+from lms_desktop.school.deadlines import DAY
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,6 +120,17 @@ def resolve_effective(history: Iterable[DecryptedOverride]) -> dict[tuple[int, i
         if replaces is not None:
             stale.add(replaces)
     return effective
+
+
+async def get_permit_if_closing(session: Session, row: AssignmentRow) -> ExtensionPermit | None:
+    """Like `get_own_permit`, but disclose an extension only if a command sent now might need it.
+
+    The command may take a while to commit, and an offline node may not know that the assignment has closed.
+    """
+    may_close = row.availability.has_closed(await session.now_ms() + DAY)
+    if may_close or not (await session.status()).quorum:
+        return await get_own_permit(session, row.assignment)
+    return None
 
 
 async def get_own_permit(session: Session, assignment: int) -> ExtensionPermit | None:

@@ -25,7 +25,7 @@ from lms_desktop.school.courses.plan_items import (
     list_plan_items,
     summarise,
 )
-from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.deadlines import NO_DUE_DATE, Availability, effective_deadline
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_student_statuses
@@ -78,6 +78,15 @@ class PlanItem(NamedTuple):
     @property
     def is_coursework(self) -> bool:
         return self.summary.kind >= ItemKind.ASSIGNMENT
+
+    @property
+    def availability(self) -> Availability:
+        """When the student, or for staff anyone without an extension, may submit."""
+        if self.status is not None:
+            return self.status.availability
+        summary = self.summary
+        deadline = effective_deadline(summary.due, None)
+        return Availability(deadline, summary.opens, summary.closes, None, self.row.closed)
 
     @property
     def due(self) -> int:
@@ -274,6 +283,8 @@ async def _load_with_drafts(session: Session, course: CourseRow) -> Plan:
                 due=content.due or NO_DUE_DATE,
                 points=content.points,
                 selected_only=content.selected_only,
+                opens=content.opens,
+                closes=content.closes,
             )
             items.append(PlanItem(row, summary, section, quiz))
     return Plan(course, tuple(items))

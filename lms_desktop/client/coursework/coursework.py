@@ -73,7 +73,15 @@ async def find_coursework(session: Session, course: int, item: int) -> Coursewor
             return None
         quiz = record.content
         content = Assignment(
-            quiz.title, quiz.text, None, quiz.due, session.zone, quiz.points, selected_only=quiz.selected_only
+            quiz.title,
+            quiz.text,
+            None,
+            quiz.due,
+            session.zone,
+            quiz.points,
+            selected_only=quiz.selected_only,
+            opens=quiz.opens,
+            closes=quiz.closes,
         )
         return Coursework(course, item, content, True, quiz_draft=record)
     for row in await session.query(assignments.get_assignment, entry.record):

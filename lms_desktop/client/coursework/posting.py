@@ -7,6 +7,7 @@ repeated: it continues with the draft, and never makes a second copy.
 
 import dataclasses
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import Any
 
 from msgspec.structs import replace
@@ -15,6 +16,7 @@ from lms_desktop.assessment.quiz import QuizPlan, plan_slots
 from lms_desktop.client.batch import require_committed, require_online
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.announcements import list_announcements
+from lms_desktop.client.courses.dates import shift_dates, shift_optional, wall_clock_offset
 from lms_desktop.client.courses.drafts import Content, Draft
 from lms_desktop.client.courses.placement import Placement, match_placement
 from lms_desktop.client.courses.plan import AnyDraft, load_plan
@@ -34,7 +36,7 @@ from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
-from lms_desktop.school.deadlines import has_passed
+from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import RECORD_TYPES, list_records
 from lms_desktop.school.tutor.tutor import TutorConfigure, list_stored_tutor_settings
@@ -45,16 +47,31 @@ class PostTarget:
     """A course to post to. Times are Unix time in ms.
 
     Attributes:
-        due: The due date of an assignment or quiz there. None keeps the original's.
+        due: The due date of an assignment or quiz there. Its other dates move with it.
         publish_at: When to publish anything but a quiz there. With None, the copy is published, scheduled or
             a draft, like the original.
         as_draft: Neither publish nor schedule the copy.
+        days: How much later the dates are there, if `due` is None.
     """
 
     course: int
     due: int | None = None
     publish_at: int | None = None
     as_draft: bool = False
+    days: int = 0
+
+    def offset(self, content: Assignment, zone: str) -> timedelta:
+        """Return how much later the dates of `content` are there, by the clocks in `zone`."""
+        if self.due is None or {self.due, content.due} & {0, NO_DUE_DATE}:
+            return timedelta(days=self.days)
+        return wall_clock_offset(content.due, self.due, zone)
+
+    def with_dates(self, content: Assignment, zone: str) -> Assignment:
+        """Return `content` with its dates there."""
+        if self.due is None and not self.days:
+            return content
+        shifted = shift_dates(content, self.offset(content, zone), zone)
+        return replace(shifted, due=self.due or shifted.due, zone=zone)
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,7 +116,7 @@ async def post_to_course(session: Session, *, course: int, item: int, target: Po
     if target.as_draft:
         publish_at = None
     elif publish_at and source.work:
-        require_due_after(target.due or source.work.content.due, publish_at)
+        require_due_after(target.with_dates(source.work.content, session.zone).due, publish_at)
     place = source.place and await match_placement(session, source.place, source=course, target=target.course)
     if not existing and place and place.section and not await _find(session, target.course, place.section):
         await post_to_course(
@@ -160,8 +177,8 @@ async def _copy(
 ) -> tuple[_Stored, str]:
     """Create or complete the draft. Return it, and a note for the user."""
     content, work, course = source.content, source.work, target.course
-    if isinstance(content, Assignment) and target.due is not None:
-        content = replace(content, due=target.due, zone=session.zone)
+    if isinstance(content, Assignment):
+        content = target.with_dates(content, session.zone)
     if work and work.is_quiz:
         assert isinstance(content, Assignment)
         assert place is not None
@@ -171,7 +188,14 @@ async def _copy(
             _require_same_questions(existing.draft.content.plan, plan, bank)
         points = 0 if work.row and content.points == _total(plan, bank) else content.points
         quiz = QuizDraft(
-            content.title, content.text, content.due, plan, points=points, selected_only=content.selected_only
+            content.title,
+            content.text,
+            content.due,
+            plan,
+            points=points,
+            selected_only=content.selected_only,
+            opens=content.opens,
+            closes=content.closes,
         )
         require_committed(await save_quiz_draft(bank, item, quiz, place))
     elif existing:
@@ -188,7 +212,7 @@ async def _copy(
     if not (work and copy.work):
         return copy, ""
     if not work.is_quiz:
-        await _copy_records(session, work, copy.work)
+        await _copy_records(session, work, copy.work, target.offset(work.content, session.zone))
     return copy, await _copy_rule(session, work, copy.work)
 
 
@@ -218,11 +242,13 @@ def _undated(item: _Stored) -> object:
     if item.work is None:
         return item.content
     content = item.work.content
-    return (content.title, content.text) if item.work.is_quiz else replace(content, due=0, zone="")
+    if item.work.is_quiz:
+        return content.title, content.text
+    return replace(content, opens=None, due=0, closes=None, zone="")
 
 
-async def _copy_records(session: Session, source: Coursework, copy: Coursework) -> None:
-    """Add the rubric, tests and tutor setting, unless the copy has its own."""
+async def _copy_records(session: Session, source: Coursework, copy: Coursework, offset: timedelta) -> None:
+    """Add the rubric, tests and tutor setting, unless the copy has its own. Dates move by `offset`."""
     present = await load_copyable_records(session, course=copy.course, assignment=copy.stable_id)
     taken = {(record.row.type, record.row.slot) for record in present}
     for kind in (kind for kind in RECORD_TYPES.values() if kind.POLICY.copied):
@@ -241,7 +267,9 @@ async def _copy_records(session: Session, source: Coursework, copy: Coursework) 
     configured = {own.assignment for own in await session.query(list_stored_tutor_settings, copy.course)}
     for tutor in await session.query(list_stored_tutor_settings, source.course):
         if tutor.assignment == source.record and copy.record not in configured:
-            setting = (tutor.mode, tutor.starts, tutor.ends, tutor.per_hour, tutor.reason, tutor.steps)
+            starts = shift_optional(tutor.starts, offset, session.zone)
+            ends = shift_optional(tutor.ends, offset, session.zone)
+            setting = (tutor.mode, starts, ends, tutor.per_hour, tutor.reason, tutor.steps)
             require_committed(
                 await session.send(TutorConfigure(copy.course, copy.record, None, *setting), label=_("Tutor"))
             )

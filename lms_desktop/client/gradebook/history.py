@@ -190,7 +190,9 @@ def _submission_events(submissions: Sequence[SubmissionRow]) -> Iterator[_Event]
     for row in sorted((row for row in submissions if not row.conflicting), key=lambda row: row.position):
         if not was_submitted:
             yield _Event(
-                row.timestamp, _("Submitted"), [changes.set_submitted(row.assignment, [row.student], False)]
+                row.accepted_at or row.timestamp,
+                _("Submitted"),
+                [changes.set_submitted(row.assignment, [row.student], False)],
             )
         if row.withdrawn:
             yield _Event(

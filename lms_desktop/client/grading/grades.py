@@ -84,7 +84,7 @@ from lms_desktop.school.submissions.submissions import SubmissionRow, list_assig
 from lms_desktop.trust.item_encryption import EncryptionContext, generate_item_key, wrap_item_key
 
 
-class GradingRow(SubmissionStatusRow):
+class GradingRow(SubmissionStatusRow, kw_only=True):
     """One student's status, submissions and decrypted grades for an assignment.
 
     Attributes:

@@ -21,7 +21,7 @@ from lms_desktop.school.submissions.submission_status import (
 )
 
 
-class StudentGradeEntry(SubmissionStatusRow):
+class StudentGradeEntry(SubmissionStatusRow, kw_only=True):
     """An assignment on the student's Grades page. `content` is empty until the grade is released."""
 
     content: GradeContent
@@ -65,6 +65,8 @@ def status_badge(entry: StudentGradeEntry) -> tuple[str, str]:
         return _("Selected students") if entry.selected_only else _("Exempt"), ""
     if entry.submission is not None:
         return (_("Late"), "warning") if entry.is_late else (_("Submitted"), "")
+    if entry.held is not None:
+        return _("After closing"), "warning"
     if entry.is_waived:
         return _("Not required"), ""
     return (_("Missing"), "danger") if has_passed(entry.due, now_ms()) else (_("Not submitted"), "")

@@ -34,7 +34,7 @@ async def return_for_resubmission(
     until_ms = due_ms if due_ms > row.due else None
     if row.is_inactive or not (until_ms or row.accepts_submissions(now)):
         raise InvalidInputError(
-            _("The assignment is closed."), hint=_("Reopen it so that the student can resubmit.")
+            _("The assignment is closed."), hint=_("Reopen it, or grant the student an extension.")
         )
     if not (await session.status()).quorum:
         raise _offline_error()

@@ -34,10 +34,15 @@ from lms_desktop.school.revisions import list_edit_conflicts
 from lms_desktop.school.submissions.receipts import list_pending_claims
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
+    list_held_statuses,
     list_late_assignment_submissions,
     list_late_submissions,
 )
-from lms_desktop.school.submissions.submissions import SubmissionRow, list_student_submissions
+from lms_desktop.school.submissions.submissions import (
+    SubmissionRow,
+    list_student_submissions,
+    list_submissions_by_id,
+)
 
 INBOX_CHANGES = (
     Changes.COURSES
@@ -76,6 +81,7 @@ class InboxKind(StrEnum):
     GRADE_CONFLICT = "grade_conflict"
     QUESTION = "question"
     LATE = "late"
+    HELD = "held"
     REGRADE = "regrade"
     CLAIM = "claim"
     TRANSFER = "transfer"
@@ -130,6 +136,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
                 await session.query(list_late_submissions, session.person.number, accommodations)
             ),
             *await _claim_items(session, accommodations),
+            *await _held_items(session, accommodations),
         ]
         items += await _edit_conflict_items(session)
         items += await _grade_conflict_items(session)
@@ -150,7 +157,8 @@ async def reload_submission_items(
     items = [
         item
         for item in inbox
-        if item.kind != InboxKind.CLAIM and not (item.kind == InboxKind.LATE and item.number in assignments)
+        if item.kind not in (InboxKind.CLAIM, InboxKind.HELD)
+        and not (item.kind == InboxKind.LATE and item.number in assignments)
     ]
     for assignment in assignments:
         items += _late_submission_items(
@@ -158,7 +166,9 @@ async def reload_submission_items(
                 list_late_assignment_submissions, assignment, session.person.number, accommodations
             )
         )
-    return _sort_items(items + await _claim_items(session, accommodations))
+    items += await _claim_items(session, accommodations)
+    items += await _held_items(session, accommodations)
+    return _sort_items(items)
 
 
 def _sort_items(items: Sequence[InboxItem]) -> tuple[InboxItem, ...]:
@@ -264,9 +274,14 @@ async def _submission_conflict_items(session: Session) -> list[InboxItem]:
         versions.setdefault(row.assignment, []).append(row)
     items = []
     for assignment, rows in versions.items():
-        last = find_conflicting_version(rows)
+        last = rows[0] if rows[0].held else find_conflicting_version(rows)
         if last is not None and last.timestamp >= since:
-            title = _("Your latest submission will not be graded: “{title}”").format(title=rows[0].title)
+            template = (
+                _("Your submission arrived after closing: “{title}”")
+                if last.held
+                else _("Your latest submission will not be graded: “{title}”")
+            )
+            title = template.format(title=last.title)
             key, subtitle = (InboxKind.CONFLICT, last.submission), rows[0].course_title
             items.append(
                 InboxItem(
@@ -358,6 +373,34 @@ def _late_submission_items(statuses: Sequence[SubmissionStatusRow]) -> list[Inbo
         key = (InboxKind.LATE, assignment, newest)
         subtitle, course = rows[0].course_title, rows[0].course
         items.append(InboxItem(InboxKind.LATE, key, title, subtitle, newest, assignment, course))
+    return items
+
+
+async def _held_items(session: Session, accommodations: Accommodations) -> list[InboxItem]:
+    """Return an item per student whose work arrived after closing, until it is accepted or graded."""
+    statuses = await session.query(list_held_statuses, session.person.number, accommodations)
+    by_version = {status.held: status for status in statuses if status.held}
+    items = []
+    for version in await session.query(list_submissions_by_id, tuple(by_version)) if by_version else ():
+        status = by_version[version.submission]
+        if (status.released_at or 0) > version.timestamp:
+            continue
+        title = _("Work by {name} arrived after closing: “{title}”").format(
+            name=status.name, title=status.title
+        )
+        key = (InboxKind.HELD, version.submission)
+        items.append(
+            InboxItem(
+                InboxKind.HELD,
+                key,
+                title,
+                status.course_title,
+                version.timestamp,
+                status.assignment,
+                status.course,
+                status.student,
+            )
+        )
     return items
 
 

@@ -9,6 +9,7 @@ from lms_desktop.client.courses.course import format_assignment_status
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.plan import Plan, PlanItem, count_progress
 from lms_desktop.client.formatting import (
+    format_availability,
     format_due,
     format_last_deadline,
     format_schedule,
@@ -131,7 +132,8 @@ class PlanLabels:
                 "success" if item.is_done else "danger" if has_passed(status.enforced_due, now_ms()) else ""
             )
             badges.append((state[:1].upper() + state[1:], "warning" if status.needs_resubmission else tone))
-        return [*badges, (_("Closed"), "warning")] if item.row.closed else badges
+        availability = format_availability(item.availability, now_ms(), self.zone)
+        return [*badges, (availability, "warning")] if availability else badges
 
     def is_done(self, item: PlanItem) -> bool | None:
         """Return whether the student has finished an item or a section, or None if that does not apply."""

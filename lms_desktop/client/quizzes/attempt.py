@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.prompts import ItemPrompt, Response
 from lms_desktop.assessment.readings import is_unreadable
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.client.courses.overrides import get_own_permit
+from lms_desktop.client.courses.overrides import get_permit_if_closing
 from lms_desktop.client.encryption import encrypt_item
 from lms_desktop.client.errors import (
     ClientError,
@@ -486,11 +486,7 @@ async def start_attempt(
         staff=await session.decryptor.staff_recipient(quiz.course, student),
         student=session.decryptor.own_recipient(),
     )
-    permit = (
-        await get_own_permit(session, assignment)
-        if (await get_assignment(session, assignment)).closed
-        else None
-    )
+    permit = await get_permit_if_closing(session, await get_assignment(session, assignment))
     envelope = session.sign(session.keys, command_id, AttemptStart(assignment, number, secret, permit))
     label = _("Start “{title}”").format(title=quiz.title)
     try:

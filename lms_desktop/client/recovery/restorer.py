@@ -53,7 +53,7 @@ from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.records import RecordContent, RecordSave, RecordShare, get_records, list_records
 from lms_desktop.school.recovery.orphans import replacement_client_session
 from lms_desktop.school.schema import Command, Trait, remap_ids
-from lms_desktop.school.submissions.submissions import list_assignment_submissions
+from lms_desktop.school.submissions.submissions import SubmissionAccept, list_assignment_submissions
 from lms_desktop.trust.item_encryption import wrap_item_key
 
 RESUBMISSION_TIMEOUT_S: Final = 20.0
@@ -186,7 +186,7 @@ class _Restorer:
             Trait.RESTORABLE in other.TRAITS for other in needed
         ):
             raise NotRestorableError(_("It depends on another change that has not been restored yet."))
-        if isinstance(command, GradeDraft | GradeCorrect):
+        if isinstance(command, GradeDraft | GradeCorrect | SubmissionAccept):
             await self._await_submissions(change)
         elif isinstance(command, AssignmentClose | AssignmentArchive) and not await self._await_submissions(
             change

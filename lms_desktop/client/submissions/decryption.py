@@ -69,7 +69,7 @@ def find_conflicting_version(versions: Iterable[SubmissionRow]) -> SubmissionRow
 
     That happens when a version submitted earlier from another computer reached the cluster first.
     """
-    rows = [row for row in versions if row.withdrawn is None]
+    rows = [row for row in versions if row.withdrawn is None and not row.held]
     current = next((row for row in rows if row.is_current), None)
     latest = max(rows, key=lambda row: row.queued_at, default=None)
     is_later = latest is not None and current is not None and latest.queued_at > current.queued_at

@@ -28,6 +28,11 @@ class StudentDeadline:
         return self.status.accepts_submissions(self.now)
 
     @property
+    def is_upcoming(self) -> bool:
+        """Whether the opening date is still to come."""
+        return self.status.availability.is_upcoming(self.now)
+
+    @property
     def has_due_date(self) -> bool:
         return self.status.due != deadlines.NO_DUE_DATE
 
@@ -64,8 +69,12 @@ class StudentDeadline:
             return _("graded")
         if self.status.submission is not None:
             return _("submitted")
+        if self.status.held is not None:
+            return _("waiting to be accepted")
         if self.status.is_waived:
             return _("not required")
+        if self.is_upcoming:
+            return _("not open yet")
         if not self.accepts_submissions:
             return _("closed")
         if not self.has_due_date:
@@ -82,12 +91,24 @@ class StudentDeadline:
             return _("This is not assigned to you. It is not due and does not count towards your grade.")
         if self.status.exempt:
             return _("You are exempt from this assignment. It will not be marked missing or late.")
-        if self.status.is_waived:
+        if self.is_upcoming:
+            return _("This opens on {time}.").format(time=self._format(self.status.opens))
+        if self.status.is_waived and self.accepts_submissions:
             return _("This was due before you joined the course. It is optional, with no late deduction.")
         if not self.accepts_submissions:
             return _("This assignment is closed. Ask your instructor for an extension.")
-        if self.status.closed:
+        closing = self.status.availability.closing
+        if self.status.closed or closing == self.status.due:
             return _("Late work is not accepted.")
+        if closing is None:
+            return self._lateness_text()
+        closes = _("It closes on {time}.").format(time=self._format(closing))
+        return f"{self._lateness_text()} {closes}".strip()
+
+    def _format(self, time: int | None) -> str:
+        return "" if time is None else format_time_with_zone(time, self.zone)
+
+    def _lateness_text(self) -> str:
         if not self.has_due_date:
             return ""
         if not self.is_overdue:
@@ -99,7 +120,9 @@ class StudentDeadline:
     def extension_text(self) -> str:
         """Describe the student's extension, or return an empty string if there is none."""
         if self.status.reason is not deadlines.DeadlineSource.EXTENSION:
-            return ""
+            closing = self.status.availability.closing
+            text = _("You have an extension until {time}.").format(time=self._format(closing))
+            return "" if closing == self.status.closes else text
         return _("You have an extension until {due}. The original due date is {original}.").format(
             due=self.due_text, original=format_time_with_zone(self.default_due, self.zone)
         )
@@ -131,6 +154,15 @@ class StudentDeadline:
             _("To have your latest version graded, resubmit it.")
             if self.accepts_submissions
             else _("To have your latest version graded, contact your instructor.")
+        )
+
+    def held_text(self) -> str:
+        """Explain that the latest version arrived after closing, or return an empty string."""
+        if self.status.held is None:
+            return ""
+        return _(
+            "Your latest version arrived after the assignment closed. It is saved, but counts only if your "
+            "instructor accepts it."
         )
 
     def unsubmit_text(self, number: int) -> str:

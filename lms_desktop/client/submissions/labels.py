@@ -56,6 +56,8 @@ def describe_submission(version: SubmissionRow, zone: str) -> tuple[str, str, st
         description = format_collected(version.queued_at, zone, now)
         if version.is_current:
             return description, _("Collected"), "warning" if version.is_late else "success"
+    if version.held:
+        return description, _("After closing"), "warning"
     if not version.is_current:
         return description, _("Conflict") if version.conflicting else _("Replaced"), ""
     return (description, _("Late"), "warning") if version.is_late else (description, _("On time"), "success")
@@ -64,7 +66,7 @@ def describe_submission(version: SubmissionRow, zone: str) -> tuple[str, str, st
 def assignment_badge(details: AssignmentDetails) -> tuple[str, str]:
     """Return the (text, colour tone) of an assignment's status."""
     deadline = details.deadline
-    if deadline.status.needs_resubmission:
+    if deadline.status.needs_resubmission or (deadline.status.held and not details.current_version):
         tone = "warning"
     elif details.current_version or details.grade or deadline.status.exempt:
         tone = "success"
@@ -78,6 +80,14 @@ def resubmission_notice(details: AssignmentDetails) -> tuple[str, str]:
     text = _("Your instructor has asked you to revise your work. Read the feedback, then resubmit.")
     applies = details.deadline.status.needs_resubmission and details.deadline.accepts_submissions
     return text if applies else "", "warning"
+
+
+def version_notice(details: AssignmentDetails) -> tuple[str, str]:
+    """Say why the student's latest version is not the one that counts."""
+    deadline, current = details.deadline, details.current_version
+    if details.conflicting_version and current:
+        return deadline.conflict_text(details.conflicting_version, current.number), "warning"
+    return deadline.held_text(), "warning"
 
 
 def exemption_notice(details: AssignmentDetails) -> tuple[str, str]:

@@ -185,7 +185,8 @@ async def unsubmit(session: Session, *, version: SubmissionRow) -> WriteResult:
         CommandRejectedError: The due date has passed, or a grade for the submission has been released.
     """
     row = await get_assignment(session, version.assignment)
-    needs_permit = row.closed or deadlines.has_passed(row.content.due, await session.now_ms())
+    now = await session.now_ms()
+    needs_permit = row.availability.has_closed(now) or deadlines.has_passed(row.content.due, now)
     permit = await get_own_permit(session, row.assignment) if needs_permit else None
     command = SubmissionWithdraw(version.submission, permit)
     return await session.send(command, label=_("Unsubmit “{title}”").format(title=version.title))

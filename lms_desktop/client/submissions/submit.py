@@ -19,7 +19,7 @@ from lms_desktop.client.courses.file_requirements import (
     format_requirements,
     matches_requirements,
 )
-from lms_desktop.client.courses.overrides import get_own_permit
+from lms_desktop.client.courses.overrides import get_permit_if_closing
 from lms_desktop.client.encryption import SUBMISSION, FileListRef, SubmissionContent, encrypt_item
 from lms_desktop.client.errors import (
     CannotDecryptError,
@@ -583,8 +583,6 @@ async def _encrypt_and_queue(
         on_progress=report_progress,
         trailer=file_list,
     )
-    # Disclose an extension only when necessary. An offline node may not know that the assignment has closed.
-    may_be_closed = row.closed or not (await session.status()).quorum
     command = Submission(
         assignment,
         replaces,
@@ -600,7 +598,7 @@ async def _encrypt_and_queue(
             student=decryptor.own_recipient(),
             item_key=item_key,
         ),
-        await get_own_permit(session, assignment) if may_be_closed else None,
+        await get_permit_if_closing(session, row),
         remote=node.remote,
     )
     item = await session.enqueue(

@@ -8,6 +8,7 @@ import asyncio
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
+from datetime import timedelta
 from itertools import groupby
 from pathlib import Path
 from statistics import mode
@@ -20,7 +21,7 @@ from lms_desktop.assessment.interchange.conversion import content_key, fit_to_sc
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import QuizPlan, RandomDraw, in_category
 from lms_desktop.client.courses import drafts
-from lms_desktop.client.courses.copy import shift_by_days
+from lms_desktop.client.courses.dates import shift_dates
 from lms_desktop.client.courses.images import store_image
 from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.plan import load_plan
@@ -68,7 +69,7 @@ class ImportInterruptedError(ClientError):
 
 @dataclass(frozen=True, slots=True)
 class ImportOptions:
-    """`days` shifts due dates, keeping their time of day. With `as_drafts`, nothing is published."""
+    """`days` shifts all dates, keeping their time of day. With `as_drafts`, nothing is published."""
 
     days: int = 0
     as_drafts: bool = False
@@ -151,7 +152,7 @@ class CourseImport:
             on_progress(done, len(items))
             if item.plan_id not in self._present:
                 try:
-                    item = await self._store_images(replace(item, notes=()))
+                    item = await self._store_images(self._with_supported_dates(replace(item, notes=())))
                     await self._add_item(item, options)
                 except _ITEM_ERRORS as error:
                     item = item.skipped(str(error))
@@ -255,23 +256,27 @@ class CourseImport:
                 item = item.with_notes(error.message)
         return replace(item, text=text)
 
+    def _with_supported_dates(self, item: CourseItem) -> CourseItem:
+        """Leave out and report the opening and closing dates if the school cannot use them yet."""
+        if not item.has_availability_dates or self._session.supports((item.assignment, item.quiz)):
+            return item
+        assignment = item.assignment and replace(item.assignment, opens=None, closes=None)
+        quiz = item.quiz and replace(item.quiz, opens=None, closes=None)
+        note = _("Its opening and closing dates were left out. They need every computer to be updated.")
+        return replace(item, assignment=assignment, quiz=quiz).with_notes(note)
+
     async def _add_item(self, item: CourseItem, options: ImportOptions) -> None:
         is_draft = options.as_drafts or bool(item.draft_reason)
-        due = item.due and shift_by_days(item.due, options.days, self._session.zone)[0]
+        offset = timedelta(days=options.days)
+        zone = self._session.zone
         content: drafts.Content
         if item.quiz:
-            quiz = replace(item.quiz, title=item.title, text=item.text, due=due or NO_DUE_DATE)
-            await self._add_quiz(item.plan_id, quiz, is_draft)
+            quiz = replace(item.quiz, title=item.title, text=item.text, due=item.due or NO_DUE_DATE)
+            await self._add_quiz(item.plan_id, shift_dates(quiz, offset, zone), is_draft)
             return
         if work := item.assignment:
-            content = replace(
-                work,
-                title=item.title,
-                text=item.text,
-                files=None,
-                due=due or work.due,
-                zone=self._session.zone,
-            )
+            work = replace(work, title=item.title, text=item.text, files=None, zone=zone)
+            content = shift_dates(work, offset, zone)
         elif item.kind in (Kind.SECTION, Kind.LABEL):
             content = Section(item.title, item.text, is_subheading=item.kind is Kind.LABEL)
         elif item.kind is Kind.ANNOUNCEMENT:

@@ -153,10 +153,14 @@ class PracticeRound:
         listed = {
             item.record for item in (await load_plan(self._session, self._course)).items if not item.archived
         }
+        now = await self._session.now_ms()
         return [
             await load_quiz(self._session, row.assignment)
             for row in await self._session.query(list_assignments, self._course)
-            if row.quiz is not None and row.quiz.practice and not row.closed and row.assignment in listed
+            if row.quiz is not None
+            and row.quiz.practice
+            and row.availability.is_open(now)
+            and row.assignment in listed
         ]
 
     async def _load_quiz_questions(self) -> list[QuizQuestion]:

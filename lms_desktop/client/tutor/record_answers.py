@@ -177,7 +177,9 @@ async def _answer_for_course(
     if session.person.role is not Role.STUDENT:
         rows = await session.query(list_assignments, course)
         open_rows = (
-            row for row in rows if not (row.archived or row.closed or has_passed(row.content.due, now))
+            row
+            for row in rows
+            if not (row.archived or row.availability.has_closed(now) or has_passed(row.content.due, now))
         )
         assignments = [row.assignment for row in open_rows]
     elif reason is RelevanceReason.ARRIVED:
@@ -254,13 +256,18 @@ def _describe_late_policy(state: _AssignmentState) -> list[str]:
         lines.append(_describe_lateness(details.current_version))
     if details is not None and (state.is_exempt or not details.deadline.accepts_submissions):
         return [details.deadline.late_policy_text(), *lines]
-    if state.row.closed and details is None:
+    if state.row.availability.has_closed(state.now) and details is None:
         return [_("It is closed. Only students with an extension can submit.")]
     if state.row.closed:
         until = _("You can submit until {date} at {time}. Late work is not accepted.")
         return [until.format(**at), *lines]
+    availability = state.row.availability if details is None else details.deadline.status.availability
+    if availability.closing is not None:
+        lines.insert(0, _("It closes on {date} at {time}.").format(**state.format_time(availability.closing)))
     if state.due == NO_DUE_DATE:
-        return _describe_due_date(state)
+        return [*_describe_due_date(state), *lines]
+    if availability.closing == state.due:
+        return [_("Late work is not accepted."), *lines]
     if has_passed(state.due, state.now):
         policy = _("It can still be submitted, but will be marked late.")
     else:
@@ -341,7 +348,8 @@ async def _describe_submission(
 ) -> list[str]:
     submission = details.current_version
     if submission is None:
-        return _describe_no_submission(state, details)
+        held = details.deadline.held_text()
+        return [held] if held else _describe_no_submission(state, details)
     received = _("Your submission was received on {date} at {time}.").format(
         **state.format_time(submission.timestamp)
     )
@@ -355,6 +363,8 @@ async def _describe_submission(
         lines.append(_("A new version is saved on this computer and will sync automatically."))
     if details.conflicting_version is not None:
         lines.append(details.deadline.conflict_text(details.conflicting_version, submission.number))
+    if held := details.deadline.held_text():
+        lines.append(held)
     return lines
 
 

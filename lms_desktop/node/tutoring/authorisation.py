@@ -94,7 +94,7 @@ class QuestionAuthoriser:
         if not teaches:
             self._check_rate_limit(request, setting)
         closed = tutor_disabled_assignments(self._db, request.course, now)
-        solutions = embargoed_solutions(self._db, request.course)
+        solutions = embargoed_solutions(self._db, request.course, now)
         published = tuple(published_documents(self._db, request.course, request.assignment))
         hints_only = setting.mode == TutorMode.HINTS and not is_draft
         return TutorPermit(request, hints_only, setting.steps, closed, solutions, published)

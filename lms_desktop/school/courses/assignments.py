@@ -9,7 +9,7 @@ from msgspec import Meta
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
 from lms_desktop.i18n import N_
-from lms_desktop.school import limits
+from lms_desktop.school import deadlines, limits
 from lms_desktop.school.courses.courses import (
     is_enrolled,
     require_active_course,
@@ -53,7 +53,7 @@ from lms_desktop.school.schema import (
     single_line,
 )
 from lms_desktop.trust.receipts import MAX_FILES
-from lms_desktop.wire import Record, encode
+from lms_desktop.wire import Record, Since, encode
 
 FileNames = Annotated[
     tuple[Annotated[str, single_line(limits.MAX_NAME_LENGTH)], ...], length_range(1, limits.MAX_FILE_PATTERNS)
@@ -99,6 +99,8 @@ class Assignment(Record):
         max_bytes: Maximum size of one submission.
         scale: The product of all rescales of its grades.
         selected_only: Students are exempt unless an override says otherwise. See `client.courses.audience`.
+        opens: Until then, students can read it but cannot submit. See `deadlines.Availability`.
+        closes: After that, they need an extension.
     """
 
     title: Title
@@ -116,6 +118,8 @@ class Assignment(Record):
     submission_type: SubmissionType = SubmissionType.FILES
     scale: PointScale = UNSCALED
     selected_only: bool = False
+    opens: Annotated[Timestamp | None, Since(2)] = None
+    closes: Annotated[Timestamp | None, Since(2)] = None
 
 
 class QuizDefinition(Record):
@@ -227,6 +231,17 @@ class AssignmentInfo(NamedTuple):
     closed: bool
     max_bytes: int
     closed_at: int | None
+    opens: int | None
+    closes: int | None
+
+    def availability(self, extension: int | None, arrived: int | None = None) -> deadlines.Availability:
+        """Return when a student may submit, given the end of their extension (Unix ms).
+
+        Closing by hand does not affect work that had `arrived` at the gateway before.
+        """
+        closed = self.closed_at is not None and (arrived is None or arrived >= self.closed_at)
+        deadline = deadlines.effective_deadline(self.due, extension)
+        return deadlines.Availability(deadline, self.opens, self.closes, extension, closed)
 
     def rule_result(
         self,
@@ -258,7 +273,7 @@ def require_assignment(db: Database, number: int) -> AssignmentInfo:
     """Return an assignment, even if its course is archived. Reject the command if it does not exist."""
     sql = """
         SELECT a.assignment, a.course, r.title, r.position, r.due, a.archived, a.closed, r.max_bytes,
-            a.closed_at
+            a.closed_at, r.opens, r.closes
         FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision WHERE a.assignment = ?
         """
     return AssignmentInfo(*require_row(db, Outcome.UNKNOWN_ASSIGNMENT, sql, (number,)))
@@ -298,6 +313,11 @@ def require_course_assignment(db: Database, course: int, assignment: int | None)
     return info
 
 
+def _require_ordered_dates(content: Assignment) -> None:
+    is_ordered = deadlines.dates_are_ordered(content.opens, content.due, content.closes)
+    require(is_ordered, Outcome.DATES_OUT_OF_ORDER)
+
+
 def _erase_publication(db: Database, positions: Sequence[int]) -> None:
     revision_eraser(Assignment)(db, positions)
     column_eraser("school_assignments", quiz_manifest=ERASED_HASH, quiz_key=ERASED_HASH)(db, positions)
@@ -313,6 +333,7 @@ def _erase_publication(db: Database, positions: Sequence[int]) -> None:
     erase=_erase_publication,
 )
 def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: CommandContext) -> RuleResult:
+    _require_ordered_dates(command.content)
     quiz = command.quiz
     require(quiz is None or command.draft is None, Outcome.INVALID)  # A schedule does not commit to a quiz.
     assignment, scheduled_by, stable_id = publish_to_course(
@@ -353,6 +374,7 @@ def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: Com
 )
 def _apply_assignment_edit(db: Database, command: AssignmentEdit, ctx: CommandContext) -> RuleResult:
     assignment = require_assignment_staff(db, command.assignment, ctx)
+    _require_ordered_dates(command.content)
     conflicting = add_revision(db, "assignment", assignment.number, command.replaces, command.content, ctx)
     return RuleResult(
         (assignment.number, ctx.record_id, conflicting, command.content.due),
@@ -443,6 +465,13 @@ class AssignmentRow(Row):
     timestamp: int
     stable_id: int
     quiz: QuizSettings | None = None
+
+    @property
+    def availability(self) -> deadlines.Availability:
+        """When students without an extension may submit."""
+        content = self.content
+        deadline = deadlines.effective_deadline(content.due, None)
+        return deadlines.Availability(deadline, content.opens, content.closes, None, self.closed)
 
 
 _ASSIGNMENTS = """

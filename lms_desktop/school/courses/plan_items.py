@@ -1,6 +1,7 @@
 """What the course plan lists about each item, without the text of pages and instructions."""
 
 from enum import IntEnum
+from typing import Annotated
 
 from lms_desktop.school.courses.assignments import Assignment, GradingType
 from lms_desktop.school.courses.materials import Material
@@ -9,7 +10,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.queries import Row, query
 from lms_desktop.school.remote import Remote, Viewer
 from lms_desktop.school.schema import Database
-from lms_desktop.wire import decode
+from lms_desktop.wire import Since, decode
 
 
 class ItemKind(IntEnum):
@@ -28,7 +29,7 @@ class ItemSummary(Row):
     Attributes:
         text: A heading's Markdown summary, a link's URL, or the name of the largest file.
         size: Of all ``files``, in bytes.
-        due: See `Assignment`, as for ``points``, ``grading`` and ``selected_only``.
+        due: See `Assignment`, as for the fields that follow it.
     """
 
     kind: ItemKind
@@ -40,6 +41,8 @@ class ItemSummary(Row):
     points: int = 0
     grading: GradingType = GradingType.POINTS
     selected_only: bool = False
+    opens: Annotated[int | None, Since(2)] = None
+    closes: Annotated[int | None, Since(2)] = None
 
 
 def summarise(content: Section | Material | Assignment) -> ItemSummary:
@@ -57,6 +60,8 @@ def summarise(content: Section | Material | Assignment) -> ItemSummary:
             points=content.points,
             grading=content.grading,
             selected_only=content.selected_only,
+            opens=content.opens,
+            closes=content.closes,
         )
     if content.link:
         return ItemSummary(ItemKind.LINK, title, content.link)
@@ -99,7 +104,7 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
     """Return all entries of a course's plan in order."""
     sql = """
         SELECT p.plan_id, p.record, p.is_section, s.section, a.assignment, a.quiz NOT NULL, r.content,
-            r.title, r.due, r.points, r.grading, r.selected_only,
+            r.title, r.due, r.points, r.grading, r.selected_only, r.opens, r.closes,
             coalesce(m.archived, a.archived), a.closed, d.revision, d.revision <> m.revision,
             EXISTS (SELECT 1 FROM school_overrides o WHERE o.assignment = p.record)
         FROM school_plan p
@@ -113,7 +118,7 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
     for plan_id, record, is_section, section, assignment, is_quiz, content, *rest in db.execute(
         sql, (person, course)
     ):
-        title, due, points, grading, selected_only, *flags = rest
+        title, due, points, grading, selected_only, opens, closes, *flags = rest
         summary = None
         if assignment:
             kind = ItemKind.QUIZ if is_quiz else ItemKind.ASSIGNMENT
@@ -124,6 +129,8 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
                 points=points,
                 grading=GradingType(grading),
                 selected_only=bool(selected_only),
+                opens=opens,
+                closes=closes,
             )
         elif content:
             summary = summarise(decode(Section, content) if section else decode(Material, content))

@@ -408,6 +408,7 @@ _CLOCK_COLUMNS = frozenset(
         "edited_at",
         "left_at",
         "joined_at",
+        "accepted_at",
     )
 )
 """Columns that hold clock readings, as opposed to user-chosen times such as due dates.

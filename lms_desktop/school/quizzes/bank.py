@@ -10,7 +10,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
 from lms_desktop.school.schema import Numbers, Points, Text, Timestamp, Title
-from lms_desktop.wire import Count, Record
+from lms_desktop.wire import Count, Record, Since
 
 MAX_BANK_BATCHES: Final = 2 * MAX_BANK_ITEMS
 MAX_QUIZ_DRAFTS: Final = 500
@@ -80,3 +80,5 @@ class QuizDraft(RecordContent):
     points: Points = 0
     selected_only: bool = False
     students: Numbers = ()
+    opens: Annotated[Timestamp | None, Since(2)] = None
+    closes: Annotated[Timestamp | None, Since(2)] = None

@@ -139,7 +139,7 @@ class AttemptSecret(ItemPlaintext):
 
 
 class AttemptStart(Command):
-    """Start attempt ``number`` (students). ``permit`` is required if the quiz is closed."""
+    """Start attempt ``number`` (students). ``permit`` is required once the quiz has closed."""
 
     TRAITS = Trait.RESENT
 
@@ -358,13 +358,9 @@ def _apply_attempt_start(db: Database, command: AttemptStart, ctx: CommandContex
     require(not quiz.archived, Outcome.ASSIGNMENT_ARCHIVED)
     settings = _require_quiz(db, quiz.number)
     extension = verify_extension_permit(db, quiz.number, student, command.permit)
-    deadline = deadlines.effective_deadline(quiz.due, extension)
     earlier = list_attempts(db, quiz.number, student)
     if not is_reopened(earlier):
-        require(
-            deadlines.accepts_submissions(deadline, closed=quiz.closed, now=ctx.timestamp),
-            Outcome.ASSIGNMENT_CLOSED,
-        )
+        _require_open(quiz, extension, ctx)
         if settings.exam_mode:
             sql = "SELECT 1 FROM school_sittings WHERE assignment = ? AND student = ?"
             require_row(db, Outcome.NOT_IN_SITTING, sql, (quiz.number, student))
@@ -389,6 +385,12 @@ def _apply_attempt_start(db: Database, command: AttemptStart, ctx: CommandContex
     )
     _insert_attempt(db, attempt, quiz.number, student, ctx)
     return quiz.rule_result((attempt, command.number), Changes.QUIZZES, count=command.number, student=student)
+
+
+def _require_open(quiz: AssignmentInfo, extension: int | None, ctx: CommandContext) -> None:
+    availability = quiz.availability(extension)
+    require(not availability.is_upcoming(ctx.timestamp), Outcome.ASSIGNMENT_NOT_OPEN)
+    require(not availability.has_closed(ctx.timestamp), Outcome.ASSIGNMENT_CLOSED)
 
 
 def _require_attempt_left(db: Database, assignment: int, student: int) -> None:
@@ -435,7 +437,8 @@ def require_attempt(
             AND NOT EXISTS (SELECT 1 FROM school_attempts WHERE attempt = ?)"""
     since = 0 if is_collected else ctx.timestamp - LOST_START_WINDOW_MS
     require(select_int(db, sql, (since, attempt)), Outcome.NO_OPEN_ATTEMPT)
-    require(is_collected or not require_active_assignment(db, assignment).closed, Outcome.ASSIGNMENT_CLOSED)
+    if not is_collected:
+        _require_open(require_active_assignment(db, assignment), None, ctx)
     _require_attempt_left(db, assignment, student)
     return None
 

@@ -6,7 +6,7 @@ Extensions and exemptions are encrypted, so queries take the `Accommodations` th
 
 import json
 from dataclasses import dataclass
-from typing import Any
+from typing import Annotated, Any
 
 from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.school import deadlines
@@ -23,6 +23,7 @@ from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql,
 from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import register_tables
 from lms_desktop.school.schema import Database, Numbers
+from lms_desktop.wire import Since
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_submission_status (
@@ -37,6 +38,7 @@ CREATE INDEX IF NOT EXISTS school_submission_status_assignment ON school_submiss
 """)
 
 MAX_MISSING_ROWS = 500
+MAX_HELD_ROWS = 200
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,6 +90,8 @@ class SubmissionStatusRow(Row):
             from its publication.
         is_selection_unreadable: Students were selected before this one got their current keys, and staff
             have yet to reissue their override.
+        opens: The assignment's own date, like `closes`. `availability` applies the extension.
+        held: The newest submission that arrived after the closing date and that staff can accept.
     """
 
     course: int
@@ -119,6 +123,9 @@ class SubmissionStatusRow(Row):
     absences: deadlines.Absences
     selected_only: bool
     is_selection_unreadable: bool
+    opens: Annotated[int | None, Since(2)] = None
+    closes: Annotated[int | None, Since(2)] = None
+    held: Annotated[int | None, Since(2)] = None
 
     @property
     def is_assigned(self) -> bool:
@@ -145,11 +152,14 @@ class SubmissionStatusRow(Row):
         """The effective deadline."""
         return deadlines.Deadline(self.due, self.reason)
 
+    @property
+    def availability(self) -> deadlines.Availability:
+        """When this student may submit."""
+        return deadlines.Availability(self.deadline, self.opens, self.closes, self.extended, self.closed)
+
     def accepts_submissions(self, now: int) -> bool:
         """Return whether this student can submit at `now` (Unix ms)."""
-        return not self.is_inactive and deadlines.accepts_submissions(
-            self.deadline, closed=self.closed, now=now
-        )
+        return not self.is_inactive and self.availability.is_open(now)
 
     @property
     def is_late(self) -> bool:
@@ -214,6 +224,8 @@ def initial_status(row: AssignmentRow, course: CourseRow) -> SubmissionStatusRow
         absences=(),
         selected_only=row.content.selected_only,
         is_selection_unreadable=False,
+        opens=row.content.opens,
+        closes=row.content.closes,
     )
 
 
@@ -227,10 +239,18 @@ SUBMITTED_SQL = (
     f"ELSE {FIRST_ACCEPTED_SQL} END"
 )
 """The time that decides lateness. For a collected attempt, it is when the autosave was received."""
+HELD_SQL = """w.held AND NOT EXISTS (
+    SELECT 1 FROM school_submissions x
+    WHERE x.assignment = w.assignment AND x.student = w.student AND x.number > w.number
+        AND NOT x.conflicting)"""
+"""Whether submission ``w`` is held, and no later version has counted."""
 _STATUSES = f"""{ACCOMMODATIONS_CTE}
 SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.scale, r.grading,
     a.archived OR k.archived OR NOT e.active AS is_inactive, p.person AS student, p.name, p.username,
-    r.due, u.until AS extended, t.submission,
+    r.opens, r.due, r.closes, u.until AS extended, t.submission,
+    (SELECT w.submission FROM school_submissions w
+        WHERE w.assignment = a.assignment AND w.student = e.student AND {HELD_SQL}
+        ORDER BY w.number DESC) AS held,
     {SUBMITTED_SQL} AS submitted, s.queued_at, {{grade}} AS graded_submission, t.released,
     h.released AS released_at, h.seen AS seen_at, a.closed, {EXEMPT_SQL} AS exempt, r.selected_only,
     CASE WHEN r.selected_only AND u.student IS NULL THEN EXISTS (
@@ -349,11 +369,12 @@ _TAUGHT = f"""
 def list_outstanding_assignments(
     db: Database, student: int, now: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
-    """Return the assignments that a student has yet to submit or resubmit and still can, by due date."""
+    """Return the assignments that a student has yet to submit or resubmit before they close, by due date."""
     statuses = [
         status
         for status in list_student_statuses(db, student, accommodations)
-        if (status.is_outstanding or status.needs_resubmission) and status.accepts_submissions(now)
+        if (status.is_outstanding or status.needs_resubmission)
+        and not (status.is_inactive or status.availability.has_closed(now))
     ]
     return sorted(statuses, key=lambda status: status.due)
 
@@ -428,6 +449,21 @@ def list_late_assignment_submissions(
     where = f"a.assignment = ? AND {_LATE}"
     statuses = _select_statuses(db, accommodations, _FOR_STAFF, where, assignment, person, person)
     return [status for status in statuses if status.is_late]
+
+
+@query
+def list_held_statuses(
+    db: Database, person: int, accommodations: Accommodations = ()
+) -> list[SubmissionStatusRow]:
+    """Return the status of a person's students whose work arrived after closing and can be accepted."""
+    where = f"""
+        (a.assignment, e.student) IN (
+            SELECT w.assignment, w.student FROM school_submissions w WHERE {HELD_SQL})
+        AND e.active AND NOT a.archived AND NOT k.archived {_TAUGHT}"""
+    order = "r.due DESC, a.position DESC"
+    return _select_statuses(
+        db, accommodations, _FOR_STAFF, where, person, person, order=order, limit=MAX_HELD_ROWS
+    )
 
 
 # --- Totals per course and per assignment ---

@@ -1,6 +1,6 @@
 """Submitting and unsubmitting work, and the history of submitted versions."""
 
-from typing import Any
+from typing import Annotated, Any
 
 from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines, limits
@@ -60,11 +60,13 @@ from lms_desktop.school.schema import (
 from lms_desktop.school.submissions.arrivals import is_trusted_gateway, proof_counts
 from lms_desktop.school.submissions.submission_status import (
     FIRST_ACCEPTED_SQL,
+    HELD_SQL,
     SUBMITTED_SQL,
     get_current_records,
     set_current_record,
 )
 from lms_desktop.trust.receipts import required_attestations
+from lms_desktop.wire import Since
 
 CONFIRMATION_WINDOW_MS = 2 * deadlines.MINUTE
 """A storage node that has a remote submission this soon confirms its arrival time."""
@@ -73,13 +75,16 @@ CONFIRMATION_WINDOW_MS = 2 * deadlines.MINUTE
 class Submission(Command):
     """Submit files as one encrypted blob (students). Uses its own client session, with sequence number 0.
 
+    Work that arrives after the closing date, but whose ``queued_at`` is before it, is held: it is stored, and
+    counts only after a `SubmissionAccept`.
+
     Attributes:
         replaces: The submission that was current when this one was made.
         queued_at: When the student submitted, by the clock of `machine`.
         size: The blob's size in bytes before encryption.
         file_commitment: The commitment to a nonce and the file list.
         details: The file list, comment and nonce, encrypted for the student and the staff.
-        permit: Required if the assignment is closed.
+        permit: Required once the assignment has closed.
         collected_from: The student whose saved work this is, if one of their staff submits it.
         attempt: Required for a quiz. An attempt's first submission counts, unless staff replace it.
         remote: Sent through the gateway, whose `ArrivalProof` then decides the submission's time.
@@ -116,6 +121,15 @@ class SubmissionWithdraw(Command):
     permit: ExtensionPermit | None = None
 
 
+class SubmissionAccept(Command):
+    """Make a held submission the current one (the student's staff). It keeps the time of its arrival."""
+
+    TRAITS = Trait.RESTORABLE
+
+    assignment: Number
+    submission: Number
+
+
 register_tables(f"""
 CREATE TABLE IF NOT EXISTS school_submissions (
     submission INTEGER PRIMARY KEY,
@@ -132,11 +146,14 @@ CREATE TABLE IF NOT EXISTS school_submissions (
     earliest_attestation INTEGER,
     arrived INTEGER,
     conflicting INTEGER NOT NULL,
-    withdrawn INTEGER
+    withdrawn INTEGER,
+    held INTEGER NOT NULL,
+    accepted_at INTEGER
 );
 CREATE INDEX IF NOT EXISTS school_submissions_assignment ON school_submissions (
     assignment, student);
 CREATE INDEX IF NOT EXISTS school_submissions_student ON school_submissions (student, size);
+CREATE INDEX IF NOT EXISTS school_submissions_held ON school_submissions (assignment, student) WHERE held;
 CREATE INDEX IF NOT EXISTS school_submissions_position ON school_submissions (position);
 CREATE TABLE IF NOT EXISTS school_submission_storage_nodes (
     submission INTEGER NOT NULL,
@@ -148,21 +165,39 @@ CREATE TABLE IF NOT EXISTS school_submission_storage_nodes (
 
 def _require_open_assignment(
     db: Database, number: int, permit: ExtensionPermit | None, ctx: CommandContext, arrived: int | None = None
-) -> tuple[AssignmentInfo, deadlines.Deadline]:
-    """Return the assignment and the author's deadline. Reject the command if they cannot submit now.
+) -> tuple[AssignmentInfo, deadlines.Availability]:
+    """Return the assignment and the author's dates. Reject the command if they cannot submit now.
 
-    Work that `arrived` at the gateway is judged at that time instead.
+    Work that `arrived` at the gateway is judged at that time instead. The caller checks the closing date.
     """
     assignment = require_active_assignment(db, number)
     require(is_enrolled(db, assignment.course, ctx.author), Outcome.NOT_ENROLLED)
     require(not assignment.archived, Outcome.ASSIGNMENT_ARCHIVED)
-    deadline = deadlines.effective_deadline(
-        assignment.due, verify_extension_permit(db, number, ctx.author, permit)
-    )
-    closed = assignment.closed_at is not None and (arrived is None or arrived >= assignment.closed_at)
-    if not deadlines.accepts_submissions(deadline, closed=closed, now=arrived or ctx.timestamp):
+    availability = assignment.availability(verify_extension_permit(db, number, ctx.author, permit), arrived)
+    now = arrived or ctx.timestamp
+    require(not availability.is_upcoming(now), Outcome.ASSIGNMENT_NOT_OPEN)
+    if availability.is_closed_by_staff(now):
         _require_claim(db, number, ctx.author)
-    return assignment, deadline
+    return assignment, availability
+
+
+def _check_closing_date(
+    db: Database, command: Submission, ctx: CommandContext, availability: deadlines.Availability, now: int
+) -> bool:
+    """Return whether work is held. Reject it if not even its own clock puts it before the closing date.
+
+    Work that a disaster recovery lost is judged at the time on its receipt.
+    """
+    if not availability.is_past_closing(now):
+        return False
+    sql = """
+        SELECT min(accepted) FROM school_claims
+        WHERE assignment = ? AND student = ? AND file_commitment = ?"""
+    (claimed,) = db.execute(sql, (command.assignment, ctx.author, command.file_commitment)).fetchone()
+    if claimed is not None:
+        return availability.is_past_closing(claimed)
+    require(not availability.is_past_closing(command.queued_at), Outcome.ASSIGNMENT_CLOSED)
+    return True
 
 
 def _require_claim(db: Database, assignment: int, student: int) -> None:
@@ -193,15 +228,18 @@ def _arrival_time(db: Database, command: Submission, ctx: CommandContext) -> int
 
 def _check_submission(
     db: Database, command: Submission, ctx: CommandContext, arrived: int | None
-) -> AssignmentInfo:
+) -> tuple[AssignmentInfo, bool]:
+    """Return the assignment and whether the work is held, or reject the command."""
     student = command.collected_from or ctx.author
+    held = False
     if command.collected_from is not None:
         assignment = require_assignment_staff(db, command.assignment, ctx, student)
     elif command.attempt is not None:  # An attempt that has started can be finished after the quiz closes.
         assignment = require_active_assignment(db, command.assignment)
         require(is_enrolled(db, assignment.course, student), Outcome.NOT_ENROLLED)
     else:
-        assignment, _deadline = _require_open_assignment(db, command.assignment, command.permit, ctx, arrived)
+        assignment, dates = _require_open_assignment(db, command.assignment, command.permit, ctx, arrived)
+        held = _check_closing_date(db, command, ctx, dates, arrived or ctx.timestamp)
     require(command.attempt or not is_quiz(db, assignment.number), Outcome.NOT_FOR_QUIZZES)
     max_bytes = limits.MAX_SUBMISSION_BYTES if command.attempt else assignment.max_bytes
     require(command.size <= max_bytes, Outcome.SUBMISSION_TOO_LARGE)
@@ -214,7 +252,7 @@ def _check_submission(
         <= limits.STUDENT_QUOTA_BYTES,
         Outcome.QUOTA_EXCEEDED,
     )
-    return assignment
+    return assignment, held
 
 
 def _is_conflicting(
@@ -233,7 +271,7 @@ def _is_conflicting(
     if command.attempt is not None:
         counted = require_attempt(db, command.attempt, command.assignment, student, ctx)
         return counted is not None and (command.collected_from is None or command.replaces != counted)
-    if command.replaces == current:
+    if command.replaces == current or command.replaces in _held_versions(db, command.assignment, student):
         return False
     if arrived is not None:
         sql = """
@@ -248,6 +286,12 @@ def _is_conflicting(
     ).fetchone()
     require(row in (None, (command.assignment, student)), Outcome.UNKNOWN_SUBMISSION)
     return row is not None and current is not None
+
+
+def _held_versions(db: Database, assignment: int, student: int) -> set[int]:
+    """Return the held submissions that no later version has superseded."""
+    sql = f"SELECT submission FROM school_submissions w WHERE assignment = ? AND student = ? AND {HELD_SQL}"
+    return {submission for (submission,) in db.execute(sql, (assignment, student))}
 
 
 def _require_attestations(db: Database, command: Submission, ctx: CommandContext) -> dict[int, int]:
@@ -279,9 +323,9 @@ def _require_attestations(db: Database, command: Submission, ctx: CommandContext
 def _apply_submission(db: Database, command: Submission, ctx: CommandContext) -> RuleResult:
     student = command.collected_from or ctx.author
     arrived = _arrival_time(db, command, ctx)
-    assignment = _check_submission(db, command, ctx, arrived)
+    assignment, held = _check_submission(db, command, ctx, arrived)
     current = get_current_records(db, assignment.number, student).submission
-    conflicting = _is_conflicting(db, command, student, current, ctx, arrived)
+    conflicting = held or _is_conflicting(db, command, student, current, ctx, arrived)
     submission = require_new_item(db, ctx)
     holders = _require_attestations(db, command, ctx)
     (versions,) = db.execute(
@@ -315,6 +359,7 @@ def _apply_submission(db: Database, command: Submission, ctx: CommandContext) ->
         earliest_attestation=min(holders.values(), default=None),
         arrived=arrived,
         conflicting=conflicting,
+        held=held,
     )
     db.executemany(
         "INSERT INTO school_submission_storage_nodes VALUES (?, ?)",
@@ -334,24 +379,49 @@ def _apply_submission(db: Database, command: Submission, ctx: CommandContext) ->
 
 
 @rule(
+    SubmissionAccept,
+    520,
+    N_("{who} tried to accept work that arrived after closing."),
+    N_("{who} accepted version {number} of “{subject}” by {person} in “{course}” after closing."),
+    since=2,
+)
+def _apply_submission_accept(db: Database, command: SubmissionAccept, ctx: CommandContext) -> RuleResult:
+    number, student, version = _require_submission(db, command.submission)
+    require(number == command.assignment, Outcome.UNKNOWN_SUBMISSION)
+    assignment = require_assignment_staff(db, number, ctx, student)
+    require(command.submission in _held_versions(db, number, student), Outcome.SUBMISSION_REPLACED)
+    db.execute(
+        "UPDATE school_submissions SET held = 0, conflicting = 0, accepted_at = ? WHERE submission = ?",
+        (ctx.timestamp, command.submission),
+    )
+    set_current_record(db, number, student, "submission", command.submission)
+    return assignment.rule_result(
+        (command.submission,), Changes.SUBMISSIONS | Changes.PROGRESS, count=version, person=student
+    )
+
+
+def _require_submission(db: Database, submission: int) -> tuple[int, int, int]:
+    """Return a submission's assignment, student and version number."""
+    sql = "SELECT assignment, student, number FROM school_submissions WHERE submission = ?"
+    assignment, student, version = require_row(db, Outcome.UNKNOWN_SUBMISSION, sql, (submission,))
+    return assignment, student, version
+
+
+@rule(
     SubmissionWithdraw,
     101,
     N_("{who} tried to unsubmit an assignment."),
     N_("{who} unsubmitted version {number} of “{subject}” in “{course}”."),
 )
 def _apply_submission_withdraw(db: Database, command: SubmissionWithdraw, ctx: CommandContext) -> RuleResult:
-    number, student, version = require_row(
-        db,
-        Outcome.UNKNOWN_SUBMISSION,
-        "SELECT assignment, student, number FROM school_submissions WHERE submission = ?",
-        (command.submission,),
-    )
+    number, student, version = _require_submission(db, command.submission)
     require(student == ctx.author, Outcome.NOT_OWNER)
     require(not is_quiz(db, number), Outcome.NOT_FOR_QUIZZES)
-    assignment, deadline = _require_open_assignment(db, number, command.permit, ctx)
+    assignment, dates = _require_open_assignment(db, number, command.permit, ctx)
+    require(not dates.is_past_closing(ctx.timestamp), Outcome.ASSIGNMENT_CLOSED)
     current = get_current_records(db, number, student).submission
     require(current == command.submission, Outcome.SUBMISSION_REPLACED)
-    require(not deadlines.has_passed(deadline.due, ctx.timestamp), Outcome.PAST_DUE)
+    require(not deadlines.has_passed(dates.deadline.due, ctx.timestamp), Outcome.PAST_DUE)
     require_no_row(
         db,
         Outcome.ALREADY_GRADED,
@@ -378,10 +448,12 @@ class SubmissionRow(EncryptedRow):
         committed: When the cluster first accepted it, if that was after it reached the gateway.
         queued_at: When the student's device claims that they submitted it.
         earliest_attestation: When the first storage node had the whole blob.
-        conflicting: It was based on a superseded version, so it never became current.
+        conflicting: It never became current, because it was based on a superseded version or is `held`.
         withdrawn: When the student unsubmitted it, or None.
         due: The student's effective due date.
         released_at: When a grade for this version was last released, or None.
+        held: It arrived after the closing date, and staff have not accepted it.
+        accepted_at: When staff accepted it after it was held, or None.
     """
 
     course_title: str
@@ -404,6 +476,8 @@ class SubmissionRow(EncryptedRow):
     released_at: int | None
     attempt: int | None = None
     committed: int | None = None
+    held: Annotated[bool, Since(2)] = False
+    accepted_at: Annotated[int | None, Since(2)] = None
 
     @property
     def rests_on_gateway(self) -> bool:

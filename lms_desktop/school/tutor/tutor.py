@@ -445,21 +445,22 @@ def published_documents(db: Database, course: int, assignment: int) -> frozenset
     )
 
 
-def embargoed_solutions(db: Database, course: int) -> frozenset[int]:
+def embargoed_solutions(db: Database, course: int, now: int) -> frozenset[int]:
     """Return the IDs of solution materials that the tutor must not quote, because students can still submit.
 
-    Late work is accepted until an assignment is closed or archived. Extensions are encrypted, so if a closed
-    assignment has any override, staff must lift the embargo themselves.
+    Late work is accepted until an assignment has closed or is archived. Extensions are encrypted, so if a
+    closed assignment has any override, staff must lift the embargo themselves. `now` is Unix time in ms.
     """
     cursor = db.execute(
         """
         SELECT m.material FROM school_materials m JOIN school_revisions r ON r.revision = m.revision
         WHERE m.course = ? AND r.solves NOT NULL AND NOT EXISTS (
-            SELECT 1 FROM school_assignments a WHERE a.stable_id = r.solves AND a.course = m.course
-            AND (a.archived OR (a.closed
+            SELECT 1 FROM school_assignments a JOIN school_revisions v ON v.revision = a.revision
+            WHERE a.stable_id = r.solves AND a.course = m.course
+            AND (a.archived OR ((a.closed OR v.closes < ?)
                 AND NOT EXISTS (SELECT 1 FROM school_overrides o WHERE o.assignment = a.assignment))))
         """,
-        (course,),
+        (course, now - now % deadlines.MINUTE),
     )
     return frozenset(material for (material,) in cursor)
 

@@ -12,7 +12,7 @@ from lms_desktop.client.batch import BatchResult
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import extensions as extensions_api
 from lms_desktop.client.courses import roster as roster_api
-from lms_desktop.client.courses.copy import shift_by_days
+from lms_desktop.client.courses.dates import shift_by_days
 from lms_desktop.client.courses.roster import AssignmentRoster, load_roster
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import safe_file_name
@@ -186,20 +186,26 @@ class ExtensionDialog(_OverrideDialog):
     def on_roster_loaded(self, roster: AssignmentRoster) -> None:
         """Show the regular due date and suggest a one-day extension."""
         content = roster.row.content
-        if content.due == NO_DUE_DATE:
+        regular = extensions_api.extendable_date(content)
+        if regular is None:
             self._summary.setText(_("This assignment has no due date to extend."))
             return
-        due = format_time_with_zone(content.due, self.context.zone)
-        text = _("“{title}” is due {due}.").format(title=content.title, due=due)
-        if roster.row.closed:
-            text += " " + _("The assignment is closed, but students with an extension can still submit.")
-        self._summary.setText(text)
+        sentences = []
+        if content.due != NO_DUE_DATE:
+            due = format_time_with_zone(content.due, self.context.zone)
+            sentences.append(_("“{title}” is due {due}.").format(title=content.title, due=due))
+        if roster.row.availability.has_closed(roster.now_ms):
+            sentences.append(_("The assignment is closed, but students with an extension can still submit."))
+        elif content.closes is not None:
+            closes = format_time_with_zone(content.closes, self.context.zone)
+            sentences.append(_("It closes on {time}, or when a later extension ends.").format(time=closes))
+        self._summary.setText(" ".join(sentences))
         self._extended = frozenset(
             status.student for status in roster.statuses if status.extended is not None
         )
         self.remove_button.setVisible(bool(self._selected_with_extension()))
         if not self.due.hasFocus():
-            self.due.set_timestamp(shift_by_days(max(content.due, now_ms()), 1, self.context.zone)[0])
+            self.due.set_timestamp(shift_by_days(max(regular, now_ms()), 1, self.context.zone)[0])
 
     async def submit_form(self) -> None:
         selected = self.choices.selected_people()
@@ -469,12 +475,13 @@ class RosterPage(StudentListPage):
     def _show_roster(self, roster: AssignmentRoster) -> None:
         self.roster = roster
         content, statuses = roster.row.content, roster.statuses
-        self.refresh_after(status.due for status in statuses)
+        self.refresh_after(time for status in statuses for time in status.availability.transitions)
         summary = _("{missing} of {students} not submitted.").format(
             missing=sum(status.is_outstanding for status in statuses),
             students=sum(status.is_assigned for status in statuses),
         )
-        summary += " " + _("The assignment is closed.") if self.roster.row.closed else ""
+        if roster.row.availability.has_closed(roster.now_ms):
+            summary += " " + _("The assignment is closed.")
         self.show_students(content.title, summary, statuses)
 
     def _get_badge(self, status: SubmissionStatusRow) -> tuple[str, str]:
@@ -486,7 +493,8 @@ class RosterPage(StudentListPage):
         late = "" if status.submitted is None else format_lateness(status.due, status.submitted)
         reasons = (self.roster.extensions.get(status.student), self.roster.exemptions.get(status.student))
         returned = _("Returned for resubmission") if status.needs_resubmission else ""
-        return "  ·  ".join(filter(None, (returned, late, *reasons)))
+        held = _("Work arrived after closing") if status.held else ""
+        return "  ·  ".join(filter(None, (held, returned, late, *reasons)))
 
     async def write_csv(self, path: Path) -> Path:
         assert self.roster is not None

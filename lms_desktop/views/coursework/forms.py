@@ -1,11 +1,14 @@
 """The Details, Settings and Assign tabs."""
 
+from contextlib import suppress
+
 from msgspec.structs import replace
 from PySide6.QtWidgets import QRadioButton, QWidget
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses.audience import Audience
+from lms_desktop.client.courses.dates import require_ordered_dates
 from lms_desktop.client.coursework.coursework import DEFAULT_POINTS, Coursework
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
@@ -13,6 +16,7 @@ from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import FIXED_SETTINGS
 from lms_desktop.views.courses.base import FilesField
 from lms_desktop.views.courses.file_requirements import FileRequirementFields
@@ -25,7 +29,9 @@ from lms_desktop.views.widgets.dialogs import FormHost, form_field, line_edit
 from lms_desktop.views.widgets.due_date_edit import (
     DueDateNotice,
     OptionalDueDateEdit,
+    OptionalTimeField,
     PublishTimeField,
+    default_publish_time,
     zone_hint,
 )
 from lms_desktop.views.widgets.fields import DropDown
@@ -47,6 +53,14 @@ class DetailsForm(QWidget):
         self.due = OptionalDueDateEdit("coursework.due", due_title, self._zone, old.due or None)
         warning = _("This due date is in the past. New submissions will be marked late.")
         self.due_notice = DueDateNotice(self.due, warning, self.updateGeometry)
+        self.opens = OptionalTimeField(
+            "coursework.opens", _("Opens"), self._zone, old.opens, lambda: default_publish_time(self._zone)
+        )
+        self.opens.setToolTip(_("Until then, students can read the instructions but cannot submit."))
+        self.closes = OptionalTimeField(
+            "coursework.closes", _("Closes"), self._zone, old.closes, self._suggest_closing
+        )
+        self.closes.setToolTip(_("After that, only students with an extension can submit."))
         points = old.points or (0 if work.is_quiz else DEFAULT_POINTS)
         self.points = line_edit(
             "coursework.points", _("Points possible"), format_points(points) if points else "", 10
@@ -67,13 +81,22 @@ class DetailsForm(QWidget):
             stretch=1,
         )
         due = vbox(form_field(_("&Due date"), self.due, zone_hint(self._zone)), self.due.no_date, gap=2)
-        columns = hbox(task, vbox(due, self.due_notice, grading, *self._graded_fields, None, gap=12), gap=24)
+        availability = wrap_layout(vbox(self.opens, self.closes, gap=4))
+        side = vbox(due, self.due_notice, availability, grading, *self._graded_fields, None, gap=12)
+        columns = hbox(task, side, gap=24)
         columns.setStretch(0, 3)
         columns.setStretch(1, 1)
         self.setLayout(columns)
         files.setVisible(not work.is_quiz or old.files is not None)
         grading.setVisible(not work.is_quiz)
+        availability.setVisible(context.session.supports(replace(old, opens=1)))
         self._update_fields()
+
+    def _suggest_closing(self) -> int:
+        with suppress(InvalidInputError):  # a time that daylight saving skips
+            if self.due.timestamp() != NO_DUE_DATE:
+                return self.due.timestamp()
+        return default_publish_time(self._zone)
 
     def _update_fields(self) -> None:
         for field in self._graded_fields:
@@ -94,14 +117,18 @@ class DetailsForm(QWidget):
             self.title.setFocus()
             raise InvalidInputError(_("Enter {what}.").format(what=_("a title")))
         old, due = self.with_points(), self.due.validated_timestamp()
-        return replace(
+        content = replace(
             old,
             title=title,
             text=self.text.value(),
             files=self.files.existing,
+            opens=self.opens.value(),
             due=due,
+            closes=self.closes.value(),
             zone=old.zone if due == old.due else self._zone,
         )
+        require_ordered_dates(content)
+        return content
 
 
 class SubmissionForm(QWidget):

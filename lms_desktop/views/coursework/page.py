@@ -16,7 +16,7 @@ from lms_desktop.client.courses.drafts import copy_as_draft
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.formatting import format_datetime, format_due, now_ms
+from lms_desktop.client.formatting import format_availability, format_datetime, format_due, now_ms
 from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
@@ -179,6 +179,8 @@ class CourseworkPage(Page):
         facts, notice = [course.content.title], ""
         if content.due:
             facts.append(format_due(content.due, zone, now_ms()))
+        if content.closes is not None:
+            facts.append(_("closes {time}").format(time=format_datetime(content.closes, zone, now_ms())))
         if work.record:
             facts.append(format_grading(content))
         if content.selected_only:
@@ -190,6 +192,7 @@ class CourseworkPage(Page):
             _("The course is archived, so this cannot be edited.") if course.archived else notice, "warning"
         )
         text, tone = _describe_state(work, zone)
+        self.refresh_after(work.row.availability.transitions if work.row else ())
         self._state.setText(text)
         restyle(self._state, tone=tone)
         self._preview.setVisible(work.row is not None or (work.is_quiz and data is not None))
@@ -336,4 +339,5 @@ def _describe_state(work: Coursework, zone: str) -> tuple[str, str]:
         return _("Draft"), ""
     if work.row.archived:
         return _("Archived"), ""
-    return (_("Closed"), "warning") if work.row.closed else (_("Published"), "success")
+    availability = format_availability(work.row.availability, now_ms(), zone)
+    return (availability, "warning") if availability else (_("Published"), "success")

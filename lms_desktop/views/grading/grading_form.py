@@ -26,6 +26,7 @@ from lms_desktop.client.submissions.labels import describe_lateness
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.deadlines import DeadlineSource
+from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.grading.rubric_panel import RubricPanel
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -340,6 +341,11 @@ class GradingForm(QWidget):
             missing = _("Missing: {files}.").format(files=format_requirements(student.missing_files))
             text = f"{text} {missing}"
         return _("{text} Extension granted.").format(text=text) if extended else text
+
+    def choose_version(self, version: SubmissionRow) -> None:
+        """Select one of the student's versions for viewing."""
+        self._versions.setCurrentIndex(self._row.versions.index(version))
+        self.version_chosen.emit(version)
 
     def _show_versions(self, student: GradingRow) -> None:
         listed = [self._versions.itemData(number) for number in range(self._versions.count())]

@@ -40,6 +40,7 @@ from lms_desktop.views.grading.file_returner import FileReturner
 from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.grading.grading_menu import GradingMenu
 from lms_desktop.views.grading.grading_status import grading_badge, needs_grading
+from lms_desktop.views.grading.held_work import HeldWorkBanner
 from lms_desktop.views.grading.resubmission import toggle_resubmission
 from lms_desktop.views.grading.rubric_actions import RubricActions
 from lms_desktop.views.grading.student_list import create_student_list
@@ -188,7 +189,8 @@ class GradingPage(Page):
         self._files_pane = wrap_layout(
             vbox(self.chooser, self.annotated, self.annotator.notice, gap=4, stretch=1)
         )
-        self._viewer = vbox(self._files_pane)
+        self._held = HeldWorkBanner(self, lambda version: self.form.choose_version(version))
+        self._viewer = vbox(self._held, self._files_pane)
         return wrap_layout(self._viewer)
 
     def _score_quiz(self) -> None:
@@ -311,12 +313,14 @@ class GradingPage(Page):
             self.form.show_row(current)
             self._check_for_conflict(current)
         self.form.update_row(current)
+        self._held.show_student(current)
         self.annotator.show_student(current)
         if current.submission != shown.submission:
             self._show_version(current.current_version)
-            if current.current_version is not None and not current.current_version.is_collected:
+            version = current.current_version
+            if version is not None and not (version.is_collected or version.accepted_at):
                 text = _("{name} has resubmitted. Now showing version {number}.")
-                self.messages.info(text.format(name=current.name, number=current.current_version.number))
+                self.messages.info(text.format(name=current.name, number=version.number))
         # Its key has since been rewrapped for this user.
         elif self._failed_version not in (None, current.current_version):
             self._show_version(current.current_version)
@@ -364,6 +368,7 @@ class GradingPage(Page):
         self._row = self.autosaver.with_local_edits(student)
         self.form.show_row(self._row)
         self._duplicates_banner.show_student(self._row)
+        self._held.show_student(self._row)
         self.annotator.show_student(student)
         self._show_version(student.current_version)
         self._check_for_conflict(student)

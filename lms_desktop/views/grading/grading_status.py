@@ -14,6 +14,8 @@ def grading_badge(student: GradingRow) -> tuple[str, str]:
     """Return the label and colour tone for a student's grading status."""
     if student.has_regrade_request:
         return _("Regrade request"), "accent"
+    if student.held is not None:
+        return _("After closing"), "warning"
     if student.is_outdated:
         return _("Resubmitted"), "accent"
     if student.needs_resubmission:

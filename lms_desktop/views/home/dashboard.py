@@ -12,6 +12,7 @@ from lms_desktop.client.courses.announcements import mark_seen
 from lms_desktop.client.discussions.discussions import ThreadSummary
 from lms_desktop.client.formatting import (
     MINUTE_MS,
+    format_availability,
     format_datetime,
     format_due,
     format_full_date,
@@ -324,7 +325,7 @@ class StudentDashboard(DashboardPage):
     async def load(self) -> None:
         overview = await api.load_student_overview(self.session)
         self.show_overview(overview)
-        self.refresh_after(item.due for item in overview.due)
+        self.refresh_after(time for item in overview.due for time in item.availability.transitions)
 
     def show_overview(self, overview: api.StudentOverview) -> None:
         """Rebuild the cards if the data has changed."""
@@ -382,6 +383,8 @@ class StudentDashboard(DashboardPage):
         time_left = deadlines.format_time_left(item.due, now_ms(), self.zone)
         if item.needs_resubmission:
             time_left, tone = _("Resubmit"), "warning"
+        elif item.availability.is_upcoming(now_ms()):
+            time_left, tone = format_availability(item.availability, now_ms(), self.zone), ""
         elif item.due == deadlines.NO_DUE_DATE:
             time_left = _("Not submitted")
         return list_row(

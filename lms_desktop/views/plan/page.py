@@ -239,7 +239,8 @@ class PlanPage(Page):
         self._show()
         QTimer.singleShot(0, self, self._focus_awaited_item)  # the list is visible by then
         deadlines = (deadline for _title, deadline in labels.solved.values() if deadline)
-        self.refresh_after((*(item.due for item in plan.items if item.status), *deadlines))
+        transitions = (time for item in plan.items for time in item.availability.transitions)
+        self.refresh_after((*transitions, *deadlines))
         self._poll_index()
 
     def _prepare_first_view(self, labels: PlanLabels) -> None:

@@ -41,6 +41,7 @@ KIND_LABELS = {
     InboxKind.QUESTION: (N_("Question"), "accent"),
     InboxKind.REGRADE: (N_("Regrade"), "accent"),
     InboxKind.LATE: (N_("Late"), "warning"),
+    InboxKind.HELD: (N_("Late"), "warning"),
     InboxKind.CLAIM: (N_("Lost work"), "warning"),
     InboxKind.TRANSFER: (N_("Transfer"), "accent"),
     InboxKind.COPY_COURSE: (N_("Year end"), "accent"),
@@ -69,7 +70,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
             return Route("staff_questions", 0, _("Discussions"), item.number)
         case InboxKind.GRADE_CONFLICT if not item.number:
             return Route("gradebook", item.course, item.subtitle)
-        case InboxKind.LATE | InboxKind.CLAIM | InboxKind.REGRADE | InboxKind.GRADE_CONFLICT:
+        case InboxKind.LATE | InboxKind.HELD | InboxKind.CLAIM | InboxKind.REGRADE | InboxKind.GRADE_CONFLICT:
             return Route("grading", item.number, item.subtitle, item.student)
         case InboxKind.ANNOUNCEMENT if item.course:
             return Route("course", item.course, item.subtitle, "announcements")

@@ -27,6 +27,7 @@ from lms_desktop.client.submissions.labels import (
     extension_notice,
     late_policy_notice,
     resubmission_notice,
+    version_notice,
 )
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
@@ -192,7 +193,7 @@ class AssignmentPage(Page):
             await self.quiz_panel.load(details)
         elif self.session.person.role is Role.STUDENT:
             await self.workspace_panel.load(details)
-        self.refresh_after([details.deadline.status.due])
+        self.refresh_after(details.deadline.status.availability.transitions)
 
     def show_assignment(self, details: AssignmentDetails) -> None:
         """Update the page from the loaded assignment."""
@@ -212,10 +213,7 @@ class AssignmentPage(Page):
         self._exemption_banner.set_message(*exemption_notice(details))
         self._extension_banner.set_message(*extension_notice(details))
         self._late_policy_banner.set_message(*late_policy_notice(details))
-        conflicting, current = details.conflicting_version, details.current_version
-        self._conflict_banner.set_message(
-            deadline.conflict_text(conflicting, current.number) if conflicting and current else "", "warning"
-        )
+        self._conflict_banner.set_message(*version_notice(details))
         self._rewrap_banner.refresh()
         has_files = content.files is not None
         self._text.course = details.row.course
@@ -236,6 +234,7 @@ class AssignmentPage(Page):
             ):
                 widget.hide()
             return
+        current = details.current_version
         self._collected_banner.set_message(
             format_collected(current.queued_at, self.context.zone, now_ms())
             if current is not None and current.is_collected

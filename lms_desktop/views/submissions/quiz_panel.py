@@ -11,8 +11,10 @@ from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.submitting import list_queued_attempts
 from lms_desktop.client.quizzes.timing import load_extra_time
 from lms_desktop.client.records import load_records
+from lms_desktop.client.submissions.due_dates import StudentDeadline
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.deadlines import format_time_with_zone
 from lms_desktop.school.quizzes.quiz_records import QuizReview
 from lms_desktop.school.quizzes.quizzes import allowed_minutes, is_reopened, list_attempts
 from lms_desktop.school.submissions.submissions import SubmissionRow
@@ -83,6 +85,9 @@ class QuizPanel(Card):
             settings = replace(settings, minutes=rows[-1].reopened_minutes)
         elif used == allowed:
             obstacle = _("You have no attempts left.")
+        elif details.deadline.is_upcoming:
+            opens = format_time_with_zone(details.row.content.opens, details.deadline.zone)
+            obstacle = _("This opens on {time}.").format(time=opens)
         elif not details.deadline.accepts_submissions:
             obstacle = _("This quiz is closed.")
         elif settings.exam_mode and student not in quiz.sitting:
@@ -93,12 +98,7 @@ class QuizPanel(Card):
         self._heading.setText(
             _("Exam") if settings.exam_mode else _("Practice quiz") if settings.practice else _("Quiz")
         )
-        is_late = details.deadline.is_overdue and not (obstacle or open_attempts or settings.practice)
-        notice = (
-            details.deadline.late_policy_text()
-            if is_late and not details.deadline.status.exempt
-            else obstacle
-        )
+        notice = obstacle or ("" if open_attempts else _dates_notice(details.deadline, settings))
         self._notice.set_message(
             _("Your instructor reopened your attempt. Your answers are kept.") if reopened else notice
         )
@@ -125,6 +125,16 @@ class QuizPanel(Card):
             trailing=(pill(_("Collected") if version.is_collected else _("Submitted"), "success"),),
             on_click=partial(self._receipt.show_version, version),
         )
+
+
+def _dates_notice(deadline: StudentDeadline, settings: QuizSettings) -> str:
+    """Say that an attempt started now would be late, or by when it must be started."""
+    if deadline.is_overdue and not (settings.practice or deadline.status.exempt):
+        return deadline.late_policy_text()
+    closing = deadline.status.availability.closing
+    if closing is None:
+        return ""
+    return _("It closes on {time}.").format(time=format_time_with_zone(closing, deadline.zone))
 
 
 def _conditions(settings: QuizSettings, used: int, allowed: int, extra_percent: int) -> list[tuple[str, str]]:

@@ -14,7 +14,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
-from lms_desktop.views.widgets.common import Banner, hbox, named
+from lms_desktop.views.widgets.common import Banner, hbox, named, vbox
 from lms_desktop.views.widgets.dialogs import check_box
 from lms_desktop.views.widgets.icons import icon
 
@@ -181,3 +181,26 @@ class PublishTimeField(QWidget):
             self.at.setFocus()
             raise InvalidInputError(_("This time is in the past. Choose a later time or publish now."))
         return self.at.validated_timestamp()
+
+
+class OptionalTimeField(QWidget):
+    """A check box that reveals a time below it.
+
+    Args:
+        time: Unix time in ms, or None for unchecked.
+        suggest: Returns the time to show when the user checks the box.
+    """
+
+    def __init__(self, name: str, text: str, zone: str, time: int | None, suggest: Callable[[], int]) -> None:
+        super().__init__()
+        self.enabled = check_box(name, text, checked=time is not None)
+        self.at = DueDateEdit(f"{name}.at", self.enabled.accessibleName(), zone, time)
+        self.setLayout(vbox(self.enabled, self.at, gap=2))
+        self.at.setVisible(time is not None)
+        self.enabled.toggled.connect(self.at.setVisible)
+        if time is None:
+            self.enabled.clicked.connect(lambda _checked: self.at.set_timestamp(suggest()))
+
+    def value(self) -> int | None:
+        """Return the chosen time, if any. Raises like `DueDateEdit.timestamp`."""
+        return self.at.validated_timestamp() if self.enabled.isChecked() else None

@@ -100,15 +100,14 @@ async def mark_seen(app: App, *, assignment: str) -> None:
 
 async def _work(app: App, details: api.AssignmentDetails) -> Content:
     session, assignment = await app.session(), details.row.assignment
-    deadline, current, conflicting = details.deadline, details.current_version, details.conflicting_version
+    current = details.current_version
     content: list[Content] = []
     for item in await list_rejected_submissions(session):
         if not details.pending and await api.get_outbox_assignment(session, item) == assignment:
             content = [
                 banner(_("Not submitted: {reason}").format(reason=rejection_error(item, "")), "danger")
             ]
-    if conflicting and current:
-        content.append(banner(deadline.conflict_text(conflicting, current.number), "warning"))
+    content.append(banner(*labels.version_notice(details)))
     if details.pending:
         arrival = await load_arrival_receipt(session, item=details.pending[0])
         note = _(

@@ -4,7 +4,7 @@ import asyncio
 
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.overrides import load_accommodations
-from lms_desktop.client.formatting import format_due, format_full_date, now_ms
+from lms_desktop.client.formatting import format_availability, format_due, format_full_date, now_ms
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
 from lms_desktop.i18n import N_, _
@@ -62,6 +62,8 @@ async def show(app: App) -> Element:
             badge = has_passed(status.due, now) and pill(_("Missing"), "danger")
             if status.needs_resubmission:
                 badge = pill(_("Returned"), "warning")
+            elif status.availability.is_upcoming(now):
+                badge = pill(format_availability(status.availability, now, zone))
             groups.setdefault(_period(status.due, now, zone), []).append(
                 entry(status, due, "quiz", badge, pill(_("At school")))
                 if status.assignment in quizzes

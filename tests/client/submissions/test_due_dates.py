@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.client.courses.copy import shift_by_days
+from lms_desktop.client.courses.dates import shift_by_days
 from lms_desktop.client.courses.roster import AssignmentRoster, describe_due_date_change
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.deadlines import DAY, HOUR, Timing, from_local, to_local

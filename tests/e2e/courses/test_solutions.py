@@ -6,6 +6,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from lms_desktop.client.courses import copy, course, drafts, materials, solutions
+from lms_desktop.client.courses.dates import shift_by_days
 from lms_desktop.client.tutor import tutor_settings
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material, Solutions
@@ -148,7 +149,7 @@ def test_a_copy_keeps_drafts_with_their_files_and_tutor_settings(
         _, setting = await tutor_settings.list_settings(classroom.instructor, course=copied.row.course)
         assert (setting.mode, setting.ends) == (
             TutorMode.OFF,
-            copy.shift_by_days(tomorrow, 364, classroom.instructor.zone)[0],
+            shift_by_days(tomorrow, 364, classroom.instructor.zone)[0],
         )
 
     asyncio.run(scenario())
@@ -166,7 +167,7 @@ def test_a_copy_schedules_what_was_published_during_the_term(classroom: Classroo
         )
         assert (len(copied.assignments), copied.materials) == (1, ())
         assert [draft.row.scheduled_at for draft in copied.drafts] == [
-            copy.shift_by_days(published, 364, staff.zone)[0]
+            shift_by_days(published, 364, staff.zone)[0]
         ]
         assert (
             await copy.preview_copy(staff, course=classroom.course, days=364, setup_ms=None)

@@ -217,9 +217,9 @@ def has_content(record: type[Record]) -> bool:
 def _unmarked_fields(record: type[Record]) -> set[str]:
     names = set()
     for field in _fields(record):
-        kind, _ = unwrap_annotated(
-            typing.get_args(field.kind)[0] if type(None) in typing.get_args(field.kind) else field.kind
-        )
+        kind, _ = unwrap_annotated(field.kind)
+        if type(None) in typing.get_args(kind):
+            kind, _ = unwrap_annotated(typing.get_args(kind)[0])
         if field.record is not None and has_content(field.record):
             names |= {f"{field.name}.{inner}" for inner in _unmarked_fields(field.record)}
         elif field.erasable is None and not (isinstance(kind, type) and issubclass(kind, int)):

@@ -11,6 +11,7 @@ from lms_desktop.school.courses.assignments import (
     AssignmentArchive,
     AssignmentClose,
     AssignmentEdit,
+    AssignmentPublish,
 )
 from lms_desktop.school.courses.courses import CourseArchive, CourseSetStaff, CourseUnenrol
 from lms_desktop.school.courses.materials import (
@@ -20,7 +21,7 @@ from lms_desktop.school.courses.materials import (
     MaterialPublish,
     Solutions,
 )
-from lms_desktop.school.deadlines import MINUTE
+from lms_desktop.school.deadlines import MINUTE, end_of_minute
 from lms_desktop.school.machines import machines
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Changes, Outcome
@@ -136,7 +137,7 @@ def test_solutions_are_withheld_while_submissions_are_possible(classroom: Classr
     material = world.accept(instructor, MaterialPublish(classroom.course, marked))
 
     def are_closed() -> bool:
-        ids = tutor.embargoed_solutions(world.db, classroom.course)
+        ids = tutor.embargoed_solutions(world.db, classroom.course, world.now)
         assert ids <= {material}
         return bool(ids)
 
@@ -154,6 +155,17 @@ def test_solutions_are_withheld_while_submissions_are_possible(classroom: Classr
     assert not are_closed()
 
 
+def test_solutions_are_withheld_until_the_closing_date(classroom: Classroom) -> None:
+    world = classroom.world
+    content = Assignment("Essay", "", None, NOW, "UTC", 1_000, closes=NOW + DAY)
+    essay = world.accept(classroom.instructor, AssignmentPublish(classroom.course, content))
+    marked = Material("Solutions", text="42", solutions=Solutions(essay))
+    material = world.accept(classroom.instructor, MaterialPublish(classroom.course, marked))
+    closed_from = end_of_minute(NOW + DAY)
+    assert tutor.embargoed_solutions(world.db, classroom.course, closed_from - 1) == {material}
+    assert not tutor.embargoed_solutions(world.db, classroom.course, closed_from)
+
+
 def test_solutions_of_another_courses_assignment_stay_closed(classroom: Classroom) -> None:
     world, instructor = classroom.world, classroom.instructor
     other = world.add_assignment(
@@ -162,7 +174,7 @@ def test_solutions_of_another_courses_assignment_stay_closed(classroom: Classroo
     world.accept(classroom.other_instructor, AssignmentClose(other, True))
     marked = Material("Solutions", text="42", solutions=Solutions(other))
     material = world.accept(instructor, MaterialPublish(classroom.course, marked))
-    assert tutor.embargoed_solutions(world.db, classroom.course) == {material}
+    assert tutor.embargoed_solutions(world.db, classroom.course, world.now) == {material}
 
 
 @pytest.mark.parametrize("mode", [TutorMode.ON, TutorMode.HINTS])

@@ -61,6 +61,7 @@ from lms_desktop.school.machines.lifecycle import RulesUpgrade, Void
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.school.submissions.submission_status import get_student_status
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
 from lms_desktop.school.tutor.tutor import TutorExchange, TutorMode
 from lms_desktop.school.workspaces.workspaces import LoweredHand
@@ -235,6 +236,14 @@ class Story:
         arrival = await receipts.load_arrival_receipt(self.yusuf, item=item)
         assert arrival is not None
         (self.documents / "arrival.lms").write_bytes(encode(arrival))
+        await self._accept_held_work(now)
+
+    async def _accept_held_work(self, now: int) -> None:
+        content = replace(self._assignment("Closed"), opens=now - 2 * DAY, due=now - DAY, closes=now - DAY)
+        closed = (await course.add_assignment(self.staff, course=self.course, content=content)).record_id
+        await lab.submit_claiming(self.mia, closed, self.file("held.txt"), now - DAY)
+        (status,) = await self.staff.query(get_student_status, closed, self.mia.person.number)
+        await extensions.accept_held_submission(self.staff, status)
 
     async def _grade_essays(self) -> None:
         staff, here, essay, mia = self.staff, self.course, self.ids["essay"], self.mia

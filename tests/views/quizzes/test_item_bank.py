@@ -12,8 +12,9 @@ from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.client.audit.erasure import erase
-from lms_desktop.client.courses.copy import copy_course, preview_copy, shift_by_days
+from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.dates import shift_by_days
 from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.quizzes.bank.bank import ItemBank

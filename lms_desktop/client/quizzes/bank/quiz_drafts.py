@@ -10,6 +10,7 @@ from lms_desktop.assessment.quiz import QuizKey, QuizPlan, build_quiz
 from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.batch import require_online
 from lms_desktop.client.courses.audience import assign_to
+from lms_desktop.client.courses.dates import require_ordered_dates
 from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.errors import ClientError, InvalidInputError, as_input_error
@@ -40,6 +41,7 @@ async def save_quiz_draft(
         raise InvalidInputError(
             _("The instructions are too long."), hint=_("Move part of them to a text-only question.")
         )
+    require_ordered_dates(draft)
     content = Assignment(draft.title, draft.text, None, draft.due, bank.session.zone, draft.points or 1)
     encode_command(AssignmentPublish(bank.course, content))  # An invalid draft could not be decoded again.
     if all(entry.plan_id != slot for entry in await bank.session.query(list_plan_entries, bank.course)):
@@ -61,6 +63,8 @@ def as_assignment(draft: QuizDraft, key: QuizKey, zone: str) -> Assignment:
         points,
         scale=scale,
         selected_only=draft.selected_only,
+        opens=draft.opens,
+        closes=draft.closes,
     )
 
 

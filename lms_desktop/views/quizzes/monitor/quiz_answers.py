@@ -11,7 +11,7 @@ from shiboken6 import isValid
 from lms_desktop.assessment.attempt_scores import MAX_COMMENT_LENGTH, ResponseMark, ScoredResponse
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
-from lms_desktop.client.formatting import format_exact_time
+from lms_desktop.client.formatting import format_exact_time, now_ms
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer, ScoredAttempt
 from lms_desktop.client.quizzes.collecting import AttemptHistory, AttemptVersion, choose_version
@@ -82,7 +82,9 @@ class BackgroundScoring:
         if any(history.is_start_missing for history in attempts):
             text = _("Some attempts have no recorded start. The quiz's Attempts tab shows which.")
             release.add(Banner(text, "warning"))
-        rows = [row for row in results.roster.rows if not row.exempt and not row.closed]
+        rows = [
+            row for row in results.roster.rows if not (row.exempt or row.availability.has_closed(now_ms()))
+        ]
         if settings.show_answers and any(
             len(histories.get(row.student, ())) < settings.attempts for row in rows
         ):

@@ -1,0 +1,59 @@
+"""Accepting work that arrived after an assignment's closing date."""
+
+from collections.abc import Callable
+
+from lms_desktop.client.courses.extensions import accept_held_submission
+from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.gradebook import changes
+from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.i18n import _
+from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.views.grade_changes.preview import confirm_edits
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.widgets.common import Banner, button
+
+
+class HeldWorkBanner(Banner):
+    """Says that the selected student has a held submission, and offers to show and to accept it."""
+
+    def __init__(self, page: Page, show_version: Callable[[SubmissionRow], None]) -> None:
+        super().__init__()
+        self._page = page
+        self._student: GradingRow | None = None
+        self._accept = button(_("Accept"), "grading.accept_held", on_click=self._on_accept)
+        self._show = button(
+            _("View"), "grading.view_held", kind="link", on_click=lambda: show_version(self._version())
+        )
+        self.layout().addWidget(self._show)
+        self.layout().addWidget(self._accept)
+
+    def show_student(self, student: GradingRow) -> None:
+        """Describe this student's held submission, or hide the banner if they have none."""
+        self._student = student
+        if student.held is None:
+            self.set_message("")
+            return
+        version = self._version()
+        zone = self._page.context.zone
+        text = _(
+            "Version {number} arrived after closing ({received}). The student's device claims that it was "
+            "sent earlier ({claimed}). If you accept it, it counts from when it arrived."
+        ).format(
+            number=version.number,
+            received=format_datetime(version.timestamp, zone, now_ms()),
+            claimed=format_datetime(version.queued_at, zone, now_ms()),
+        )
+        self.set_message(text, "warning")
+
+    def _version(self) -> SubmissionRow:
+        return next(version for version in self._student.versions if version.submission == self._student.held)
+
+    def _on_accept(self) -> None:
+        self._page.tasks.start(self._accept_work(self._student), busy=self._accept)
+
+    async def _accept_work(self, student: GradingRow) -> None:
+        page = self._page
+        edit = changes.set_submitted(student.assignment, [student.student], True)
+        await confirm_edits(page, page.context, student.course, edit, student=student.student)
+        sent = await accept_held_submission(page.session, student)
+        page.messages.success(_("Will be accepted after syncing") if sent.is_pending else _("Work accepted"))

@@ -1,0 +1,265 @@
+"""Opening and closing dates, and work that arrives after closing."""
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.school import limits
+from lms_desktop.school.access.settings import AccessSet, AccessSettings
+from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.courses.assignments import (
+    Assignment,
+    AssignmentClose,
+    AssignmentEdit,
+    AssignmentPublish,
+    QuizDefinition,
+)
+from lms_desktop.school.courses.overrides import Accommodation, ExtensionPermit
+from lms_desktop.school.deadlines import MINUTE, NO_DUE_DATE, end_of_minute
+from lms_desktop.school.machines.lifecycle import Void
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.quizzes.quizzes import AttemptStart
+from lms_desktop.school.submissions.submission_status import (
+    SubmissionStatusRow,
+    get_student_status,
+    list_held_statuses,
+    list_outstanding_assignments,
+)
+from lms_desktop.school.submissions.submissions import (
+    Submission,
+    SubmissionAccept,
+    SubmissionWithdraw,
+    list_submission_versions,
+)
+from tests.school.world import (
+    ADMIN,
+    DAY,
+    HOUR,
+    MACHINE_A,
+    PERMIT_SECRET,
+    START,
+    ZONE,
+    Classroom,
+    fake_encrypted_item,
+    make_override,
+    seed,
+)
+
+OPENS = START + DAY
+DUE = START + 2 * DAY
+CLOSES = START + 3 * DAY
+CLOSED = end_of_minute(CLOSES)
+CONTENT = Assignment("Essay", "", None, DUE, ZONE, 1_000, opens=OPENS, closes=CLOSES)
+
+
+class Dated:
+    """Ann's work on an assignment or quiz that opens and closes."""
+
+    def __init__(
+        self, classroom: Classroom, content: Assignment = CONTENT, quiz: QuizDefinition | None = None
+    ) -> None:
+        self.world = classroom.world
+        self.ann = classroom.ann
+        self.instructor = classroom.instructor
+        self.id = self.world.accept(self.instructor, AssignmentPublish(classroom.course, content, quiz=quiz))
+
+    def go_to(self, time: int) -> None:
+        """Give the next command this timestamp."""
+        self.world.now = time - MINUTE
+
+    def work(self, queued_at: int, replaces: int | None = None) -> Submission:
+        return self.world.make_submission(self.id, replaces, queued_at=queued_at)
+
+    def hold(self, replaces: int | None = None) -> int:
+        self.go_to(max(CLOSED + HOUR, self.world.now + MINUTE))
+        return self.world.accept(self.ann, self.work(DUE, replaces))
+
+    def extend(self, until: int) -> ExtensionPermit:
+        override = self.world.accept(self.instructor, make_override(self.id, self.ann, until))
+        return ExtensionPermit(override, until, PERMIT_SECRET)
+
+    def status(self, until: int | None = None) -> SubmissionStatusRow:
+        accommodations = (Accommodation(self.id, self.ann, until, False),)
+        (status,) = get_student_status(self.world.db, self.id, self.ann, accommodations)
+        return status
+
+
+@pytest.fixture
+def essay(classroom: Classroom) -> Dated:
+    return Dated(classroom)
+
+
+@pytest.fixture
+def quiz(classroom: Classroom) -> Dated:
+    return Dated(classroom, quiz=QuizDefinition(QuizSettings(attempts=2), seed("quiz"), 4_136, seed("key")))
+
+
+@pytest.mark.parametrize(
+    ("time", "outcome"),
+    [
+        (OPENS - 1, Outcome.ASSIGNMENT_NOT_OPEN),
+        (OPENS, Outcome.ACCEPTED),
+        (CLOSED - 1, Outcome.ACCEPTED),
+        (CLOSED, Outcome.ASSIGNMENT_CLOSED),
+    ],
+)
+def test_rules_and_screens_agree_on_the_dates(essay: Dated, quiz: Dated, time: int, outcome: Outcome) -> None:
+    start = AttemptStart(quiz.id, 1, fake_encrypted_item(student=1))
+    for item, command in ((essay, essay.work(time)), (quiz, start)):
+        item.go_to(time)
+        assert item.world.apply(item.ann, command).result.code == outcome
+        assert item.status().accepts_submissions(time) == (outcome is Outcome.ACCEPTED)
+
+
+@pytest.mark.parametrize(("time", "is_listed"), [(START, True), (CLOSED - 1, True), (CLOSED, False)])
+def test_work_is_on_the_to_do_list_until_it_closes(essay: Dated, time: int, is_listed: bool) -> None:
+    listed = {row.assignment for row in list_outstanding_assignments(essay.world.db, essay.ann, time)}
+    assert (essay.id in listed) == is_listed
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        replace(CONTENT, closes=DUE - 1),
+        replace(CONTENT, opens=DUE + 1),
+        replace(CONTENT, due=NO_DUE_DATE, closes=OPENS - 1),
+    ],
+)
+def test_dates_out_of_order_are_rejected(classroom: Classroom, essay: Dated, content: Assignment) -> None:
+    for command in (
+        AssignmentPublish(classroom.course, content),
+        AssignmentEdit(essay.id, essay.id, content),
+    ):
+        assert essay.world.reject(essay.instructor, command) is Outcome.DATES_OUT_OF_ORDER
+
+
+@pytest.mark.parametrize("due", [DUE, NO_DUE_DATE])
+@pytest.mark.parametrize("closed_by_hand", [False, True])
+def test_extension_moves_the_closing(classroom: Classroom, due: int, closed_by_hand: bool) -> None:
+    essay = Dated(classroom, replace(CONTENT, due=due))
+    essay.world.accept(essay.instructor, AssignmentClose(essay.id, closed_by_hand))
+    until = CLOSES + DAY
+    permit = essay.extend(until)
+    essay.go_to(until)
+    submission = essay.world.accept(essay.ann, replace(essay.work(until), permit=permit))
+    assert essay.status(until).submission == submission
+    assert essay.status(until).accepts_submissions(until)
+    over = end_of_minute(until)
+    essay.go_to(over)
+    assert (
+        essay.world.reject(essay.ann, replace(essay.work(over), permit=permit)) is Outcome.ASSIGNMENT_CLOSED
+    )
+    assert not essay.status(until).accepts_submissions(over)
+
+
+def test_short_extension_does_not_bring_the_closing_forward(essay: Dated) -> None:
+    permit = essay.extend(DUE + HOUR)
+    essay.go_to(CLOSES)
+    submission = essay.world.accept(essay.ann, replace(essay.work(CLOSES), permit=permit))
+    assert essay.status().submission == submission
+
+
+def test_attempt_started_before_closing_can_be_submitted(quiz: Dated) -> None:
+    quiz.go_to(CLOSES)
+    attempt = quiz.world.accept(quiz.ann, AttemptStart(quiz.id, 1, fake_encrypted_item(student=1)))
+    quiz.go_to(CLOSED + DAY)
+    submission = quiz.world.accept(quiz.ann, replace(quiz.work(CLOSED + DAY), attempt=attempt))
+    assert quiz.status().submission == submission
+
+
+def test_recovery_does_not_let_students_invent_an_attempt_after_closing(quiz: Dated) -> None:
+    quiz.go_to(CLOSED)
+    quiz.world.start_epoch()
+    answers = replace(quiz.work(DUE), attempt=101)
+    assert quiz.world.reject(quiz.ann, answers) is Outcome.ASSIGNMENT_CLOSED
+    quiz.world.accept(quiz.instructor, replace(answers, collected_from=quiz.ann))
+
+
+@pytest.mark.parametrize(("arrived", "is_held"), [(CLOSED - 1, False), (CLOSED, True)])
+def test_arrival_at_the_gateway_counts_for_the_closing(essay: Dated, arrived: int, is_held: bool) -> None:
+    essay.world.accept(ADMIN, AccessSet(AccessSettings(True, "https://school.example", MACHINE_A)))
+    essay.go_to(CLOSED + DAY)
+    applied = essay.world.apply(
+        essay.ann, replace(essay.work(DUE), remote=True), arrival=(MACHINE_A, arrived)
+    )
+    status = essay.status()
+    assert (status.held if is_held else status.submission) == applied.context.record_id
+    assert None in (status.held, status.submission)
+
+
+def test_held_work_counts_only_once_staff_accept_it(essay: Dated) -> None:
+    essay.go_to(DUE)
+    first = essay.world.accept(essay.ann, essay.work(DUE))
+    held = essay.hold(first)
+    arrived = essay.world.now
+    assert (essay.status().submission, essay.status().held) == (first, held)
+    assert [row.held for row in list_held_statuses(essay.world.db, essay.instructor)] == [held]
+    essay.world.accept(essay.instructor, SubmissionAccept(essay.id, held))
+    status = essay.status()
+    assert (status.submission, status.held, status.submitted, status.is_late) == (held, None, arrived, True)
+    assert list_held_statuses(essay.world.db, essay.instructor) == []
+    assert (
+        essay.world.reject(essay.instructor, SubmissionAccept(essay.id, held)) is Outcome.SUBMISSION_REPLACED
+    )
+
+
+def test_other_staff_do_not_see_held_work(classroom: Classroom, essay: Dated) -> None:
+    essay.hold()
+    assert list_held_statuses(essay.world.db, classroom.other_instructor) == []
+
+
+def test_held_work_is_accepted_only_for_its_own_assignment(classroom: Classroom, essay: Dated) -> None:
+    accept = SubmissionAccept(classroom.assignment, essay.hold())
+    assert essay.world.reject(essay.instructor, accept) is Outcome.UNKNOWN_SUBMISSION
+
+
+def test_newest_held_version_is_offered(essay: Dated) -> None:
+    second = essay.hold(essay.hold())
+    assert essay.status().held == second
+
+
+def test_version_that_counts_supersedes_held_work(essay: Dated) -> None:
+    essay.go_to(DUE)
+    held = essay.hold(essay.world.accept(essay.ann, essay.work(DUE)))
+    permit = essay.extend(CLOSES + DAY)
+    latest = essay.world.accept(essay.ann, replace(essay.work(CLOSED, held), permit=permit))
+    assert (essay.status().submission, essay.status().held) == (latest, None)
+    assert (
+        essay.world.reject(essay.instructor, SubmissionAccept(essay.id, held)) is Outcome.SUBMISSION_REPLACED
+    )
+
+
+def test_held_work_counts_towards_the_quota(essay: Dated, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(limits, "STUDENT_QUOTA_BYTES", essay.work(DUE).size)
+    essay.hold()
+    assert essay.world.reject(essay.ann, essay.work(DUE)) is Outcome.QUOTA_EXCEEDED
+
+
+def test_held_work_can_be_erased(essay: Dated) -> None:
+    essay.hold()
+    essay.world.accept(ADMIN, Purge((essay.world.index,), "Wrong file"))
+    (version,) = list_submission_versions(essay.world.db, essay.id, essay.ann)
+    assert version.file_commitment == bytes(32)
+
+
+def test_work_without_a_due_date_cannot_be_unsubmitted_after_closing(classroom: Classroom) -> None:
+    essay = Dated(classroom, replace(CONTENT, due=NO_DUE_DATE))
+    essay.go_to(DUE)
+    submission = essay.world.accept(essay.ann, essay.work(DUE))
+    essay.go_to(CLOSED)
+    assert essay.world.reject(essay.ann, SubmissionWithdraw(submission)) is Outcome.ASSIGNMENT_CLOSED
+
+
+@pytest.mark.parametrize(("accepted", "counts"), [(DUE, True), (CLOSED + HOUR, False)])
+def test_work_lost_in_a_recovery_is_judged_by_its_receipt(essay: Dated, accepted: int, counts: bool) -> None:
+    world = essay.world
+    world.start_epoch()
+    world.accept(ADMIN, Void())
+    world.now = accepted
+    claim = world.make_claim(essay.ann, "ann", essay.id)
+    essay.go_to(CLOSED + DAY)
+    world.accept(essay.ann, claim)
+    other_files = replace(essay.work(world.now), file_commitment=seed("other"))
+    assert world.reject(essay.ann, other_files) is Outcome.ASSIGNMENT_CLOSED
+    submission = world.accept(essay.ann, essay.work(world.now))
+    assert (essay.status().submission if counts else essay.status().held) == submission

@@ -1,0 +1,80 @@
+"""Setting opening and closing dates, and accepting work that arrived after closing."""
+
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.client.courses import course
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.home.inbox import InboxKind, load_inbox
+from lms_desktop.school.courses.assignments import Assignment, list_assignments
+from lms_desktop.school.deadlines import DAY
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.inbox import route_for_item
+from tests.e2e.lab import submit_claiming
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+from tests.views.coursework.pages import open_new
+
+
+@pytest.fixture
+def omar(open_app) -> Actor:
+    return open_app("A").sign_in("omar")
+
+
+@pytest.fixture
+def home(omar: Actor) -> int:
+    return omar.run(course.list_courses(omar.window.session))[0].course
+
+
+def test_dates_are_checked_and_shown_to_students(omar: Actor, home: int, open_app) -> None:
+    editor = open_new(omar, home)
+    omar.type("coursework.title", "Lenses")
+    due = editor.details.due.timestamp()
+    omar.press("coursework.opens")
+    omar.press("coursework.closes")
+    assert editor.details.closes.value() == due
+    assert find_label_problems(omar.window) == []
+    editor.details.closes.at.set_timestamp(due - DAY)
+    omar.press("coursework.ok")
+    omar.wait_for_text("The closing date is before the due date")
+    editor.details.closes.at.set_timestamp(due + DAY)
+    omar.press("coursework.ok")
+    omar.wait_for_text("Opens tomorrow, 08:00")
+    rows = omar.run(omar.window.session.query(list_assignments, home))
+    (row,) = (row for row in rows if row.content.title == "Lenses")
+    assert row.content.closes == due + DAY
+
+    mia = open_app("A").sign_in("mia")
+    mia.wait_for_text("Opens tomorrow, 08:00")
+    mia.window.shell.navigate(Route("assignment", row.assignment))
+    mia.wait_for_text("This opens on")
+    assert not mia.page.submit_panel.selection.isVisible()
+
+
+def test_staff_are_told_of_held_work_and_accept_it(omar: Actor, home: int, open_app, tmp_path: Path) -> None:
+    staff = omar.window.session
+    closes = now_ms() - DAY
+    content = Assignment("Lenses", "", None, closes, staff.zone, 1_000, closes=closes)
+    assignment = omar.run(course.add_assignment(staff, course=home, content=content)).record_id
+    mia = open_app("A").sign_in("mia")
+    work = tmp_path / "lenses.txt"
+    work.write_text("Light bends.")
+    mia.run(submit_claiming(mia.window.session, assignment, work, closes))
+    mia.window.shell.navigate(Route("assignment", assignment))
+    mia.wait_for_text("counts only if your instructor accepts it")
+
+    def held_items() -> list:
+        return [item for item in omar.run(load_inbox(staff)) if item.kind is InboxKind.HELD]
+
+    (item,) = held_items()
+    omar.window.shell.navigate(route_for_item(item, staff.person.role))
+    omar.wait_for_text("device claims that it was sent earlier")
+    omar.press("grading.view_held")
+    omar.wait_until(lambda: omar.page.file.export_name.name == "lenses.txt")
+    omar.press("grading.accept_held")
+    omar.wait_for_text("Work accepted")
+    omar.wait_until(lambda: "device claims that it was sent" not in omar.visible_text())
+    assert held_items() == []
+    mia.wait_for_text("Your submission")
+    assert "counts only if" not in mia.visible_text()
