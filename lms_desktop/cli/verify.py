@@ -343,6 +343,8 @@ def _version_notes(version: SubmissionRow) -> Iterator[str]:
     """Yield a warning if an accepted submission is not the one that staff see first."""
     if version.withdrawn is not None:
         yield _("The student has unsubmitted this version.")
+    elif version.held:
+        yield _("It arrived after the closing date. It does not count unless staff accept it.")
     elif not version.is_current:
         yield _("This is not the student's current version.")
 

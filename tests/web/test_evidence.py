@@ -12,6 +12,7 @@ import pypdf
 import pytest
 
 from lms_desktop.cli import verify
+from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.courses.roster import SubmissionState, describe_due_date_change, load_roster
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.files.blobs import FileEntry
@@ -19,10 +20,12 @@ from lms_desktop.client.grading import bulk_download, grade_csv
 from lms_desktop.client.home.inbox import InboxKind, load_inbox
 from lms_desktop.client.submissions import history, receipts, submit
 from lms_desktop.protocol.local import GetReceipt
+from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.submissions.receipts import get_collector
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from tests.e2e.lab import Classroom, new_assignment
+from tests.support.polling import eventually
 from tests.web.test_app import ESSAY, Phone, with_phone
 from tests.web.test_screens import Tab
 
@@ -112,5 +115,36 @@ def test_late_work_is_late_everywhere_although_the_devices_clock_was_set_back(
         (row,) = read_rows(own)
         assert row["timing"] == "late"
         assert row["claimed_by_device"] != row["accepted"]
+
+    with_phone(classroom, scenario)
+
+
+def test_work_that_reaches_the_gateway_after_closing_is_kept_but_not_called_submitted(
+    classroom: Classroom, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    async def scenario(phone: Phone) -> None:
+        staff = classroom.instructor
+        student = phone.student
+        closes = await staff.now_ms() - 20 * MINUTE
+        content = Assignment("Report", "", None, closes, staff.zone, 1_000, closes=closes)
+        assignment = (await add_assignment(staff, course=classroom.course, content=content)).record_id
+        classroom.assignment = assignment
+        with patch("time.time", return_value=time.time() - 3600):
+            await phone.queue_offline(ESSAY)
+        async with phone.tab() as app:
+            (version,) = await eventually(
+                lambda: student.query(list_submission_versions, assignment, student.person.number)
+            )
+            page = await Tab(app).open(f"assignment/{assignment}")
+        assert "counts only if your instructor accepts it" in page
+        roster = await load_roster(staff, assignment=assignment)
+        assert {status.submission for status in roster.statuses} == {None}
+
+        receipt = await receipts.load_receipt(student, version=version)
+        path = tmp_path / "receipt.pdf"
+        path.write_bytes(await receipts.render_receipt_pdf(student, receipt=receipt))
+        await asyncio.to_thread(verify.main, [str(path), "--data", str(classroom.school.nodes[0].data)])
+        for text in (pypdf.PdfReader(path).pages[0].extract_text(), capsys.readouterr().out):
+            assert "It does not count unless staff accept it." in " ".join(text.split())
 
     with_phone(classroom, scenario)

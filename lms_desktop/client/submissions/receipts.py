@@ -207,6 +207,7 @@ async def render_receipt_pdf(session: Session, *, receipt: ReceiptDetails) -> by
     total = _("{n} in total. “lms-desktop verify” lists them all.").format(
         n=format_integer(len(details.files))
     )
+    held = _("It arrived after the closing date. It does not count unless staff accept it.")
     heading = _("Receipt for “{assignment_title}”")
     collected_by = []
     if receipt.collector is not None:
@@ -224,6 +225,7 @@ async def render_receipt_pdf(session: Session, *, receipt: ReceiptDetails) -> by
             *((_("File"), _format_file(file)) for file in details.files[:MAX_PRINTED_FILES]),
             *([(_("Files"), total)] if len(details.files) > MAX_PRINTED_FILES else []),
             (_("Date received"), deadlines.format_time_with_zone(version.timestamp, session.zone)),
+            *([(_("Note"), held)] if version.held else []),
             (_("Status"), _("synced") if is_durable else _("received")),
             (_("Stored on"), ", ".join(receipt.stored_on) or receipt.signed_by),
             (_("Signed by"), receipt.signed_by),

@@ -322,6 +322,8 @@ class GradingForm(QWidget):
         version, extended = student.current_version, student.reason is DeadlineSource.EXTENSION
         if student.exempt and version is None:
             return _("Exempt: not included in totals.")
+        if version is None and student.held is not None:
+            return _("Work arrived after closing")
         if version is None and student.versions:
             return _("The student unsubmitted this assignment.")
         if version is None:

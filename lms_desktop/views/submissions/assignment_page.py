@@ -212,7 +212,10 @@ class AssignmentPage(Page):
         restyle(self._status_pill, tone=tone)
         self._exemption_banner.set_message(*exemption_notice(details))
         self._extension_banner.set_message(*extension_notice(details))
-        self._late_policy_banner.set_message(*late_policy_notice(details))
+        if deadline.accepts_submissions:
+            self._late_policy_banner.set_message(*late_policy_notice(details))
+        else:
+            self._late_policy_banner.set_message("")  # The submission panel says why not.
         self._conflict_banner.set_message(*version_notice(details))
         self._rewrap_banner.refresh()
         has_files = content.files is not None

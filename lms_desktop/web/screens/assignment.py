@@ -113,6 +113,8 @@ async def _work(app: App, details: api.AssignmentDetails) -> Content:
         note = _(
             "The school has your work, and you can close this page. It counts as submitted at this time."
         )
+        if arrival and details.deadline.status.availability.is_past_closing(arrival.time):
+            note = _("It arrived after the closing date. It does not count unless staff accept it.")
         waiting = _("The receipt is not available yet.")
         proof = (h("p", note), _arrival(session, arrival)) if arrival else h("p", waiting)
         content.append(card("", _done_heading(_("Submitted")), proof, id="submitted"))

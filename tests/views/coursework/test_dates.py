@@ -71,7 +71,7 @@ def test_staff_are_told_of_held_work_and_accept_it(omar: Actor, home: int, open_
     omar.window.shell.navigate(route_for_item(item, staff.person.role))
     omar.wait_for_text("device claims that it was sent earlier")
     omar.press("grading.view_held")
-    omar.wait_until(lambda: omar.page.file.export_name.name == "lenses.txt")
+    omar.wait_until(lambda: omar.page.file.path == ("lenses.txt",))
     omar.press("grading.accept_held")
     omar.wait_for_text("Work accepted")
     omar.wait_until(lambda: "device claims that it was sent" not in omar.visible_text())
