@@ -12,8 +12,10 @@ from msgspec.structs import replace
 from PIL import Image
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
+from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw, build_quiz
+from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.client import records
 from lms_desktop.client.access import devices
 from lms_desktop.client.audit import erasure
@@ -323,7 +325,10 @@ class Story:
         staff, key, students = self.staff, sample_quiz(settings=EXAM), (self.mia, self.yusuf)
         numbers = [student.person.number for student in students]
         bank = ItemBank(staff, self.course)
-        items, _ = await bank.add(list(ITEMS.values()))
+        efficiency = Numeric(
+            (NumericAnswer("0.2", "1", is_relative=True),), percent_is_hundredths=True, significant_figures=2
+        )
+        items, _ = await bank.add([*ITEMS.values(), QuizItem("What is its efficiency?", efficiency)])
         await save_quiz_draft(
             bank,
             random_id(),
