@@ -55,7 +55,7 @@ PURE = {
     **{
         path_in_package(module): {"datetime", "locale", "unicodedata", "zoneinfo"}
         for module in (PACKAGE / "school").rglob("*.py")
-        if module.stem != "deadlines"  # not used by the state machine
+        if module.stem not in ("deadlines", "lateness")  # not used by the state machine
     },
 }
 PLATFORM_MODULES = ("fcntl", "grp", "pwd", "resource", "termios", "msvcrt", "winreg")

@@ -1,11 +1,12 @@
 """How a course's grades add up. Points and percentages are integer hundredths: 7.5 is 750."""
 
+from datetime import date
 from typing import Annotated, Final
 
 from msgspec import Meta
 from msgspec.structs import replace
 
-from lms_desktop.wire import Count, Number, Record
+from lms_desktop.wire import Count, Number, Record, Since
 
 HUNDRED_PERCENT: Final = 10_000
 MAX_CATEGORIES: Final = 20
@@ -13,9 +14,14 @@ MAX_DROPPED: Final = 99
 MAX_SCALE_STEPS: Final = 30
 MAX_ITEM_RULES: Final = 1_000
 MAX_LABEL_LENGTH: Final = 60
+MAX_HOLIDAYS: Final = 100
 
 Percent = Annotated[int, Meta(ge=0, le=HUNDRED_PERCENT)]
 Label = Annotated[str, Meta(max_length=MAX_LABEL_LENGTH)]
+Weekday = Annotated[int, Meta(ge=0, le=6)]
+"""As in `date.weekday`: Monday is 0."""
+Day = Annotated[int, Meta(ge=1, le=date.max.toordinal())]
+"""As in `date.toordinal`."""
 
 
 class GradeCategory(Record):
@@ -40,11 +46,40 @@ class GradeItemRule(Record):
     extra_credit: bool = False
 
 
+class Holiday(Record):
+    """The days from ``first`` to ``last``, both included."""
+
+    first: Day
+    last: Day
+
+
 class LatePolicy(Record):
-    """A deduction for each day or part of a day, up to `limit`. Both are shares of the points possible."""
+    """A deduction for each day or part of a day, up to `limit`. Both are shares of the points possible.
+
+    `school.lateness` counts the days.
+
+    Attributes:
+        zone: The IANA time zone whose clock days follow. It is kept here, so that changing the school's zone
+            changes no total. Without one, a day is 24 hours and none is skipped.
+        excuses_granted_time: Extra time, added or refunded minutes and reopening do not make a quiz late.
+    """
 
     per_day: Percent = 0
     limit: Percent = HUNDRED_PERCENT
+    zone: Annotated[str, Meta(max_length=64), Since(2)] = ""
+    excuses_granted_time: Annotated[bool, Since(2)] = False
+    skipped_weekdays: Annotated[tuple[Weekday, ...], Meta(max_length=7), Since(2)] = ()
+    holidays: Annotated[tuple[Holiday, ...], Meta(max_length=MAX_HOLIDAYS), Since(2)] = ()
+
+    def skips(self, day: date) -> bool:
+        """Return whether a day is a skipped weekday or a holiday."""
+        ordinal = day.toordinal()
+        is_holiday = any(holiday.first <= ordinal <= holiday.last for holiday in self.holidays)
+        return is_holiday or day.weekday() in self.skipped_weekdays
+
+    def counting_like(self, other: "LatePolicy") -> "LatePolicy":
+        """Return this policy with the clock of `other` and its rule for granted time."""
+        return replace(self, zone=other.zone, excuses_granted_time=other.excuses_granted_time)
 
     def penalty(self, points: int, possible: int, days_late: int) -> int:
         """Return the deduction, rounded down. It never exceeds `points`."""

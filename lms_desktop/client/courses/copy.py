@@ -23,7 +23,7 @@ from lms_desktop.client.courses.drafts import (
     list_drafts,
 )
 from lms_desktop.client.courses.placement import Placement
-from lms_desktop.client.courses.scheme import load_scheme
+from lms_desktop.client.courses.scheme import load_default_scheme, load_scheme
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import (
@@ -425,7 +425,7 @@ class _Copier:
             try:
                 sent = await save_record(
                     self._session,
-                    remap_ids(record.content, new_ids),
+                    remap_ids(await self._adapt(record.content), new_ids),
                     course=self.course,
                     assignment=new_ids.get(row.assignment, 0),
                     slot=new_ids.get(row.slot, row.slot),
@@ -434,6 +434,14 @@ class _Copier:
                 self._sent.append((name, sent))
             except (CannotDecryptError, NodeRequestError, CommandRejectedError) as error:
                 self._failed.append((name, str(error)))
+
+    async def _adapt(self, content: RecordContent) -> RecordContent:
+        """A copy has no grades yet, so it counts lateness like any new course."""
+        if not isinstance(content, CourseScheme):
+            return content
+        default = await load_default_scheme(self._session, self.course)
+        late = content.scheme.late.counting_like(default.late)
+        return replace(content, scheme=replace(content.scheme, late=late))
 
     async def finish(self) -> BatchResult:
         batch = await wait_for_all(self._session, self._sent)

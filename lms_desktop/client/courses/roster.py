@@ -1,12 +1,14 @@
 """Submission and read-status rosters for staff, their CSV export, and due date change previews."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum, auto
 from pathlib import Path
 
 from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.granted_time import excuse_granted_time, load_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations, load_overrides
+from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.files.csv_export import format_iso_time, save_csv
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
@@ -14,6 +16,7 @@ from lms_desktop.school import deadlines
 from lms_desktop.school.courses.announcements import list_announcement_readers
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.materials import list_material_readers
+from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime
 from lms_desktop.school.revisions import ReaderRow
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
 
@@ -44,6 +47,8 @@ class AssignmentRoster:
     extensions: dict[int, str]
     exemptions: dict[int, str]
     now_ms: int
+    excused: dict[tuple[int, int], GrantedTime] = field(default_factory=dict)
+    """The granted time by (assignment, student) when it was loaded, if the late policy excuses it."""
 
     def state(self, status: SubmissionStatusRow) -> SubmissionState:
         """Classify a student's submission as of `now_ms`."""
@@ -70,12 +75,17 @@ async def load_roster(session: Session, *, assignment: int) -> AssignmentRoster:
         entry.content for target, entry in all_overrides.effective.items() if target[0] == assignment
     ]
     statuses = await session.query(list_assignment_statuses, *query_args, all_overrides.accommodations)
+    excused = {}
+    if row.quiz is not None and (await load_scheme(session, row.course)).late.excuses_granted_time:
+        students = [status.student for status in statuses]
+        excused = await load_granted_time(session, [assignment], students, late_only=False)
     return AssignmentRoster(
         row,
-        tuple(statuses),
+        tuple(await excuse_granted_time(session, statuses)),
         {entry.student: entry.extension_reason for entry in effective if entry.until is not None},
         {entry.student: entry.exemption_reason for entry in effective if entry.exempt},
         await session.now_ms(),
+        excused,
     )
 
 
@@ -91,7 +101,7 @@ async def reload_statuses(
         accommodations,
         tuple(students),
     )
-    changed = {row.student: row for row in rows}
+    changed = {row.student: row for row in await excuse_granted_time(session, rows)}
     statuses = tuple(changed.get(row.student, row) for row in roster.statuses)
     return replace(roster, statuses=statuses, now_ms=await session.now_ms())
 
@@ -192,7 +202,8 @@ def describe_due_date_change(roster: AssignmentRoster, due_ms: int, now_ms: int)
         new = deadlines.effective_deadline(due_ms, status.extended)
         if new.due != status.due:
             affected.append(status.name)
-        for effect in _find_effects(status, new, now_ms):
+        granted = roster.excused.get((status.assignment, status.student), NO_GRANTED_TIME)
+        for effect in _find_effects(status, new, now_ms, granted):
             names_by_effect[effect].append(status.name)
     n = len(affected)
     more = ngettext("{n} student has more time", "{n} students have more time", n)
@@ -202,7 +213,9 @@ def describe_due_date_change(roster: AssignmentRoster, due_ms: int, now_ms: int)
     return tuple(_format_effect(template, names) for template, names in (*summary, *details) if names)
 
 
-def _find_effects(status: SubmissionStatusRow, new: deadlines.Deadline, now_ms: int) -> list[_Effect]:
+def _find_effects(
+    status: SubmissionStatusRow, new: deadlines.Deadline, now_ms: int, granted: GrantedTime
+) -> list[_Effect]:
     effects = []
     if status.extended is not None:
         extended = new.reason is deadlines.DeadlineSource.EXTENSION
@@ -213,7 +226,7 @@ def _find_effects(status: SubmissionStatusRow, new: deadlines.Deadline, now_ms: 
         if overdue != was_overdue:
             effects.append(_Effect.BECOMES_OVERDUE if overdue else _Effect.NO_LONGER_OVERDUE)
     else:
-        late = deadlines.has_passed(new.due, status.submitted)
+        late = deadlines.has_passed(new.due, granted.counted_time(status.submitted))
         if late != status.is_late:
             effects.append(_Effect.BECOMES_LATE if late else _Effect.BECOMES_ON_TIME)
     return effects

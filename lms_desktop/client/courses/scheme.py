@@ -1,17 +1,28 @@
 """Loads and stores a course's grading scheme."""
 
-from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
+from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, LatePolicy
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.records import load_record, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.gradebook.gradebook import CourseScheme
+from lms_desktop.school.gradebook.gradebook import CourseScheme, get_late_default
 
 
 async def load_scheme(session: Session, course: int) -> GradingScheme:
     """Return a course's scheme with the user's unsynced edits. Raises like `load_record`."""
     return (await _load_latest(session, course))[1]
+
+
+async def load_default_scheme(session: Session, course: int) -> GradingScheme:
+    """Return the scheme that a course has until one is saved.
+
+    Its late policy follows the school's clock and excuses granted time, unless the course is older than these
+    settings.
+    """
+    rows = await session.query(get_late_default, course)
+    late = LatePolicy(zone=rows[0].zone, excuses_granted_time=True) if rows else LatePolicy()
+    return GradingScheme(late=late)
 
 
 async def store_scheme(session: Session, course: int, scheme: GradingScheme, replaces: int | None) -> None:
@@ -38,4 +49,6 @@ async def _load_latest(session: Session, course: int) -> tuple[int | None, Gradi
     if queued := await find_queued_edit(session, f"scheme/{course}", GradingScheme):
         return queued
     record = await load_record(session, CourseScheme, course=course)
-    return (record.row.item, record.content.scheme) if record else (None, GradingScheme())
+    if record is None:
+        return None, await load_default_scheme(session, course)
+    return record.row.item, record.content.scheme

@@ -11,6 +11,7 @@ from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import AssignmentRow, GradingType, RequiredFile
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE
+from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime
 
 MAX_OVERRIDE = 2 * HUNDRED_PERCENT
 
@@ -81,6 +82,7 @@ class GradebookCell(NamedTuple):
     extended: int | None = None
     absences: deadlines.Absences = ()
     has_conflict: bool = False
+    granted: GrantedTime = NO_GRANTED_TIME
 
 
 class GradebookLine(NamedTuple):
@@ -180,10 +182,11 @@ def _calculate_cell(scheme: GradingScheme, item: GradeItem, cell: GradebookCell,
         due = deadlines.enforced_due(due, cell.absences)
 
     def calculate(mark: GradeMark) -> GradeMark:
-        points, days = (
-            mark.score.counted(item.scale, item.points, due, scheme.late) if mark.score else (None, 0)
-        )
-        return GradeMark(points, mark.exempt, days, mark.unreadable, mark.score)
+        if mark.score is None:
+            return GradeMark(exempt=mark.exempt, unreadable=mark.unreadable)
+        points, days = mark.score.counted(item.scale, item.points, due, scheme.late, cell.granted)
+        is_unknown = mark.score.has_unknown_deduction(due, scheme.late, cell.granted)
+        return GradeMark(points, mark.exempt, days, is_unknown, mark.score)
 
     released = calculate(cell.released)
     latest = released if cell.latest == cell.released else calculate(cell.latest)

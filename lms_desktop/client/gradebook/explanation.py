@@ -1,13 +1,23 @@
 """Describes a student's total and its calculation, for the screen and for reports."""
 
+from datetime import date
 from typing import NamedTuple
 
-from lms_desktop.assessment.grading_scheme import GradeCategory, GradingScheme
+from lms_desktop.assessment.grading_scheme import GradeCategory, GradingScheme, Holiday, LatePolicy
 from lms_desktop.assessment.totals import Contribution, Treatment
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import N_, _, ngettext
 
+WEEKDAYS = (
+    N_("Monday"),
+    N_("Tuesday"),
+    N_("Wednesday"),
+    N_("Thursday"),
+    N_("Friday"),
+    N_("Saturday"),
+    N_("Sunday"),
+)
 _TREATMENTS = {
     Treatment.COUNTED: "",
     Treatment.EXTRA_CREDIT: N_("Extra credit"),
@@ -36,6 +46,12 @@ def format_total(scheme: GradingScheme, percent: int | None) -> str:
     """Format a total with its grade on the scale, as in "87.5% (B+)"."""
     label = scheme.scale_label(percent)
     return f"{format_percent(percent)} ({label})" if label else format_percent(percent)
+
+
+def format_holiday(holiday: Holiday) -> str:
+    """Format a holiday as one ISO 8601 date, or as its first and last."""
+    first, last = date.fromordinal(holiday.first), date.fromordinal(holiday.last)
+    return f"{first}" if first == last else f"{first} – {last}"
 
 
 def category_name(category: GradeCategory) -> str:
@@ -118,13 +134,22 @@ def explain_scheme(scheme: GradingScheme) -> str:
             )
             sentences.append(text.format(category=category_name(category), n=count))
     if scheme.late.per_day:
-        text = _("Late work loses {per_day} of the points possible per day, up to {limit}.")
-        sentences.append(
-            text.format(per_day=format_percent(scheme.late.per_day), limit=format_percent(scheme.late.limit))
-        )
+        sentences.append(_explain_late_policy(scheme.late))
     if scheme.missing_as_zero:
         sentences.append(_("Missing work counts as zero."))
     if scheme.scale:
         steps = ", ".join(f"{step.label}\u00a0≥\u00a0{format_percent(step.minimum)}" for step in scheme.scale)
         sentences.append(_("Grading scale: {steps}.").format(steps=steps))
+    return " ".join(sentences)
+
+
+def _explain_late_policy(late: LatePolicy) -> str:
+    text = _("Late work loses {per_day} of the points possible per day, up to {limit}.")
+    sentences = [text.format(per_day=format_percent(late.per_day), limit=format_percent(late.limit))]
+    if late.zone:
+        sentences.append(_("Days follow the clock in {zone}.").format(zone=late.zone))
+    if skipped := [*(_(WEEKDAYS[day]) for day in late.skipped_weekdays), *map(format_holiday, late.holidays)]:
+        sentences.append(_("These days do not count: {days}.").format(days=", ".join(skipped)))
+    if late.excuses_granted_time:
+        sentences.append(_("Extra time in quizzes is never late."))
     return " ".join(sentences)

@@ -7,10 +7,11 @@ So no action can forget to report itself, and nodes do not learn whom an action 
 import asyncio
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
+from operator import attrgetter
 from typing import Final, NamedTuple
 
-from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.client.courses.overrides import DecryptedOverride, load_overrides, resolve_effective
+from lms_desktop.client.courses.scheme import load_default_scheme
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CannotDecryptError, ContentErasedError
@@ -43,7 +44,12 @@ _SCHEME_REASONS: Final = {
     "categories": N_("Categories, weights or dropped grades changed"),
     "weighted": N_("Categories, weights or dropped grades changed"),
     "rules": N_("Category or extra credit changed"),
-    "late": N_("Late deduction changed"),
+    "late.per_day": N_("Late deduction changed"),
+    "late.limit": N_("Late deduction changed"),
+    "late.zone": N_("Clock for late days changed"),
+    "late.excuses_granted_time": N_("Rule for extra time changed"),
+    "late.skipped_weekdays": N_("Days without a late deduction changed"),
+    "late.holidays": N_("Days without a late deduction changed"),
     "missing_as_zero": N_("Rule for missing work changed"),
     "scale": N_("Grading scale changed"),
 }
@@ -131,11 +137,14 @@ def _replay(book: Gradebook, events: Sequence[_Event]) -> list[PastChange]:
 async def _scheme_events(session: Session, course: int) -> tuple[list[_Event], int]:
     """Return the events, and the time before which the scheme is unknown."""
     records = await load_records(session, CourseScheme, course=course, history=True)
-    events, old = [], GradingScheme()
+    events = []
+    old = await load_default_scheme(session, course)
     for record in records:
         new = record.content.scheme
         reasons = (
-            _(text) for name, text in _SCHEME_REASONS.items() if getattr(old, name) != getattr(new, name)
+            _(text)
+            for name, text in _SCHEME_REASONS.items()
+            if attrgetter(name)(old) != attrgetter(name)(new)
         )
         events.append(_Event(record.row.timestamp, _join(*dict.fromkeys(reasons)), [changes.set_scheme(old)]))
         old = new

@@ -8,12 +8,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple, Self
 
-from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
+from lms_desktop.assessment.grading_scheme import GradeItemRule
 from lms_desktop.assessment.rubrics import Scores
 from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.file_requirements import find_missing_files
+from lms_desktop.client.courses.granted_time import load_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.courses.scheme import load_default_scheme
 from lms_desktop.client.encryption import C, GradeContent
 from lms_desktop.client.errors import CannotDecryptError, ContentErasedError
 from lms_desktop.client.gradebook.book import (
@@ -33,6 +35,7 @@ from lms_desktop.client.submissions.scores import Score
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow, RequiredFile, list_assignments
 from lms_desktop.school.courses.overrides import Accommodations
+from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.gradebook.gradebook import (
     FINAL_OVERRIDE,
@@ -47,6 +50,7 @@ from lms_desktop.school.gradebook.gradebook import (
 )
 from lms_desktop.school.grading.grades import GradeRow, list_grades_by_id
 from lms_desktop.school.grading.rubrics import AssignmentRubric
+from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_gradebook_statuses
 from lms_desktop.school.submissions.submissions import list_submissions_by_id
 
@@ -135,7 +139,7 @@ class GradebookLoader:
         await session.wait_for_keys()
         course_row = await get_course(session, course)
         saved = await load_records(session, CourseScheme, course=course)
-        scheme = saved[0].content.scheme if saved else GradingScheme()
+        scheme = saved[0].content.scheme if saved else await load_default_scheme(session, course)
         columns = [
             GradeItem(
                 row.content.title,
@@ -224,6 +228,7 @@ class GradebookLoader:
             grades, GradeContent, await self._load_scoring(statuses, assignments, grades)
         )
         files = await self._find_missing_files(statuses, assignments) if check_files else {}
+        granted = await self._load_granted_time(students, assignments)
         self.due_dates.update(status.due for status in statuses if status.is_outstanding)
 
         def mark_of(grade: int | None, status: SubmissionStatusRow, *, rescored: bool = False) -> GradeMark:
@@ -232,6 +237,16 @@ class GradebookLoader:
             stored = marks[grade].stored
             score = marks[grade].rescored if rescored else stored.score
             return GradeMark(exempt=status.exempt, unreadable=stored.unreadable, score=score)
+
+        def granted_to(status: SubmissionStatusRow) -> GrantedTime:
+            return granted.get((status.assignment, status.student), NO_GRANTED_TIME)
+
+        def is_late(status: SubmissionStatusRow) -> bool:
+            if status.submitted is None or not self.book.scheme.late.excuses_granted_time:
+                return status.is_late
+            return status.is_late and has_passed(
+                status.due, granted_to(status).counted_time(status.submitted)
+            )
 
         def is_draft(status: SubmissionStatusRow) -> bool:
             if status.grade is None or status.released is None:
@@ -249,13 +264,22 @@ class GradebookLoader:
                 is_draft=is_draft(status),
                 submitted=status.submission is not None,
                 needs_grading=status.needs_grading,
-                late=status.is_late,
+                late=is_late(status),
+                granted=granted_to(status),
                 extended=status.extended,
                 absences=status.absences,
                 missing_files=files.get(status.submission or 0, ()),
             )
             for status in statuses
         }
+
+    async def _load_granted_time(
+        self, students: tuple[int, ...], assignments: Mapping[int, AssignmentRow]
+    ) -> dict[tuple[int, int], GrantedTime]:
+        if not (self._complete or self.book.scheme.late.excuses_granted_time):
+            return {}
+        quizzes = [number for number, row in assignments.items() if row.quiz is not None]
+        return await load_granted_time(self._session, quizzes, students, late_only=not self._complete)
 
     async def _load_scoring(
         self,

@@ -4,24 +4,32 @@ import re
 import secrets
 import time
 from collections.abc import Sequence
+from datetime import date
 
 from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import (
     HUNDRED_PERCENT,
+    MAX_HOLIDAYS,
     MAX_LABEL_LENGTH,
     MAX_SCALE_STEPS,
     GradingScheme,
+    Holiday,
+    LatePolicy,
     ScaleStep,
 )
 from lms_desktop.client.courses.scheme import store_scheme
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook.explanation import format_holiday
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.records import load_record, load_records, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
 
+MAX_SKIPPED_DAYS = 180
+"""In a row. It is longer than any summer break, and shorter than a school year."""
+_ISO_DATE = r"(\d{4}-\d\d-\d\d)"
 SCALE_PRESETS = {
     N_("A to F"): "A 90\nB 80\nC 70\nD 60\nF 0",
     N_(
@@ -77,8 +85,61 @@ def format_scale(scale: Sequence[ScaleStep]) -> str:
     return "\n".join(f"{step.label} {format_points(step.minimum)}" for step in scale)
 
 
+def parse_holidays(text: str) -> tuple[Holiday, ...]:
+    """Parse lines of one ISO 8601 date, or of a first and a last one, into holidays in date order.
+
+    Raises:
+        InvalidInputError: A line is malformed.
+    """
+    holidays = {_parse_holiday(line.strip()) for line in text.splitlines() if line.strip()}
+    return tuple(sorted(holidays, key=lambda holiday: (holiday.first, holiday.last)))
+
+
+def _parse_holiday(line: str) -> Holiday:
+    error = InvalidInputError(
+        _("“{text}” is not a valid holiday.").format(text=line),
+        hint=_("Enter a date such as 2027-05-01, or a first and a last day such as 2027-12-20 – 2028-01-02."),
+    )
+    match = re.fullmatch(rf"{_ISO_DATE}(?:[\s/–-]+{_ISO_DATE})?", line)
+    if match is None:
+        raise error
+    try:
+        first, last = date.fromisoformat(match[1]), date.fromisoformat(match[2] or match[1])
+    except ValueError:
+        raise error from None
+    if last < first:
+        raise error
+    return Holiday(first.toordinal(), last.toordinal())
+
+
+def format_holidays(holidays: Sequence[Holiday]) -> str:
+    """The inverse of `parse_holidays`."""
+    return "\n".join(map(format_holiday, holidays))
+
+
+def _check_skipped_days(late: LatePolicy) -> None:
+    if (late.skipped_weekdays or late.holidays) and not late.zone:
+        raise InvalidInputError(_("To skip days, count late days by the school's clock."))
+    hint = _("To deduct nothing, set the deduction per day to 0.")
+    if len(set(late.skipped_weekdays)) == 7:
+        raise InvalidInputError(_("At least one day of the week must count as a late day."), hint=hint)
+    if len(late.holidays) > MAX_HOLIDAYS:
+        raise InvalidInputError(
+            _("There can be at most {n} holidays.").format(n=MAX_HOLIDAYS),
+            hint=_("Enter a break as its first and last day, and remove past holidays."),
+        )
+    for holiday in late.holidays:
+        last = min(holiday.first + MAX_SKIPPED_DAYS, date.max.toordinal())
+        if all(late.skips(date.fromordinal(day)) for day in range(holiday.first, last + 1)):
+            text = _("From {date}, more than {n} days in a row would be skipped. Check the holidays.")
+            raise InvalidInputError(
+                text.format(date=date.fromordinal(holiday.first), n=MAX_SKIPPED_DAYS), hint=hint
+            )
+
+
 def check_scheme(scheme: GradingScheme) -> None:
-    """Raise `InvalidInputError` if a weighted scheme has no weights."""
+    """Raise `InvalidInputError` if a weighted scheme has no weights, or too many days are skipped."""
+    _check_skipped_days(scheme.late)
     if scheme.weighted and not any(category.weight for category in scheme.categories):
         raise InvalidInputError(_("Give at least one category a weight above 0."))
 
@@ -87,7 +148,7 @@ async def save_scheme(session: Session, *, course: int, scheme: GradingScheme, r
     """Save a grading scheme, which changes students' totals at once.
 
     Raises:
-        InvalidInputError: All weights are 0, or a colleague has changed the scheme since version `replaces`.
+        InvalidInputError: See `check_scheme`, or a colleague has changed the scheme since version `replaces`.
     """
     check_scheme(scheme)
     for current in await load_records(session, CourseScheme, course=course):

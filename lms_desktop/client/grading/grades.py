@@ -17,6 +17,7 @@ from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.file_requirements import find_missing_files
+from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.encryption import (
     GRADE,
@@ -254,8 +255,10 @@ async def load_grading_roster(
     statuses = await session.query(
         list_assignment_statuses, assignment, grader, student_allowances, only, tuple(former)
     )
+    statuses = await excuse_granted_time(session, statuses)
+    submissions = await session.query(list_assignment_submissions, assignment, student_allowances, only)
     versions: dict[int, list[SubmissionRow]] = {}
-    for version in await session.query(list_assignment_submissions, assignment, student_allowances, only):
+    for version in await excuse_granted_time(session, submissions):
         versions.setdefault(version.student, []).append(version)
     # By ID, because a grade may have been replaced since the statuses were read.
     named = {grade for status in statuses for grade in (status.grade, status.released) if grade}

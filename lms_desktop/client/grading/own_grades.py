@@ -2,6 +2,7 @@
 
 from msgspec.structs import asdict
 
+from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.formatting import now_ms
@@ -43,7 +44,7 @@ async def load_own_grades(session: Session) -> tuple[StudentGradeEntry, ...]:
     rows = {row.grade: row for row in await session.query(list_student_grades, viewer)}
     statuses = await session.query(list_student_statuses, viewer, await load_accommodations(session))
     entries = []
-    for status in statuses:
+    for status in await excuse_granted_time(session, statuses):
         content, penalty = GradeContent(), 0
         if row := rows.get(status.released or 0):
             content = await load_own_grade(session, row, status)

@@ -36,6 +36,7 @@ from lms_desktop.assessment.rubrics import (
     RubricSelection,
     set_score,
 )
+from lms_desktop.client.courses.granted_time import load_granted_time
 from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
@@ -57,7 +58,7 @@ from lms_desktop.client.quizzes.review import encode_review, review_record
 from lms_desktop.client.records import load_records, save_record, save_student_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school.deadlines import days_late
+from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime, count_late_days
 from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey, QuizMark, QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.trust.primitives import domain_tag, keyed_hash
@@ -117,6 +118,7 @@ class QuizResults:
     histories: Mapping[int, list[AttemptHistory]]
     marks: Mapping[_MarkAddress, ResponseMark]
     late: LatePolicy
+    granted: Mapping[tuple[int, int], GrantedTime] = field(default_factory=dict, kw_only=True)
     _scored: dict[tuple[Response, int, ResponseMark], ScoredResponse] = field(
         default_factory=dict, init=False, compare=False
     )
@@ -161,7 +163,9 @@ class QuizResults:
         if score.points is None:
             return None
         points = min(row.scale.apply(score.points), row.points)
-        return points - self.late.penalty(points, row.points, days_late(row.enforced_due, score.submitted))
+        granted = self.granted.get((row.assignment, row.student), NO_GRANTED_TIME)
+        days = count_late_days(self.late, row.enforced_due, score.submitted, granted)
+        return points - self.late.penalty(points, row.points, days)
 
     def grade_for(self, row: GradingRow) -> GradeContent | None:
         """Return the draft that scoring would give a student, counting ungraded responses as 0."""
@@ -281,6 +285,7 @@ class QuizScorer:
                 histories,
                 await self._load_marks(quiz),
                 (await load_scheme(session, quiz.course)).late,
+                granted=await load_granted_time(session, [quiz.assignment], histories.keys()),
             )
             self._key_versions = versions
             return self._results

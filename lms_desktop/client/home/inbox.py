@@ -11,6 +11,7 @@ from enum import StrEnum
 from lms_desktop.client.cohorts.year_end import is_awaiting_roster
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.extensions import list_override_conflicts
+from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.discussions.discussions import list_unanswered_threads
 from lms_desktop.client.errors import NodeRequestError
@@ -132,8 +133,8 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
             *await _question_items(session),
             *await _transfer_items(session),
             *await _copy_course_items(session),
-            *_late_submission_items(
-                await session.query(list_late_submissions, session.person.number, accommodations)
+            *await _late_submission_items(
+                session, await session.query(list_late_submissions, session.person.number, accommodations)
             ),
             *await _claim_items(session, accommodations),
             *await _held_items(session, accommodations),
@@ -161,10 +162,11 @@ async def reload_submission_items(
         and not (item.kind == InboxKind.LATE and item.number in assignments)
     ]
     for assignment in assignments:
-        items += _late_submission_items(
+        items += await _late_submission_items(
+            session,
             await session.query(
                 list_late_assignment_submissions, assignment, session.person.number, accommodations
-            )
+            ),
         )
     items += await _claim_items(session, accommodations)
     items += await _held_items(session, accommodations)
@@ -359,11 +361,14 @@ async def _question_items(session: Session) -> list[InboxItem]:
     ]
 
 
-def _late_submission_items(statuses: Sequence[SubmissionStatusRow]) -> list[InboxItem]:
+async def _late_submission_items(
+    session: Session, statuses: Sequence[SubmissionStatusRow]
+) -> list[InboxItem]:
     """Return an item per assignment that has ungraded late submissions."""
     late: dict[int, list[SubmissionStatusRow]] = {}
-    for row in statuses:
-        late.setdefault(row.assignment, []).append(row)
+    for row in await excuse_granted_time(session, statuses):
+        if row.is_late:
+            late.setdefault(row.assignment, []).append(row)
     items = []
     for assignment, rows in late.items():
         n, newest = len(rows), max(row.submitted or 0 for row in rows)

@@ -70,7 +70,11 @@ async def set_extra_time(session: Session, course: int, percents: Mapping[int, i
     if not all(0 <= percent <= MAX_EXTRA_PERCENT for percent in percents.values()):
         raise InvalidInputError(_("Enter a percentage from 0 to {limit}.").format(limit=MAX_EXTRA_PERCENT))
     current = await load_records(session, ExtraTime, course=course)
-    merged = {record.row.student: record.content.percent for record in current} | dict(percents)
+    records = {record.row.student: record.content for record in current}
+    now = await cluster_time(session)
+    for student, percent in percents.items():
+        changed = records.get(student, ExtraTime(0)).changed_to(percent, now)
+        records[student] = changed if session.supports(changed) else ExtraTime(percent)
     members = [row for row in await session.query(list_members, course) if not row.staff]
     for row in members:
         if percents.get(row.person) and row.encryption is None:
@@ -81,7 +85,7 @@ async def set_extra_time(session: Session, course: int, percents: Mapping[int, i
     students, is_pending = [row.person for row in members if row.encryption is not None], False
     for student in students:
         wait_s = None if student == students[-1] else 0
-        record = ExtraTime(merged.get(student, 0))
+        record = records.get(student, ExtraTime(0))
         is_pending = (
             await save_record(session, record, course=course, student=student, wait_s=wait_s)
         ).is_pending

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.encryption import SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError
@@ -47,6 +48,7 @@ async def load_submission_history(session: Session) -> SubmissionHistory:
     """Load and decrypt all submissions of the signed-in student."""
     student, student_allowances = session.person.number, await load_accommodations(session)
     rows = await session.query(list_student_submissions, student, student_allowances)
+    rows = await excuse_granted_time(session, rows)
     committed_ids = {(row.author, row.client_session, row.seq) for row in rows}
     pending = [item for item in await session.pending() if item.kind == Submission.KIND]
     results = await asyncio.to_thread(session.decryptor.decrypt_all_as_student, rows, SubmissionContent)

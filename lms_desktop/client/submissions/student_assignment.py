@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from lms_desktop.assessment.annotations import Annotation
 from lms_desktop.client.courses.course import get_assignment, get_course
+from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import get_own_permit, load_overrides
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
@@ -105,6 +106,8 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
             _("You are not enrolled in this assignment's course."), location=row.content.title
         )
     versions = await session.query(list_submission_versions, assignment, student, override_set.accommodations)
+    statuses = await excuse_granted_time(session, statuses)
+    versions = await excuse_granted_time(session, versions)
     conflicting = find_conflicting_version(versions)
     override = override_set.effective.get((assignment, student))
     committed_ids = {(version.author, version.client_session, version.seq) for version in versions}

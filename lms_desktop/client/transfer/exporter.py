@@ -9,12 +9,11 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.client.courses.copy import load_course_records
 from lms_desktop.client.courses.drafts import Content, Draft, get_solved_assignment, list_drafts
 from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.plan import Plan, PlanItem, load_plan
-from lms_desktop.client.courses.scheme import load_scheme
+from lms_desktop.client.courses.scheme import load_default_scheme, load_scheme
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, NodeRequestError
 from lms_desktop.client.files.blobs import Progress, StoredFiles
 from lms_desktop.client.files.download import file_write_error, safe_relative_paths
@@ -119,7 +118,7 @@ class _Exporter:
         rules = tuple(
             replace(scheme.rule_for(key), item=plan_id) for plan_id, key in self._stable_ids.items()
         )
-        if replace(scheme, rules=()) != GradingScheme():
+        if replace(scheme, rules=()) != await load_default_scheme(self._session, self._course):
             self._notes.append(_("Other systems will not import: {names}.").format(names=_("Grading scheme")))
         questions = tuple(
             CourseQuestion(question.title, question.item) for question in self._bank.questions.values()

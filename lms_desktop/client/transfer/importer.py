@@ -16,7 +16,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.assessment.grading_scheme import MAX_CATEGORIES, GradingScheme
+from lms_desktop.assessment.grading_scheme import MAX_CATEGORIES, GradingScheme, LatePolicy
 from lms_desktop.assessment.interchange.conversion import content_key, fit_to_school
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import QuizPlan, RandomDraw, in_category
@@ -25,7 +25,7 @@ from lms_desktop.client.courses.dates import shift_dates
 from lms_desktop.client.courses.images import store_image
 from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.plan import load_plan
-from lms_desktop.client.courses.scheme import load_scheme, store_scheme
+from lms_desktop.client.courses.scheme import load_default_scheme, load_scheme, store_scheme
 from lms_desktop.client.errors import (
     CannotDecryptError,
     ClientError,
@@ -105,7 +105,10 @@ class CourseImport:
         notes = self._model.notes
         if any(item.rubric and item.draft_reason for item in self._model.items):
             notes += (_("Rubrics are not encrypted, even for drafts. Check that they contain no answers."),)
-        if _settings(self._model.scheme) not in (GradingScheme(), _settings(await self._merged_scheme())):
+        default = await load_default_scheme(self._session, self._course)
+        if not self._session.supports(self._model.scheme):
+            notes += (_("The settings for late days are left out until every computer has been updated."),)
+        elif self._source_settings(default) not in (default, _settings(await self._merged_scheme())):
             notes += (_("This course keeps its own grading scheme. Check the categories in the gradebook."),)
         return TransferReport(
             tuple(ImportRow(row.cells, ImportStatus.UNCHANGED) if exists else row for row, exists in rows),
@@ -322,6 +325,11 @@ class CourseImport:
         if (scheme := await self._merged_scheme()) != await load_scheme(session, course):
             await store_scheme(session, course, scheme, replaces)
 
+    def _source_settings(self, default: GradingScheme) -> GradingScheme:
+        """Return the source's settings. A new course keeps its own clock and its rule for granted time."""
+        source = _settings(self._model.scheme)
+        return replace(source, late=source.late.counting_like(default.late)) if default.late.zone else source
+
     async def _merged_scheme(self) -> GradingScheme:
         """Adopt the source's scheme in a new course. Otherwise only add to it, so that no total changes."""
         source, scheme, ids = (
@@ -332,8 +340,12 @@ class CourseImport:
         has_other_work = ids.keys() - {item.plan_id for item in self._model.items} or await self._records(
             ManualColumn
         )
-        is_new = scheme == GradingScheme() and not has_other_work
-        scheme = _settings(source) if is_new else scheme
+        default = await load_default_scheme(self._session, self._course)
+        is_new = scheme == default and not has_other_work
+        if is_new:
+            scheme = self._source_settings(default)
+        if not self._session.supports(scheme):
+            scheme = replace(scheme, late=LatePolicy(scheme.late.per_day, scheme.late.limit))
         ruled = {rule.item for rule in scheme.rules}
         for rule in source.rules:
             if rule.item not in ids or ids[rule.item] in ruled:

@@ -10,6 +10,7 @@ from enum import Enum, auto
 from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.file_requirements import find_missing_files, format_hints, format_requirements
 from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.grading.points import format_points
@@ -156,7 +157,8 @@ async def _answer_for_assignment(
         case RelevanceReason.FEEDBACK if details is not None:
             return _describe_feedback(state, details)
         case RelevanceReason.LATE:
-            return _describe_late_policy(state)
+            late = (await load_scheme(session, state.row.course)).late
+            return _describe_late_policy(state, has_deduction=bool(late.per_day))
         case RelevanceReason.HOW_TO_SUBMIT | RelevanceReason.MISSING:
             return _describe_requirements(state.row)
         case RelevanceReason.POINTS | RelevanceReason.GRADE | RelevanceReason.FEEDBACK:
@@ -249,7 +251,7 @@ def _describe_due_date(state: _AssignmentState) -> list[str]:
     return lines
 
 
-def _describe_late_policy(state: _AssignmentState) -> list[str]:
+def _describe_late_policy(state: _AssignmentState, *, has_deduction: bool = False) -> list[str]:
     details, at = state.details, state.format_time(state.due)
     lines = []
     if details is not None and details.current_version is not None:
@@ -272,6 +274,8 @@ def _describe_late_policy(state: _AssignmentState) -> list[str]:
         policy = _("It can still be submitted, but will be marked late.")
     else:
         policy = _("It can be submitted after {date} at {time}, but will be marked late.").format(**at)
+    if has_deduction:
+        return [policy, _("Late work loses points. The page with your course total says how many."), *lines]
     return [policy, _("No points are deducted automatically. Any penalty is up to the instructor."), *lines]
 
 

@@ -22,6 +22,7 @@ from lms_desktop.school.revisions import add_first_revision, add_revision, revis
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
+    active_rules_version,
     column_eraser,
     insert,
     register_tables,
@@ -161,6 +162,10 @@ class CourseUnenrol(Command):
 
 
 register_tables("""
+CREATE TABLE IF NOT EXISTS school_late_defaults ( -- only for courses created under rules version 2 or later
+    course INTEGER PRIMARY KEY,
+    zone TEXT NOT NULL
+);
 CREATE TABLE IF NOT EXISTS school_courses (
     course INTEGER PRIMARY KEY,
     revision INTEGER NOT NULL,
@@ -435,6 +440,8 @@ def _apply_course_create(db: Database, command: CourseCreate, ctx: CommandContex
         position=ctx.index,
     )
     _add_generation(db, course, command.generation)
+    if active_rules_version(db) >= 2:
+        db.execute("INSERT INTO school_late_defaults SELECT ?, zone FROM school_settings", (course,))
     if command.copy_of and is_staff(db, command.copy_of, ctx.author):
         db.execute("UPDATE school_courses SET invites_copy = 0 WHERE course = ?", (command.copy_of,))
     return RuleResult((course, staff), Changes.COURSES, course=course)

@@ -39,6 +39,19 @@ class CourseScheme(RecordContent):
     scheme: GradingScheme
 
 
+class LateDefaultRow(Row):
+    """The school's time zone when a course was created."""
+
+    zone: str
+
+
+@query(remote=Remote())
+def get_late_default(db: Database, course: int) -> list[LateDefaultRow]:
+    """Return a row if the course was created under rules version 2 or later."""
+    sql = "SELECT zone FROM school_late_defaults WHERE course = ?"
+    return fetch_rows(LateDefaultRow, db.execute(sql, (course,)))
+
+
 class ManualColumn(RecordContent):
     """A grade item without submissions, such as participation. Its slot is its ID.
 

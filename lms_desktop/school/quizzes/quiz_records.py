@@ -9,9 +9,10 @@ from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
 from lms_desktop.school.schema import Hash
-from lms_desktop.wire import Count
+from lms_desktop.wire import Count, Record, Since
 
 MAX_EXTRA_PERCENT: Final = 300
+MAX_EXTRA_TIME_CHANGES: Final = 20
 MAX_CHECKPOINT_BYTES: Final = 52_000
 MAX_INLINE_REVIEW_BYTES: Final = 24_000
 
@@ -45,10 +46,25 @@ class ExamKey(RecordContent):
     key: Hash
 
 
+ExtraPercent = Annotated[int, Meta(ge=0, le=MAX_EXTRA_PERCENT)]
+
+
+class EarlierExtraTime(Record):
+    """The extra time that a student had ``until`` a time (Unix ms)."""
+
+    percent: ExtraPercent
+    until: Count
+
+
 class ExtraTime(RecordContent):
-    """A student's extra time in all quizzes of a course. The whole class gets one, to hide who has any."""
+    """A student's extra time in all quizzes of a course. The whole class gets one, to hide who has any.
+
+    Attributes:
+        earlier: Oldest first. With them, a change does not alter the lateness of past attempts.
+    """
 
     TYPE = "extra-time"
+    REMOTE = True
     POLICY = RecordPolicy(
         label=N_("Extra time"),
         changes=Changes.QUIZZES,
@@ -58,7 +74,30 @@ class ExtraTime(RecordContent):
         audited=False,
     )
 
-    percent: Annotated[int, Meta(ge=0, le=MAX_EXTRA_PERCENT)]
+    percent: ExtraPercent
+    earlier: Annotated[tuple[EarlierExtraTime, ...], Meta(max_length=MAX_EXTRA_TIME_CHANGES), Since(2)] = ()
+
+    @property
+    def padding_size(self) -> int:
+        """An upper bound on the encoded size that is the same for every student."""
+        return 16 * (MAX_EXTRA_TIME_CHANGES + 1)
+
+    def changed_to(self, percent: int, now: int) -> "ExtraTime":
+        """Return the record for a new percentage from `now` (Unix ms). Only the latest changes are kept."""
+        if percent == self.percent:
+            return self
+        earlier = (*self.earlier, EarlierExtraTime(self.percent, now))
+        return ExtraTime(percent, earlier[-MAX_EXTRA_TIME_CHANGES:])
+
+    def highest_percent(self, start: int, end: int) -> int:
+        """Return the most that the student had between two times (Unix ms)."""
+        highest = 0
+        for period in self.earlier:
+            if period.until > start:
+                highest = max(highest, period.percent)
+            if period.until > end:
+                return highest
+        return max(highest, self.percent)
 
 
 class AttemptCheckpoint(RecordContent):

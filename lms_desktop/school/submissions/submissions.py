@@ -506,6 +506,8 @@ class SubmissionRow(EncryptedRow):
     @property
     def late_text(self) -> str:
         """A localised description of how late it was, or "" if it was on time."""
+        if not self.is_late:
+            return ""
         submitted = (
             min(self.queued_at, self.timestamp) if self.attempt and self.is_collected else self.timestamp
         )

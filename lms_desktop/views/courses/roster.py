@@ -490,7 +490,7 @@ class RosterPage(StudentListPage):
 
     def _format_note(self, status: SubmissionStatusRow) -> str:
         assert self.roster is not None
-        late = "" if status.submitted is None else format_lateness(status.due, status.submitted)
+        late = format_lateness(status.due, status.submitted) if status.is_late and status.submitted else ""
         reasons = (self.roster.extensions.get(status.student), self.roster.exemptions.get(status.student))
         returned = _("Returned for resubmission") if status.needs_resubmission else ""
         held = _("Work arrived after closing") if status.held else ""

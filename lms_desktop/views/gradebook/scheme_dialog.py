@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 from PySide6.QtCore import Signal
-from PySide6.QtWidgets import QCheckBox, QComboBox, QLineEdit, QSpinBox, QTabWidget, QWidget
+from PySide6.QtWidgets import QCheckBox, QComboBox, QGridLayout, QLineEdit, QSpinBox, QTabWidget, QWidget
 
 from lms_desktop.assessment.grading_scheme import (
     HUNDRED_PERCENT,
@@ -18,15 +18,18 @@ from lms_desktop.assessment.grading_scheme import (
     MAX_LABEL_LENGTH,
     GradeCategory,
     GradeItemRule,
+    LatePolicy,
 )
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook
-from lms_desktop.client.gradebook.explanation import category_name, format_percent
+from lms_desktop.client.gradebook.explanation import WEEKDAYS, category_name, format_percent
 from lms_desktop.client.gradebook.settings import (
     SCALE_PRESETS,
     check_scheme,
+    format_holidays,
     format_scale,
+    parse_holidays,
     parse_percent,
     parse_scale,
     save_scheme,
@@ -56,6 +59,8 @@ from lms_desktop.views.widgets.fields import DropDown
 
 NUMBER_WIDTH = 120
 CATEGORY_WIDTH = 200
+HOLIDAYS_HEIGHT = 100
+WEEKDAYS_PER_ROW = 4
 CategoryInput = tuple[str, str, int]
 """A category's name, weight as typed, and number of dropped grades."""
 
@@ -227,6 +232,70 @@ class CategoriesEditor(QWidget):
         return "" if total in (0, HUNDRED_PERCENT) else text.format(total=format_percent(total))
 
 
+class LateDaysEditor(QWidget):
+    """Edits which time counts as late. `zone` is the school's."""
+
+    def __init__(self, late: LatePolicy, zone: str) -> None:
+        super().__init__()
+        self._zone = zone
+        self._granted = _check_box(
+            "scheme.granted_time", _("E&xtra time in quizzes is never late"), late.excuses_granted_time
+        )
+        self._clock = _check_box(
+            "scheme.clock", _("Count days by the school's c&lock ({zone})").format(zone=zone), bool(late.zone)
+        )
+        self._weekdays = [
+            _check_box(f"scheme.skip.{day}", _(name), day in late.skipped_weekdays)
+            for day, name in enumerate(WEEKDAYS)
+        ]
+        self._holidays = text_edit(
+            "scheme.holidays", _("Holidays"), format_holidays(late.holidays), HOLIDAYS_HEIGHT
+        )
+        self._holidays.setFixedHeight(HOLIDAYS_HEIGHT)
+        weekdays = QGridLayout()
+        for day, box in enumerate(self._weekdays):
+            weekdays.addWidget(box, *divmod(day, WEEKDAYS_PER_ROW))
+            box.clicked.connect(self._require_clock)
+        self._holidays.textChanged.connect(self._require_clock)
+        clock_hint = _("Otherwise a day is 24 hours, even when the clocks change, and none can be skipped.")
+        if late.zone not in ("", zone):
+            clock_hint = _("Until you save, days follow the clock in {zone}.").format(zone=late.zone)
+        self.setLayout(
+            vbox(
+                self._granted,
+                label(
+                    _("This covers students' extra time, minutes that you add or give back, and reopening."),
+                    "small",
+                    wrap=True,
+                ),
+                self._clock,
+                label(clock_hint, "small", wrap=True),
+                divider(),
+                label(_("Days of the week that do not count"), "strong"),
+                weekdays,
+                form_field(
+                    _("&Holidays"),
+                    self._holidays,
+                    _("One per line, such as 2027-05-01 or 2027-12-20 – 2028-01-02. They do not count."),
+                ),
+            )
+        )
+
+    def apply_to(self, late: LatePolicy) -> LatePolicy:
+        """Return the policy with these settings. Raises InvalidInputError for a malformed holiday."""
+        return replace(
+            late,
+            zone=self._zone if self._clock.isChecked() else "",
+            excuses_granted_time=self._granted.isChecked(),
+            skipped_weekdays=tuple(day for day, box in enumerate(self._weekdays) if box.isChecked()),
+            holidays=parse_holidays(self._holidays.toPlainText()),
+        )
+
+    def _require_clock(self) -> None:
+        if self._holidays.toPlainText().strip() or any(box.isChecked() for box in self._weekdays):
+            self._clock.setChecked(True)
+
+
 class SchemeDialog(Dialog):
     """Edits categories, the rules for late and missing work, and the grading scale."""
 
@@ -268,6 +337,10 @@ class SchemeDialog(Dialog):
                 wrap=True,
             ),
         )
+        self._late_days = None
+        if context.session.supports(LatePolicy(excuses_granted_time=True)):
+            self._late_days = LateDaysEditor(scheme.late, context.session.zone)
+            self._add_tab(_("Late days"), self._late_days)
         self._add_tab(
             _("Grading scale"),
             form_field(
@@ -290,12 +363,13 @@ class SchemeDialog(Dialog):
             parse_percent(self._per_day.text()),
             parse_percent(self._limit.text().strip() or "100"),
         )
+        late = old.late if self._late_days is None else self._late_days.apply_to(old.late)
         scheme = replace(
             old,
             categories=self._categories.categories(),
             weighted=self._categories.weighted.isChecked(),
             rules=self._categories.rules(),
-            late=replace(old.late, per_day=per_day, limit=limit),
+            late=replace(late, per_day=per_day, limit=limit),
             missing_as_zero=self._missing.isChecked(),
             scale=parse_scale(self._scale.toPlainText()),
         )

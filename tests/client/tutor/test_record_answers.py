@@ -6,7 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.client.courses import course, extensions
+from lms_desktop.client.courses.scheme import store_scheme
 from lms_desktop.client.grading import grades
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.receipts import load_receipt
@@ -120,6 +122,8 @@ def test_extension_changes_only_that_students_due_date(classroom: Classroom) -> 
         assert "can still be submitted, but will be marked late" in await answer_text(
             other, classroom, "late", assignment
         )
+        await store_scheme(classroom.instructor, classroom.course, GradingScheme(late=LatePolicy(1000)), None)
+        assert "Late work loses points" in await answer_text(other, classroom, "late", assignment)
         await extensions.close_assignment(classroom.instructor, assignment=assignment)
         assert "Late work is not accepted." in await answer_text(mia, classroom, "late", assignment)
         assert "This assignment is closed" in await answer_text(other, classroom, "late", assignment)

@@ -175,7 +175,11 @@ def test_an_export_imports_again_without_loss(classroom: Classroom, mbz: Path, t
         omar, source = classroom.instructor, mbz
         for name in ("first.imscc", "second.imscc"):
             await export_course(omar, course=await import_new(omar, source), path=(source := tmp_path / name))
-        assert contents(await read(source)) == contents(await read(mbz))
+        original = await read(mbz)
+        scheme = original.model.scheme
+        as_new = replace(scheme, late=replace(scheme.late, zone=omar.zone, excuses_granted_time=True))
+        expected = [as_new if part == scheme else part for part in contents(original)]
+        assert contents(await read(source)) == expected
         with pytest.raises(InvalidInputError, match="instructors"):
             await export_course(classroom.students[0], course=classroom.course, path=source)
 

@@ -14,6 +14,7 @@ from lms_desktop.client.courses.scheme import store_scheme
 from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.gradebook.book import GradebookLine
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.settings import format_holidays
 from lms_desktop.client.grading.grades import load_grading_roster, save_grade_draft
 from lms_desktop.client.home.inbox import InboxKind, load_inbox
 from lms_desktop.demo.school import submit_file
@@ -236,3 +237,18 @@ def test_open_gradebook_hides_totals_and_exports_when_the_scheme_needs_an_update
         omar.run(store_scheme(omar.window.session, book.course.course, book.scheme, book.scheme_record))
     omar.wait_for_text("Update LMS Desktop to open this")
     assert (omar.page.table.isVisible(), export.isVisible()) == (False, False)
+
+
+def test_skipped_days_are_checked_and_saved_in_the_scheme(omar) -> None:
+    omar.press("gradebook.scheme")
+    omar.find("scheme.tabs").setCurrentIndex(2)
+    assert omar.find("scheme.clock").isChecked()
+    assert omar.find("scheme.granted_time").isChecked()
+    omar.find("scheme.skip.4").click()
+    omar.find("scheme.holidays").setPlainText("2020-01-01 2020-12-31")
+    omar.press("scheme.ok")
+    omar.wait_for_text("days in a row would be skipped")
+    omar.find("scheme.holidays").setPlainText("2020-05-01")
+    omar.press("scheme.ok")
+    omar.wait_until(lambda: omar.page.table.rows.book.scheme.late.skipped_weekdays == (4,))
+    assert format_holidays(omar.page.table.rows.book.scheme.late.holidays) == "2020-05-01"

@@ -7,10 +7,12 @@ import asyncio
 import functools
 import sys
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import ExitStack, asynccontextmanager
 from copy import deepcopy
 from dataclasses import dataclass
+from datetime import datetime, timedelta
+from fractions import Fraction
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +21,13 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
-from lms_desktop.assessment.grading_scheme import GradeCategory, GradeItemRule, GradingScheme, LatePolicy
+from lms_desktop.assessment.grading_scheme import (
+    GradeCategory,
+    GradeItemRule,
+    GradingScheme,
+    Holiday,
+    LatePolicy,
+)
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
@@ -51,11 +59,13 @@ from lms_desktop.client.quizzes import proctoring, publishing
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
+from lms_desktop.client.quizzes.timing import set_extra_time
 from lms_desktop.client.records import load_records
 from lms_desktop.client.submissions.submit import wait_for_submission
+from lms_desktop.demo.school import ZONE
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses.assignments import Assignment
-from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.deadlines import from_local
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.quizzes.bank import QuizDraft
@@ -68,6 +78,9 @@ from tests.support.templates import Templates
 
 MAX_COURSES = 3
 KILL_SIGNAL = "SIGTERM" if sys.platform == "win32" else "SIGKILL"
+_END_OF_OCTOBER = datetime(datetime.now().year + 1, 10, 31)
+FIRST_DAY = _END_OF_OCTOBER - timedelta(days=_END_OF_OCTOBER.isoweekday() % 7 + oracle.CLOCK_CHANGE_DAY)
+QUIZ_MINUTES = 20
 ITEMS = {
     "quiz": oracle.Item(700, due=0, category=1, key="aa"),
     "essay": oracle.Item(2000, due=0, category=0),
@@ -95,7 +108,11 @@ SCHEMES = st.builds(
     late_per_day=st.sampled_from([25, 10, 0]),
     late_limit=st.sampled_from([100, 30]),
     missing_as_zero=st.booleans(),
-)
+    school_clock=st.booleans(),
+    excuses_granted_time=st.booleans(),
+    skipped_weekdays=st.sampled_from([(), (), (5, 6), (4, 5)]),
+    holidays=st.sampled_from([(), (), (1,), (0, 4, 5)]),
+).map(lambda scheme: scheme if scheme.school_clock else scheme._replace(skipped_weekdays=(), holidays=()))
 
 
 def blocking(method: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None]:
@@ -122,7 +139,7 @@ class SchoolYear(RuleBasedStateMachine):
     def __init__(self, templates: Templates, folder: Path) -> None:
         super().__init__()
         self.folder, self._cleanup = folder, ExitStack()
-        self.today, self._first_morning = 0, int(time.time() * 1000)
+        self.today = 0
         set_clock(folder / "clock", 0)
         command = node_command(clock_file=str(folder / "clock"), inject_faults=True)
         self.room = self._cleanup.enter_context(copy_classroom(templates, ONE_NODE, command=command))
@@ -142,12 +159,14 @@ class SchoolYear(RuleBasedStateMachine):
         self, scheme: oracle.Scheme, answers: str | None = None, percent: int | None = None, days: int = 0
     ) -> None:
         """Create a course. Mia may begin with released grades, so that short runs have something to break."""
+        self.wait(0)
         self.run(self._create_course(scheme))
         if answers is not None:
             self.take_quiz("mia", answers, release=True)
         if percent is not None:
             self.grade("mia", "essay", percent, release=True)
-        self.wait(days)
+        if days:
+            self.wait(days)
 
     @invariant()
     @blocking
@@ -175,7 +194,7 @@ class SchoolYear(RuleBasedStateMachine):
 
     def _advance(self, days: int) -> None:
         self.today += days
-        set_clock(self.folder / "clock", self.today * DAY)
+        self._set_clock(self.today)
         for course in self.courses:
             self._touched.add(course.id)
             course.model.attendance += [set(course.model.students)] * days
@@ -217,6 +236,29 @@ class SchoolYear(RuleBasedStateMachine):
         await self._score_quiz(course)
         if release:
             await self._release(course, "quiz")
+
+    @rule(student=STUDENTS, answers=ANSWERS, percent=st.sampled_from([125, 0, 50]))
+    @blocking
+    async def take_quiz_with_extra_time(self, student: str, answers: str, percent: int) -> None:
+        """Extra time and added minutes come to 25. The attempt ends the day."""
+        course, item = self._find(student, "quiz")
+        work, number = item.work[student], self.ids[student]
+        if len(work.answers) >= max(item.attempts, work.granted):
+            return
+        await set_extra_time(self.staff, course.id, {number: percent})
+
+        async def run_over() -> None:
+            if minutes := 25 - QUIZ_MINUTES * percent // 100:
+                quiz = await publishing.load_quiz(self.staff, course.items["quiz"])
+                await proctoring.add_time(self.staff, quiz, [number], minutes)
+            self._set_clock(self.today + oracle.OVERTIME)
+
+        await self._answer(course, student, answers, before_submitting=run_over)
+        work.days.append(self.today + oracle.OVERTIME)
+        work.answers.append(answers)
+        self._advance(1)
+        await set_extra_time(self.staff, course.id, {number: 0})
+        await self._score_quiz(course)
 
     @rule(student=STUDENTS, answers=ANSWERS)
     @blocking
@@ -483,7 +525,11 @@ class SchoolYear(RuleBasedStateMachine):
     # Helpers
 
     def _evening(self, day: int) -> int:
-        return self._first_morning + day * DAY + DAY // 2
+        return from_local(FIRST_DAY + timedelta(days=day, minutes=oracle.DUE_MINUTE), ZONE)
+
+    def _set_clock(self, day: Fraction | int) -> None:
+        local = FIRST_DAY + timedelta(minutes=int(day * oracle.MINUTES_PER_DAY) + oracle.WORK_MINUTE)
+        set_clock(self.folder / "clock", from_local(local, ZONE) - int(time.time() * 1000))
 
     def _course_of(self, student: str) -> Course:
         course = next(course for course in self.courses if student in course.model.students)
@@ -540,10 +586,18 @@ class SchoolYear(RuleBasedStateMachine):
             for student in filter(item.can_release, course.model.students):
                 item.work[student].released = item.work[student].draft
 
-    async def _answer(self, course: Course, student: str, answers: str) -> None:
+    async def _answer(
+        self,
+        course: Course,
+        student: str,
+        answers: str,
+        before_submitting: Callable[[], Awaitable[None]] | None = None,
+    ) -> None:
         attempt = await start_attempt(self.students[student], course.items["quiz"])
         for prompt, answer in zip(attempt.prompts, answers, strict=True):
             attempt.answer(Response(prompt.item, (TYPED[answer],)))
+        if before_submitting is not None:
+            await before_submitting()
         await self.students[student].wait_for_outcome(await attempt.submit(), "")
         if answers.endswith(oracle.REVIEWED):
             await self._review_last_answer(course, student)
@@ -601,7 +655,9 @@ class SchoolYear(RuleBasedStateMachine):
         )
         bank = ItemBank(staff, number)
         questions, _sent = await bank.add(_questions(quiz.key))
-        plan = QuizPlan(tuple(map(FixedQuestion, questions)), QuizSettings(attempts=quiz.attempts))
+        plan = QuizPlan(
+            tuple(map(FixedQuestion, questions)), QuizSettings(minutes=QUIZ_MINUTES, attempts=quiz.attempts)
+        )
         await publish_quiz_draft(bank, 1, QuizDraft("quiz", "", self._evening(quiz.due), plan))
         course = await self._add_course(number, oracle.Course(scheme, deepcopy(ITEMS), set(self.students)))
         await settings.save_scheme(
@@ -637,11 +693,19 @@ def _questions(key: str) -> list[QuizItem]:
 
 def _grading_scheme(model: oracle.Course, ids: dict[str, int]) -> GradingScheme:
     scheme = model.scheme
+    holidays = [FIRST_DAY.toordinal() + day for day in scheme.holidays]
     weights = [100 * weight for weight in scheme.weights or (50, 50)]
     return GradingScheme(
         tuple(map(GradeCategory, ("Homework", "Tests"), weights, scheme.drops)),
         scheme.weights is not None,
         tuple(GradeItemRule(ids[title], item.category) for title, item in model.items.items()),
-        LatePolicy(100 * scheme.late_per_day, 100 * scheme.late_limit),
+        LatePolicy(
+            100 * scheme.late_per_day,
+            100 * scheme.late_limit,
+            zone=ZONE if scheme.school_clock else "",
+            excuses_granted_time=scheme.excuses_granted_time,
+            skipped_weekdays=scheme.skipped_weekdays,
+            holidays=tuple(Holiday(day, day) for day in holidays),
+        ),
         scheme.missing_as_zero,
     )

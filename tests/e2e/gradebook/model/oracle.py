@@ -1,14 +1,14 @@
 """Predicts grades and totals from the rules in the gradebook guide. It imports nothing from the product.
 
 Points and totals are integer hundredths; weights and deductions are whole percentages. Time is in days:
-everything happens in the morning and is due in the evening.
+everything happens at 19:30 and is due at 20:00. Day 0 is a Thursday, and the clocks go back on day 3.
 """
 
 from collections import defaultdict
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from itertools import combinations, compress, product
-from math import floor
+from math import ceil, floor
 from operator import eq
 from typing import NamedTuple
 
@@ -18,6 +18,12 @@ REVIEWED_POINTS = 100
 QUESTION_POINTS = (300, 400)
 PENALTY = 400
 NEVER = 10**6
+MINUTES_PER_DAY = 24 * 60
+WORK_MINUTE = 19 * 60 + 30
+DUE_MINUTE = 20 * 60
+CLOCK_CHANGE_DAY = 3
+OVERTIME = Fraction(40, MINUTES_PER_DAY)
+"""Added to the day of a quiz attempt that staff allowed to run past 20:00."""
 
 
 def round_half_up(value: Fraction | int) -> int:
@@ -32,13 +38,30 @@ class Scheme(NamedTuple):
     late_per_day: int = 25
     late_limit: int = 100
     missing_as_zero: bool = True
+    school_clock: bool = True
+    excuses_granted_time: bool = True
+    skipped_weekdays: tuple[int, ...] = ()
+    holidays: tuple[int, ...] = ()
+
+    def days_late(self, due: int, day: Fraction | int) -> int:
+        """Count the late minutes one by one."""
+        day = floor(day) if self.excuses_granted_time else day
+        first = due * MINUTES_PER_DAY + DUE_MINUTE + 1
+        last = int(day * MINUTES_PER_DAY) + WORK_MINUTE
+        if not self.school_clock and due < CLOCK_CHANGE_DAY <= day:
+            last += 60
+        days = (minute // MINUTES_PER_DAY for minute in range(first, last + 1))
+        minutes = sum(
+            late not in self.holidays and (late + 3) % 7 not in self.skipped_weekdays for late in days
+        )
+        return ceil(Fraction(minutes, MINUTES_PER_DAY))
 
 
 class Score(NamedTuple):
     """Points for the work that was submitted on `day`, if any was. Rescaling does not round them."""
 
     points: Fraction | int
-    day: int | None = None
+    day: Fraction | int | None = None
 
 
 Grade = tuple[Score, ...]
@@ -49,7 +72,7 @@ Grade = tuple[Score, ...]
 class Work:
     """One student's state in one item. `days` has the day of each submission."""
 
-    days: list[int] = field(default_factory=list)
+    days: list[Fraction | int] = field(default_factory=list)
     answers: list[str] = field(default_factory=list)
     extension: int = -1
     exempt: bool = False
@@ -63,7 +86,7 @@ class Work:
     released: Grade = ()
 
     @property
-    def last_day(self) -> int | None:
+    def last_day(self) -> Fraction | int | None:
         return max(self.days, default=None)
 
 
@@ -84,7 +107,7 @@ class Item:
     """What a point of its rubric or questions is worth."""
     work: defaultdict[str, Work] = field(default_factory=lambda: defaultdict(Work))
 
-    def enter(self, student: str, points: int, day: int | None) -> None:
+    def enter(self, student: str, points: int, day: Fraction | int | None) -> None:
         """Type a draft. Over a rubric's total, the difference is kept as an adjustment."""
         work = self.work[student]
         if work.selection is not None and points != work.draft[0].points:
@@ -172,7 +195,8 @@ class Course:
         for item in items.values():
             if item.key:
                 item.key, item.factor = bank_key, Fraction(item.points, sum(QUESTION_POINTS))
-        return Course(self.scheme, items, set(), [set()] * len(self.attendance))
+        scheme = self.scheme._replace(school_clock=True, excuses_granted_time=True)
+        return Course(scheme, items, set(), [set()] * len(self.attendance))
 
     def enrol(self, student: str) -> None:
         """Work for selected students is not assigned to newcomers."""
@@ -220,8 +244,8 @@ class Course:
             is_missing = was_due and not work.days
             return 0 if is_missing and scheme.missing_as_zero and item.category is not None else None
 
-        def deduction(day: int | None) -> int:
-            days_late = max(0, day - due) if was_due and day is not None else 0
+        def deduction(day: Fraction | int | None) -> int:
+            days_late = scheme.days_late(due, day) if was_due and day is not None else 0
             return item.points * min(days_late * scheme.late_per_day, scheme.late_limit) // 100
 
         return max(0, *(round_half_up(points) - deduction(day) for points, day in grade))

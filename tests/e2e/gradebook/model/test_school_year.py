@@ -191,3 +191,25 @@ def test_selected_work_counts_only_for_its_students(state: SchoolYear) -> None:
     for step in steps:
         step()
         state.check()
+
+
+def test_each_late_setting_changes_totals_as_previewed(state: SchoolYear) -> None:
+    old = Scheme(late_per_day=10, school_clock=False, excuses_granted_time=False)
+    state.start(old)
+    state.take_quiz_with_extra_time("mia", "aa", percent=50)
+    state.release("mia", "quiz")
+    state.wait(3)
+    state.submit("mia", "essay")
+    state.grade("mia", "essay", 100, release=True)
+    totals = []
+    for scheme in (
+        old,
+        old._replace(excuses_granted_time=True),
+        old._replace(school_clock=True),
+        old._replace(school_clock=True, skipped_weekdays=(5, 6)),
+        old._replace(school_clock=True, skipped_weekdays=(5, 6), holidays=(1,)),
+    ):
+        state.edit_scheme("mia", scheme, "essay", 0)
+        state.check()
+        totals.append(state.courses[0].model.total("mia"))
+    assert len(set(totals)) == len(totals)

@@ -1,0 +1,70 @@
+"""Counts the days for which a late policy deducts points. All times are Unix time in milliseconds.
+
+Totals, students' pages, previews, exports and reports all use `count_late_days`.
+"""
+
+from datetime import date, datetime, time, timedelta
+from typing import NamedTuple
+
+from lms_desktop.assessment.grading_scheme import LatePolicy
+from lms_desktop.school.deadlines import MINUTE, days_late, has_passed, to_local
+
+_DAY = timedelta(days=1)
+_SECOND = timedelta(seconds=1)
+
+
+class GrantedTime(NamedTuple):
+    """The effect of the time that staff granted on one student's attempts at one quiz.
+
+    Attributes:
+        times: For each submission, when it was submitted and when it counts as submitted.
+        is_incomplete: The student's extra time cannot be decrypted, so the second times may be too late.
+    """
+
+    times: tuple[tuple[int, int], ...] = ()
+    is_incomplete: bool = False
+
+    def counted_time(self, submitted: int) -> int:
+        """Return when work counts as submitted."""
+        return dict(self.times).get(submitted, submitted)
+
+
+NO_GRANTED_TIME = GrantedTime()
+
+
+def count_late_days(
+    policy: LatePolicy, due: int, submitted: int | None, granted: GrantedTime = NO_GRANTED_TIME
+) -> int:
+    """Count the started days from a due date to a submission, if it has a time.
+
+    The count pauses from midnight to midnight on the days that the policy skips. So with weekends skipped,
+    the first day after Friday 09:00 ends on Monday at 09:00, and the first after Friday 23:59 is Monday.
+    """
+    if submitted is None:
+        return 0
+    if policy.excuses_granted_time:
+        submitted = granted.counted_time(submitted)
+    if not policy.zone or not has_passed(due, submitted):
+        return days_late(due, submitted)
+    start = _wall_clock(due // MINUTE * MINUTE, policy.zone) + timedelta(minutes=1)
+    end = max(start, _wall_clock(submitted, policy.zone)) + _SECOND
+    counted = end - start - _skipped_time(policy, start, end)
+    return -(-counted // _DAY)
+
+
+def _wall_clock(moment: int, zone: str) -> datetime:
+    """Return the naive local time. It stands still while an hour repeats, so lateness never decreases."""
+    while (local := to_local(moment, zone)).fold:
+        moment -= MINUTE
+    return local.replace(tzinfo=None)
+
+
+def _skipped_time(policy: LatePolicy, start: datetime, end: datetime) -> timedelta:
+    skipped = timedelta()
+    if policy.skipped_weekdays or policy.holidays:
+        for ordinal in range(start.toordinal(), end.toordinal() + 1):
+            day = date.fromordinal(ordinal)
+            if policy.skips(day):
+                midnight = datetime.combine(day, time())
+                skipped += min(end, midnight + _DAY) - max(start, midnight)
+    return skipped
