@@ -13,7 +13,7 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
-from lms_desktop.wire import Record, encode
+from lms_desktop.wire import Record, Since, encode
 
 MAX_CRITERIA = 30
 MAX_ITEMS = 20
@@ -23,6 +23,7 @@ MAX_RUBRIC_BYTES = 16_000
 """Every grade embeds its rubric, and must leave room for feedback."""
 MAX_ID = (1 << 32) - 1
 _SCORE_BYTES = 41 + 5 * MAX_ITEMS
+_SCALE_BYTES = 19
 _CLOCK_ENTRY_BYTES = 16
 _TOTALS_BYTES = 32
 _ATTEMPT_BYTES = 19
@@ -55,7 +56,8 @@ class RubricItem(Record):
 class Criterion(Record):
     """One aspect of the work, worth at most ``points``. Its ID survives edits.
 
-    Deductions or additions out of 0 are a penalty or a bonus: they apply to the total.
+    Deductions or additions out of 0 are a penalty or a bonus: they apply to the total. ``scale`` is the
+    product of the reweightings that kept its share; see `assessment.scaling`.
     """
 
     id: RubricId
@@ -63,6 +65,23 @@ class Criterion(Record):
     kind: CriterionKind
     points: Annotated[int, Meta(ge=0)]
     items: Annotated[tuple[RubricItem, ...], Meta(max_length=MAX_ITEMS)] = ()
+    scale: Annotated[PointScale, Since(2)] = UNSCALED
+
+    def keeping_share(self, earlier: "Criterion") -> "Criterion":
+        """Return this edit of `earlier` so that a score stays the same share of the maximum.
+
+        Typed points are rescaled, and so are deductions and additions that were not edited. A level is worth
+        what its author typed.
+        """
+        if self.kind is CriterionKind.LEVELS:
+            return replace(self, scale=earlier.scale)
+        factor = UNSCALED.rescaled(earlier.points, self.points)
+        unedited = {(item.id, item.points) for item in earlier.items}
+        items = tuple(
+            replace(item, points=factor.apply(item.points)) if (item.id, item.points) in unedited else item
+            for item in self.items
+        )
+        return replace(self, items=items, scale=earlier.scale * factor)
 
 
 class Rubric(Record):
@@ -79,8 +98,8 @@ class Rubric(Record):
     def preserves_scores_of(self, earlier: "Rubric") -> bool:
         """Return whether every choice in `earlier` is worth the same, as after rewording or adding items."""
 
-        def criteria(rubric: Rubric) -> set[tuple[int, int, int]]:
-            return {(criterion.id, criterion.kind, criterion.points) for criterion in rubric.criteria}
+        def criteria(rubric: Rubric) -> set[tuple[int, int, int, PointScale]]:
+            return {(part.id, part.kind, part.points, part.scale) for part in rubric.criteria}
 
         def items(rubric: Rubric) -> set[tuple[int, int, int]]:
             return {(owner.id, item.id, item.points) for owner in rubric.criteria for item in owner.items}
@@ -95,13 +114,15 @@ class Rubric(Record):
 class RubricSelection(Record):
     """What a grader chose for a criterion. ``points``, if set, takes precedence over the items.
 
-    ``automatic`` marks an autograder's score that nobody has edited.
+    ``automatic`` marks an autograder's score that nobody has edited. ``scale`` is the criterion's scale
+    when ``points`` was entered.
     """
 
     items: Annotated[tuple[RubricId, ...], Meta(max_length=MAX_ITEMS)] = ()
     points: int | None = None
     comment: RubricText = ""
     automatic: bool = False
+    scale: Annotated[PointScale, Since(2)] = UNSCALED
 
     def chosen_items(self, criterion: Criterion) -> list[RubricItem]:
         """Return the chosen items that still exist."""
@@ -111,7 +132,7 @@ class RubricSelection(Record):
         """Return the points, which only a penalty takes below 0, or None if it must be graded (again)."""
         chosen = [item.points for item in self.chosen_items(criterion)]
         if self.points is not None:
-            return _clamp(self.points, criterion.points)
+            return _clamp((criterion.scale / self.scale).apply(self.points), criterion.points)
         if criterion.kind is CriterionKind.POINTS or (
             criterion.kind is CriterionKind.LEVELS and len(chosen) != 1
         ):
@@ -219,7 +240,9 @@ class RubricAssessment(Record):
     def padding_size(self) -> int:
         """An upper bound on the encoded size, in bytes, that does not depend on the items or points."""
         comments = sum(len(score.selection.comment.encode()) for score in self.scores if score.selection)
-        scores = sum(_SCORE_BYTES + _CLOCK_ENTRY_BYTES * len(score.clock) for score in self.scores)
+        scores = sum(
+            _SCORE_BYTES + _SCALE_BYTES + _CLOCK_ENTRY_BYTES * len(score.clock) for score in self.scores
+        )
         return (
             len(encode(self.rubric)) + _TOTALS_BYTES + scores + comments + _ATTEMPT_BYTES * len(self.attempts)
         )

@@ -93,6 +93,15 @@ def test_padded_size_does_not_depend_on_the_selection(items: list[int], points: 
     assert len(encode(chosen)) <= chosen.padding_size == grade(None).padding_size
 
 
+def test_keeping_a_share_rescales_only_the_deductions_that_were_not_edited() -> None:
+    spelling, sources = STYLE.items
+    halved = replace(STYLE, points=400, items=(spelling, replace(sources, points=-100))).keeping_share(STYLE)
+    assert [item.points for item in halved.items] == [-75, -100]
+    assert RubricSelection((spelling.id,)).score(halved) == 325
+    assert RubricSelection(points=600).score(halved) == 300
+    assert RubricSelection(points=300, scale=halved.scale).score(halved) == 300
+
+
 def test_levels_replace_each_other_and_deductions_add_up() -> None:
     weak, spelling = toggle_item(ARGUMENT, None, WEAK.id), toggle_item(STYLE, None, SPELLING.id)
     assert toggle_item(ARGUMENT, weak, STRONG.id) == RubricSelection((STRONG.id,))

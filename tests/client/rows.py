@@ -2,6 +2,8 @@
 
 from typing import Any
 
+from msgspec.structs import replace
+
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.school import deadlines
@@ -43,7 +45,7 @@ def student(
         "points": 10_000,
         "due": DUE_MS,
         "excused": False,
-        "versions": versions,
+        "versions": tuple(replace(row, is_current=row is versions[0]) for row in versions),
         "submission": versions[0].submission if versions else None,
         "grade": grade,
         "written": content,

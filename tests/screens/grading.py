@@ -78,7 +78,7 @@ async def grading_screens(camera: Camera, window: AppWindow) -> None:
     sam = replace(grade, author_name="Sam Second", timestamp=now_ms())
     page.form.update_row(replace(page._row, other_grader_row=sam))
     own_grade, other_grade = GradeContent(2000, ""), GradeContent(1850, "")
-    page.form.show_conflict(GradeConflict(1, "Sam Second", other_grade, own_grade))
+    page.form.show_conflict(GradeConflict(1, "Sam Second", other_grade, own_grade, None, None))
     await wait_for_render(window)
     camera.capture("grading-conflict", window)
     page.form.show_conflict(None)

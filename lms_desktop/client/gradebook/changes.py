@@ -280,9 +280,9 @@ def set_scores(item: int, scores: Mapping[int, Score | None], *, unreadable: boo
 
 
 def set_grades(item: int, grades: Iterable[tuple[GradingRow, GradeContent]]) -> Edit:
-    """Release new grades for each row's `submission`."""
+    """Release new grades for the version that counts in each row."""
     scores = {}
     for row, grade in grades:
-        version = row.current_version
+        version = row.find_version(row.choice_for(grade).submission)
         scores[row.student] = Score.of(grade, row.scale, version.penalty_time if version else None)
     return set_scores(item, scores)

@@ -20,12 +20,14 @@ from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, MAX_CONCURRENT_W
 from lms_desktop.client.grading.grades import GradingRow, load_grading_roster, save_grade_draft
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.rubric_scores import rescore_grade
+from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.records import load_records, release_records, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.gradebook.gradebook import list_manual_grades, manual_grade_type
+from lms_desktop.school.grading.grades import list_grades_by_id
 
 MAX_PASTED_CELLS = 20_000
 
@@ -219,8 +221,7 @@ async def _save_assignment_grade(session: Session, row: GradingRow | None, edit:
                 _("These points come from a rubric or quiz."),
                 hint=_("Type other points, or EX to exempt the student."),
             )
-        if row.grade and (edit.is_undo or edit.mark.points is None):  # neither grades a newer version
-            row = replace(row, submission=row.graded_submission)
+        row = await _with_edited_version(session, row, edit)
         await save_grade_draft(
             session,
             assignment=row.assignment,
@@ -229,6 +230,19 @@ async def _save_assignment_grade(session: Session, row: GradingRow | None, edit:
             feedback=grade.feedback,
             returned=grade.returned,
         )
+
+
+async def _with_edited_version(session: Session, row: GradingRow, edit: CellEdit) -> GradingRow:
+    """Never attribute an entry to work that the user had not seen. Undoing it also restores the version."""
+    if edit.is_undo and edit.before.record:
+        for restored in await session.query(list_grades_by_id, (edit.before.record,)):
+            if restored.submission is None and row.saved_choice.submission is not None:
+                return row.with_choice(VersionChoice())
+    if edit.is_undo or edit.mark.points is None:
+        return row.with_choice(row.saved_choice)
+    if row.grade is None and not edit.before.submitted:
+        return row.with_choice(VersionChoice())
+    return row
 
 
 def _changed_by(name: str) -> InvalidInputError:

@@ -1,10 +1,11 @@
-"""Transfers a student's released grades to another course. The originals stay where they are."""
+"""Transfers a student's grades and extra time to another course. The originals stay where they are."""
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from lms_desktop.assessment.totals import Treatment
 from lms_desktop.client.courses.extensions import set_exemption
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
@@ -14,6 +15,7 @@ from lms_desktop.client.gradebook.editing import CellEdit, mark_text, save_edits
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.quizzes.timing import set_extra_time
 from lms_desktop.client.records import load_record, release_records, save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.scores import Score
@@ -27,8 +29,10 @@ from lms_desktop.school.gradebook.transfers import (
     OfferedGrade,
     OfferRow,
     TransferMapping,
+    TransferOffer,
     list_open_offers,
 )
+from lms_desktop.school.quizzes.quiz_records import ExtraTime
 from lms_desktop.school.records import get_records
 
 ItemMapping = Mapping[int, int]
@@ -42,23 +46,28 @@ class GradeTransfer:
     Attributes:
         book: The new course's gradebook, with only this student.
         mapping: The choices of an earlier or interrupted transfer, or else empty columns of the same title.
+        extra_percent: The offered extra time in quizzes, or 0 if the student has as much in the new course.
     """
 
     row: OfferRow
     grades: tuple[OfferedGrade, ...]
     book: Gradebook
     mapping: ItemMapping
+    extra_percent: int = 0
 
 
 def format_offered(grade: OfferedGrade) -> str:
     """Return text such as "18 / 20"."""
     if grade.points is None:
         return _("Exempt")
-    return f"{format_points(grade.points)} / {format_points(grade.maximum)}"
+    text = f"{format_points(grade.points)} / {format_points(grade.maximum)}"
+    return _("{grade} (missing)").format(grade=text) if grade.missing else text
 
 
 async def list_offerable(session: Session, *, course: int, student: int) -> tuple[OfferedGrade, ...]:
-    """Return a current or former student's released grades and exemptions, without the final override.
+    """Return a current or former student's released grades, exemptions and zeros for missing work.
+
+    The final override is left out.
 
     Raises:
         CannotDecryptError: One of them cannot be read.
@@ -70,28 +79,56 @@ async def list_offerable(session: Session, *, course: int, student: int) -> tupl
             hint=_("Ask another instructor in the course to give you access."),
         )
     return tuple(
-        OfferedGrade(item.id, item.title, None if cell.released.exempt else part.earned, item.points)
+        OfferedGrade(
+            item.id,
+            item.title,
+            None if cell.released.exempt else part.earned,
+            item.points,
+            missing=not cell.released.exempt and cell.released.points is None,
+        )
         for line in book.lines
         if line.total
         for item, cell, part in zip(book.items, line.cells, line.total.contributions, strict=False)
-        if cell.released.exempt or cell.released.points is not None
+        if part.treatment is not Treatment.UNGRADED
     )
 
 
+async def load_extra_percent(session: Session, *, course: int, student: int) -> int:
+    """Return a student's extra time. Raises `CannotDecryptError` instead of assuming none."""
+    record = await load_record(session, ExtraTime, course=course, student=student)
+    return 0 if record is None else record.content.percent
+
+
 async def offer_grades(
-    session: Session, *, course: int, student: int, target: int, items: Collection[int] | None = None
+    session: Session,
+    *,
+    course: int,
+    student: int,
+    target: int,
+    items: Collection[int] | None = None,
+    extra_time: bool = True,
 ) -> WriteResult:
     """Offer the grades from `list_offerable`, or those in `items`, to the instructors of the course `target`.
 
+    Args:
+        extra_time: Also offer the student's extra time, if the school supports `TransferOffer`.
+
     Raises:
-        InvalidInputError: There are none.
+        InvalidInputError: There is nothing to offer.
         CommandRejectedError: The user is not an instructor of `course`, or the student is not in `target`.
     """
     released = await list_offerable(session, course=course, student=student)
     offered = tuple(grade for grade in released if items is None or grade.item in items)
-    if not offered:
+    percent = 0
+    if session.supports(TransferOffer):
+        if extra_time:
+            percent = await load_extra_percent(session, course=course, student=student)
+        offer: GradeOffer = TransferOffer(offered, percent)
+    else:
+        offer = GradeOffer(tuple(replace(grade, missing=False) for grade in offered))
+    if not (offered or percent):
         raise InvalidInputError(_("Select at least one released grade."))
-    return await save_record(session, GradeOffer(offered), course=course, student=student, slot=target)
+    return await save_record(session, offer, course=course, student=student, slot=target)
 
 
 async def list_offers(session: Session, *, course: int | None = None) -> list[OfferRow]:
@@ -110,7 +147,8 @@ async def open_offer(session: Session, row: OfferRow) -> GradeTransfer:
     book = await load_gradebook(session, course=row.course, student=row.student)
     records = await session.query(get_records, (row.offer,), row.course)
     await _require_open(session, row)
-    offer = await session.decryptor.decrypt_as_staff(records[0], GradeOffer)
+    kind = TransferOffer if records[0].type == TransferOffer.TYPE else GradeOffer
+    offer = await session.decryptor.decrypt_as_staff(records[0], kind)
     saved = await load_record(
         session, TransferMapping, course=row.course, student=row.student, slot=row.source
     )
@@ -119,7 +157,10 @@ async def open_offer(session: Session, row: OfferRow) -> GradeTransfer:
         mapping = {pair.source: pair.target for pair in saved.content.items if pair.target in columns}
     else:
         mapping = _match_titles(offer.grades, book)
-    return GradeTransfer(row, offer.grades, book, mapping)
+    percent = offer.extra_percent if isinstance(offer, TransferOffer) else 0
+    if percent and percent <= await load_extra_percent(session, course=row.course, student=row.student):
+        percent = 0
+    return GradeTransfer(row, offer.grades, book, mapping, percent)
 
 
 def _match_titles(offered: Collection[OfferedGrade], book: Gradebook) -> dict[int, int]:
@@ -191,7 +232,7 @@ async def accept_offer(
     *,
     on_progress: Callable[[int], None] = lambda done: None,
 ) -> None:
-    """Sign and release the mapped grades in the new course, then close the offer.
+    """Sign and release the mapped grades in the new course, grant the extra time, then close the offer.
 
     After an interruption the offer is still open. Opening and accepting it again does what is left.
 
@@ -218,6 +259,8 @@ async def accept_offer(
             raise InvalidInputError(failed[0].error, location=edit.item.title)
         elif edit.item.assignment is None:
             released.append(await _release_manual_grade(session, row, edit))
+    if transfer.extra_percent:
+        await set_extra_time(session, row.course, {row.student: transfer.extra_percent})
     await close_offer(session, row, released)
 
 

@@ -61,5 +61,6 @@ class DuplicateIndex:
         return tuple(duplicates)
 
     def _files_of(self, student: GradingRow) -> tuple[FileEntry, ...]:
-        generated = self._generated.get(student.submission or 0, ())
-        return tuple(f for f in self._files.get(student.submission or 0, ()) if f.name not in generated)
+        submission = student.current_submission or 0
+        generated = self._generated.get(submission, ())
+        return tuple(f for f in self._files.get(submission, ()) if f.name not in generated)

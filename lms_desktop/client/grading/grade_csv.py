@@ -4,8 +4,8 @@ Headings and ISO 8601 times are the same in every language; numbers follow the l
 by username. A blank cell means no grade, never 0, and EX means exempt.
 
 `grade_id` identifies the exported grade, so that an import does not overwrite later changes. It has a text
-prefix because spreadsheets keep only 15 digits. `version` identifies the graded submission (blank for none),
-so that the grade is not attributed to a later one.
+prefix because spreadsheets keep only 15 digits. `version` is the submission that counts (blank for none), so
+that the grade is not attributed to a later one. Changing it along with a grade makes another version count.
 """
 
 import asyncio
@@ -69,7 +69,7 @@ async def export_grades(session: Session, *, assignment: int, path: Path) -> Pat
 
 
 def _export_row(student: GradingRow, roster: GradingRoster, zone: str) -> tuple[Cell, ...]:
-    value, version = student.latest_grade or GradeContent(), student.current_version
+    value, version = student.latest_grade or GradeContent(), student.counted_version
     state = "none" if student.released is None else "released"
     status = "missing"
     if student.exempt:
@@ -254,11 +254,13 @@ def _validate_row(
         return result(ImportState.STALE, before, _("The grade has changed since this file was exported."))
     warning = ""
     if "version" in line:
-        version = line["version"]
+        version, counted = line["version"], student.submission
         try:
             student, warning = student.for_version(int(version) if version else None)
         except (KeyError, ValueError):
             return result(rejected, before, _("This student has no submission with that version number."))
+        if student.grade and student.submission != counted:
+            warning = " ".join(filter(None, (_("This changes which version counts."), warning)))
     return result(ImportState.CHANGE, after, warning)
 
 

@@ -3,6 +3,8 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from msgspec.structs import replace
+
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.encryption import (
     GradeContent,
@@ -11,6 +13,7 @@ from lms_desktop.client.errors import (
     CannotDecryptError,
 )
 from lms_desktop.client.grading.local_drafts import (
+    LocalGradeDraft,
     load_draft_if_newer,
     load_local_draft,
 )
@@ -60,13 +63,16 @@ async def load_grade_history(session: Session, *, assignment: int, student: int)
 class GradeConflict:
     """Concurrent edits of one grade. `theirs`, whose ID is `current`, applies until this is resolved.
 
-    Both sides have the rubric scores of both. If `is_trivial`, keeping `mine` loses nothing.
+    Both sides have the rubric scores of both. If `is_trivial`, keeping `mine` loses nothing. Each is for
+    its own submission.
     """
 
     current: int
     other_grader: str
     theirs: GradeContent
     mine: GradeContent
+    their_submission: int | None
+    my_submission: int | None
     is_trivial: bool = False
 
 
@@ -81,7 +87,8 @@ async def find_grade_conflict(session: Session, *, assignment: int, student: int
         return None
     own = [grade for grade in history if grade.author == session.person.number]
     if (unsent := await _superseded_local_draft(session, current, own)) is not None:
-        return await _compare(session, current, unsent, None)
+        submission = (unsent.choice or current).submission
+        return await _compare(session, current, unsent.content, submission, None)
     if any(grade.conflicting for grade in own):
         for row in reversed(await session.query(list_grade_conflicts, session.person.number, assignment)):
             if (row.student, row.author) == (student, session.person.number):
@@ -104,27 +111,34 @@ async def _load_conflict(session: Session, row: GradeConflictRow) -> GradeConfli
     current = next(grade for grade in history if not grade.conflicting)
     losing = next(grade for grade in history if grade.grade == row.grade)
     (content,) = await decrypt_grades(session, [losing])
-    return await _compare(session, current, content, manual_part(await _load_base(session, history, losing)))
+    base = manual_part(await _load_base(session, history, losing))
+    return await _compare(session, current, content, losing.submission, base)
 
 
 async def _compare(
-    session: Session, current: GradeRow, mine: GradeContent, base: tuple[GradeContent, int] | None
+    session: Session,
+    current: GradeRow,
+    mine: GradeContent,
+    submission: int | None,
+    base: tuple[GradeContent, int] | None,
 ) -> GradeConflict | None:
     (theirs,) = await decrypt_grades(session, [current])
     if mine == theirs:
         return None
     assessment = mine.rubric or theirs.rubric
     if assessment is None:
-        return GradeConflict(current.grade, current.author_name, theirs, mine)
+        return GradeConflict(current.grade, current.author_name, theirs, mine, current.submission, submission)
     if base is not None and manual_part(mine) in (base, manual_part(theirs)):
         return None  # only scores differ, and every roster merges those
     maximum, is_trivial = (
         (await get_assignment(session, current.assignment)).content.points,
-        manual_part(theirs) == base,
+        manual_part(theirs) == base and submission == current.submission,
     )
     theirs = rescore_grade(theirs, maximum, assessment.rubric, mine.scores)
     mine = rescore_grade(mine, maximum, assessment.rubric, theirs.scores)
-    return GradeConflict(current.grade, current.author_name, theirs, mine, is_trivial)
+    return GradeConflict(
+        current.grade, current.author_name, theirs, mine, current.submission, submission, is_trivial
+    )
 
 
 async def _load_base(session: Session, history: Sequence[GradeRow], grade: GradeRow) -> GradeContent:
@@ -137,8 +151,8 @@ async def _load_base(session: Session, history: Sequence[GradeRow], grade: Grade
 
 async def _superseded_local_draft(
     session: Session, current: GradeRow, own: Sequence[GradeRow]
-) -> GradeContent | None:
-    """Return an unsent local draft that predates a colleague's current grade."""
+) -> LocalGradeDraft | None:
+    """Return an unsent local draft that predates a colleague's current grade, at the current scale."""
     if current.author == session.person.number:
         return None  # The user's own latest edit is the committed one.
     key = {"assignment": current.assignment, "student": current.student}
@@ -149,7 +163,8 @@ async def _superseded_local_draft(
     ):
         return None
     content = draft.content.at_scale((await get_assignment(session, current.assignment)).content.scale)
-    return None if content in await decrypt_grades(session, own) else content  # Already sent.
+    is_sent = content in await decrypt_grades(session, own)
+    return None if is_sent else replace(draft, content=content)
 
 
 async def decrypt_grades(session: Session, grades: Sequence[GradeRow]) -> list[GradeContent]:

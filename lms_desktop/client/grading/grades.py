@@ -2,6 +2,9 @@
 
 When two graders edit the same grade concurrently, both grades are kept until the conflict is resolved.
 Of one grader's own edits, the last wins.
+
+A grade stays with the version that it was given for until staff choose another. The exceptions are quizzes,
+whose settings decide which attempt counts, and a zero for missing work, which gives way to the work.
 """
 
 import asyncio
@@ -9,6 +12,7 @@ import dataclasses
 from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass, field
+from typing import Annotated
 
 from msgspec.structs import asdict, replace
 
@@ -58,6 +62,7 @@ from lms_desktop.client.grading.rubric_scores import (
     load_rubric,
     rescore_grade,
 )
+from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.records import release_with_grades
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.client.submissions.decryption import DecryptedSubmission, load_file_list
@@ -83,12 +88,14 @@ from lms_desktop.school.queries import IdFilter
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.trust.item_encryption import EncryptionContext, generate_item_key, wrap_item_key
+from lms_desktop.wire import Since
 
 
 class GradingRow(SubmissionStatusRow, kw_only=True):
     """One student's status, submissions and decrypted grades for an assignment.
 
     Attributes:
+        submission: The version that counts, for which grades are saved. `current_version` may be newer.
         versions: The student's submissions, newest first.
         saved_grade: The latest committed grade, draft or released, scored with the current rubric.
         decryption_error: Why `saved_grade` cannot be decrypted, or empty.
@@ -99,6 +106,9 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
         missing_files: Required files that the submission lacks.
         is_rescored: `saved_grade` differs from the stored grade until `save_rescored_drafts` has run.
         released_submission: The version that `released_grade` is for.
+        declined_submission: A version after `submission` that staff chose not to count.
+        saved_choice: The version that `saved_grade` is for. Without a grade, it is the current one.
+        has_stale_zero: The grade is a zero for missing work, which has since arrived.
     """
 
     versions: tuple[SubmissionRow, ...]
@@ -113,11 +123,43 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     has_regrade_request: bool = False
     has_rubric: bool = False
     released_submission: int | None = None
+    declined_submission: Annotated[int | None, Since(2)] = None
+    saved_choice: Annotated[VersionChoice, Since(2)] = VersionChoice()
+    has_stale_zero: Annotated[bool, Since(2)] = False
 
     @property
     def current_version(self) -> SubmissionRow | None:
-        """The submission being graded."""
-        return next((version for version in self.versions if version.submission == self.submission), None)
+        """The student's latest submission, unless they have unsubmitted it."""
+        return next((version for version in self.versions if version.is_current), None)
+
+    @property
+    def current_submission(self) -> int | None:
+        """The ID of `current_version`."""
+        version = self.current_version
+        return None if version is None else version.submission
+
+    @property
+    def counted_version(self) -> SubmissionRow | None:
+        """The version that counts, or None if the grade is for no submission."""
+        return self.find_version(self.submission)
+
+    def find_version(self, submission: int | None) -> SubmissionRow | None:
+        """Return the version with this ID, if there is one."""
+        return next((version for version in self.versions if version.submission == submission), None)
+
+    def choice_for(self, grade: GradeContent) -> VersionChoice:
+        """Return the version for which `grade` is saved. A stale zero moves only once the work is scored."""
+        has_total = grade.rubric is not None and grade.rubric.points is not None
+        is_scored = has_total and grade.scores != (self.latest_grade or grade).scores
+        if self.has_stale_zero and grade.points == 0 and not is_scored:
+            return VersionChoice()
+        return VersionChoice(self.submission, self.declined_submission)
+
+    def with_choice(self, choice: VersionChoice) -> "GradingRow":
+        """Return a copy of this row whose grades are saved for another version."""
+        return replace(
+            self, submission=choice.submission, declined_submission=choice.declined, has_stale_zero=False
+        )
 
     @property
     def latest_grade(self) -> GradeContent | None:
@@ -132,7 +174,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     @property
     def has_unreleased_changes(self) -> bool:
         """Whether the saved grade differs from what the student sees, or is for another version."""
-        saved = self.saved_grade, self.graded_submission
+        saved = self.saved_grade, self.saved_choice.submission
         return self.saved_grade is not None and saved != (self.released_grade, self.released_submission)
 
     @property
@@ -148,26 +190,25 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
 
     @property
     def is_outdated(self) -> bool:
-        """Whether the saved grade is for a version other than the current one."""
+        """Whether the saved grade predates the current version, which staff have not declined."""
         graded = self.saved_grade is not None and not self.exempt
-        return graded and self.submission not in (None, self.graded_submission)
+        return graded and self.current_submission not in (None, self.graded_submission)
 
     def for_version(self, number: int | None) -> tuple["GradingRow", str]:
-        """Return a copy of this row that grades version `number`, or no submission if it is None.
+        """Return a row that grades version `number`, or no submission if it is None.
 
         Returns:
             The row, and a warning if the student has submitted a newer version (otherwise empty).
 
         Raises:
-            KeyError: There is no such version.
+            KeyError: There is no such version, or it is held.
         """
-        version = (
-            None if number is None else {candidate.number: candidate for candidate in self.versions}[number]
-        )
-        newest, row = (
-            self.current_version,
-            replace(self, submission=None if version is None else version.submission),
-        )
+        by_number = {version.number: version for version in self.versions if not version.held}
+        version = None if number is None else by_number[number]
+        row = self
+        if version != self.counted_version:
+            row = self.with_choice(VersionChoice(None if version is None else version.submission))
+        newest = self.current_version
         if newest is None or (version is not None and newest.number <= version.number):
             return row, ""
         if version is None:
@@ -227,6 +268,11 @@ class ReleasePreview:
     def outdated_count(self) -> int:
         """The number of grades to be released that are not for the student's current version."""
         return sum(line.will_release and line.row.is_outdated for line in self.lines)
+
+    @property
+    def stale_zero_count(self) -> int:
+        """The number of zeros that are withheld because the work has arrived."""
+        return sum(line.row.has_stale_zero and line.row.has_unreleased_changes for line in self.lines)
 
 
 async def load_grading_roster(
@@ -301,7 +347,7 @@ async def load_grading_roster(
     drafted = await find_local_drafts(session, assignment, [status.student for status in statuses])
     for status in statuses:
         grade, stored = grades.get(status.grade or 0), contents.get(status.grade or 0)
-        local = (
+        draft = (
             await load_draft_if_newer(
                 session,
                 assignment=assignment,
@@ -315,16 +361,20 @@ async def load_grading_roster(
         saved = stored and rescore_grade(
             stored, status.points, rubric, concurrent.get((assignment, status.student), ())
         )
-        local = local and rescore_grade(
-            local.at_scale(scale), status.points, rubric, saved.scores if saved else ()
-        )
+        local = None
+        if draft is not None:
+            local = rescore_grade(
+                draft.content.at_scale(scale), status.points, rubric, saved.scores if saved else ()
+            )
+        saved_choice = _saved_choice(status, grade)
+        choice = draft.choice if draft and draft.choice else saved_choice
         student = GradingRow(
             **asdict(status),
             versions=tuple(versions.get(status.student, ())),
             saved_grade=saved,
             decryption_error=errors.get(status.grade or 0, ""),
             other_grader_row=None if grade is None or grade.author == grader else grade,
-            local_draft=None if local == saved else local,
+            local_draft=None if (local, choice) == (saved, saved_choice) else local,
             released_grade=contents.get(status.released or 0),
             has_signed_in=status.student in members,
             missing_files=missing_files.get(status.submission or 0, ()),
@@ -332,9 +382,43 @@ async def load_grading_roster(
             has_rubric=rubric is not None,
             released_submission=grades[status.released].submission if status.released else None,
             has_regrade_request=bool(regrades.open_threads(status.student)),
+            saved_choice=saved_choice,
         )
-        rows.append(student)
+        rows.append(_with_counted_version(student, choice, is_quiz=row.quiz is not None))
     return GradingRoster(row, course, tuple(rows), files, generated, rubric, regrades)
+
+
+def _saved_choice(status: SubmissionStatusRow, grade: GradeRow | None) -> VersionChoice:
+    if grade is None:
+        return VersionChoice(status.submission)
+    declined = None if status.graded_submission == grade.submission else status.graded_submission
+    return VersionChoice(grade.submission, declined)
+
+
+def _with_counted_version(row: GradingRow, choice: VersionChoice, *, is_quiz: bool) -> GradingRow:
+    """Point a row at the version that counts, given the `choice` of its latest grade."""
+
+    def predates_work(choice: VersionChoice) -> bool:
+        return choice == VersionChoice() and row.submission is not None
+
+    has_stale_zero = any(
+        grade is not None and grade.points == 0 and predates_work(grade_choice)
+        for grade, grade_choice in ((row.saved_grade, row.saved_choice), (row.latest_grade, choice))
+    )
+    has_points = bool(row.decryption_error or (row.latest_grade and row.latest_grade.points))
+    if is_quiz or (predates_work(choice) and not has_points):
+        return replace(row, has_stale_zero=has_stale_zero)
+    return replace(row.with_choice(choice), has_stale_zero=has_stale_zero)
+
+
+def choose_version(session: Session, row: GradingRow, submission: int | None) -> GradingRow:
+    """Return a row with which saving a grade makes another version count, or no submission if it is None.
+
+    Choosing an earlier version declines the current one. In a school on rules version 1, that still appears
+    as ungraded.
+    """
+    is_declined = submission != row.current_submission and session.supports(VersionChoice)
+    return row.with_choice(VersionChoice(submission, row.current_submission if is_declined else None))
 
 
 async def reload_grading_rows(
@@ -426,7 +510,7 @@ async def save_grade_content(
         is_same = (row.saved_grade or GradeContent()) == content and replaces == row.grade
         if is_same and (last_sent := session.last_writes.get((GRADE, assignment, row.student))):
             is_same = last_sent not in await session.uncommitted_ids()
-        is_other_version = row.grade is not None and row.submission != row.graded_submission
+        is_other_version = row.choice_for(content) != row.saved_choice
         if not is_same or is_other_version or row.decryption_error:
             return await _send_draft(session, row, content, replaces, local_draft)
         local_draft = await load_local_draft(session, assignment=assignment, student=row.student)
@@ -516,7 +600,7 @@ async def save_rescored_drafts(
         on_progress(done, len(rescored))
         async with session.grade_locks[assignment, row.student]:
             if await _grade_to_replace(session, assignment, row) == row.grade:
-                graded = replace(row, submission=row.graded_submission)
+                graded = row.with_choice(row.saved_choice)
                 await _send_draft(session, graded, content, row.grade, None, automatic=True)
     return await load_grading_roster(session, assignment=assignment, previous=roster, former=former)
 
@@ -566,7 +650,10 @@ def _draft_write(
         item = encrypt_item(
             replace(content, scale=row.scale), context, staff=staff, student=None, item_key=item_key
         )
-        return GradeDraft(row.assignment, row.student, replaces, row.submission, item, edited_at)
+        choice = row.choice_for(content)
+        return GradeDraft(
+            row.assignment, row.student, replaces, choice.submission, item, edited_at, choice.declined
+        )
 
     return BatchWrite(build, _("Draft grade for {name}").format(name=row.name), row.name)
 
@@ -584,14 +671,19 @@ async def preview_release(
         )
         for lost, conflict in await load_grade_conflicts(session, assignment)
     }
+    is_online = (await session.status()).quorum
     for row in roster.rows:
         reason = _withhold_reason(row)
+        if not (reason or is_online) and _is_zero_for_missing_work(row, row.saved_grade):
+            reason = _("offline: work may have arrived")
         if session.last_writes.get((GRADE, assignment, row.student)) in uncommitted - {row.grade}:
             reason = _("has not synced yet")
         will_release = not reason
         if row.student in conflicts:
             reason = " · ".join(filter(None, (conflicts[row.student], reason)))
-        elif will_release and row.submission is None:
+        elif will_release and row.held is not None:
+            reason = _("After closing")
+        elif will_release and row.current_version is None:
             reason = _("not submitted")
         elif will_release and row.is_outdated:
             reason = _("newer version not graded")
@@ -609,7 +701,7 @@ async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[
 
     Raises:
         InvalidInputError: The preview has no grade to release.
-        CommandRejectedError: A grade has been replaced since the preview.
+        CommandRejectedError: Since the preview, a grade was replaced or work arrived for a zero.
     """
     await session.decryptor.require_current_app()
     students = [line.row for line in preview.lines if line.will_release]
@@ -619,10 +711,11 @@ async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[
     rows = await session.query(list_assignment_grades, preview.assignment)
     grades = {row.grade: row for row in rows}
     members = {row.person: row for row in await _members_with_keys(session, assignment.course)}
+    arrived = await _find_arrivals(session, preview.assignment, students)
     wrapped_keys = []
     for student in students:
         grade, member = grades.get(student.grade or 0), members.get(student.student)
-        if grade is None or member is None or member.encryption is None:
+        if grade is None or member is None or member.encryption is None or student.student in arrived:
             raise CommandRejectedError(
                 Outcome.NOT_CURRENT, Outcome.NOT_CURRENT.message, location=student.name
             )
@@ -645,6 +738,17 @@ async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[
     return tuple(sent)
 
 
+async def _find_arrivals(session: Session, assignment: int, rows: Sequence[GradingRow]) -> set[int]:
+    """Return the students who have a zero for missing work in `rows`, and have submitted since."""
+    zeros = tuple(row.student for row in rows if _is_zero_for_missing_work(row, row.saved_grade))
+    versions = await session.query(list_assignment_submissions, assignment, (), zeros) if zeros else []
+    return {version.student for version in versions if version.is_current}
+
+
+def _is_zero_for_missing_work(row: GradingRow, grade: GradeContent | None) -> bool:
+    return grade is not None and grade.points == 0 and row.current_version is None
+
+
 async def regrade(
     session: Session,
     *,
@@ -663,7 +767,8 @@ async def regrade(
         rubric: The rubric scores; by default those in `row`. Other points become an adjustment to them.
 
     Raises:
-        InvalidInputError: There is no grade to replace, or the score or feedback is invalid.
+        InvalidInputError: There is no grade to replace, the score or feedback is invalid, or it is a zero for
+            work that has or may have arrived.
     """
     async with _grade_lock(session, assignment, row) as local_draft:
         sent = await _send_regrade(
@@ -685,6 +790,7 @@ async def _send_regrade(
         raise InvalidInputError(
             _("The rubric is incomplete."), location=row.name, hint=_("Grade every criterion first.")
         )
+    await _check_zero(session, row, content)
     course, staff = await _validate_grade(session, assignment, row, content)
     replaces = await _grade_to_replace(session, assignment, row)
     if replaces is None:
@@ -705,12 +811,13 @@ async def _send_regrade(
         wrapped_keys = (GradeWrappedKey(draft.record_id, WrappedKey(student.key, wrapped_key)),)
         return await session.send(GradeRelease(assignment, wrapped_keys), label=label)
     edited_at = await session.edit_time()
+    choice = row.choice_for(content)
     sent = await session.send(
         lambda command_id: GradeCorrect(
             assignment,
             row.student,
             replaces,
-            row.submission,
+            choice.submission,
             encrypt_item(
                 replace(content, scale=row.scale),
                 command_id.context(GRADE, course, assignment),
@@ -718,11 +825,30 @@ async def _send_regrade(
                 student=student,
             ),
             edited_at,
+            choice.declined,
         ),
         label=label,
     )
     await _record_sent_grade(session, assignment, row, content, sent, local_draft)
     return sent
+
+
+async def _check_zero(session: Session, row: GradingRow, content: GradeContent) -> None:
+    """Refuse to replace a released grade with a zero for missing work, unless it is known to be missing."""
+    if content.points != 0 or (row.released_grade or content).points == 0:
+        return
+    if row.has_stale_zero and row.choice_for(content).submission is None:
+        raise InvalidInputError(
+            _("Work has arrived since this zero was entered."),
+            location=row.name,
+            hint=_("Grade the work, or keep the zero."),
+        )
+    if row.current_version is None and not (await session.status()).quorum:
+        raise InvalidInputError(
+            _("A zero for missing work cannot be released offline, because the work may have arrived."),
+            location=row.name,
+            hint=_("Update the grade when the school network is available."),
+        )
 
 
 async def _validate_grade(
@@ -779,7 +905,7 @@ async def _record_sent_grade(
     uncommitted and the draft is the only copy to display.
     """
     current_draft = await load_local_draft(session, assignment=assignment, student=row.student)
-    unchanged = (current_draft and current_draft.content) == (local_draft and local_draft.content)
+    unchanged = _typed_part(current_draft) == _typed_part(local_draft)
     session.last_writes[GRADE, assignment, row.student] = sent.record_id
     if unchanged and sent.is_pending:
         await save_local_draft(
@@ -788,9 +914,14 @@ async def _record_sent_grade(
             student=row.student,
             content=replace(content, scale=row.scale),
             base_grade=row.grade,
+            choice=row.choice_for(content),
         )
     elif unchanged:
         await discard_local_draft(session, assignment=assignment, student=row.student)
+
+
+def _typed_part(draft: LocalGradeDraft | None) -> object:
+    return None if draft is None else (draft.content, draft.choice)
 
 
 def _withhold_reason(row: GradingRow) -> str:
@@ -801,6 +932,8 @@ def _withhold_reason(row: GradingRow) -> str:
         return _("cannot be opened")
     if not row.has_unreleased_changes:
         return _("already released")
+    if row.has_stale_zero:
+        return _("zero, but work has arrived")
     if reason := _rubric_withhold_reason(row, row.saved_grade):
         return reason
     if row.is_rescored:
@@ -836,6 +969,9 @@ async def resolve_grade_conflict(
 ) -> WriteResult:
     """Resolve a conflict by saving the chosen grade as a new draft that replaces the current one."""
     content = conflict.mine if keep_mine else conflict.theirs
+    submission = conflict.my_submission if keep_mine else conflict.their_submission
+    is_saved_version = submission == row.saved_choice.submission
+    row = row.with_choice(row.saved_choice if is_saved_version else VersionChoice(submission))
     async with _grade_lock(session, assignment, row) as local_draft:
         replaces = await _grade_to_replace(session, assignment, replace(row, grade=conflict.current))
         return await _send_draft(session, row, content, replaces, local_draft)

@@ -5,24 +5,36 @@ hides one that was written later.
 """
 
 from collections.abc import Iterable, Set
+from typing import Annotated
 
 from msgspec.structs import replace
 
 from lms_desktop.client.encryption import GRADE, GradeContent
+from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.session import Session
-from lms_desktop.wire import Record
+from lms_desktop.wire import Record, Since
 
 
 class LocalGradeDraft(Record):
-    """An autosaved grade, with the IDs of the grades that its author had last seen and last sent."""
+    """An autosaved grade, with the IDs of the grades that its author had last seen and last sent.
+
+    Without a `choice`, it is for the same version as the saved grade.
+    """
 
     content: GradeContent
     base_grade: int | None
     last_sent_grade: int | None
+    choice: Annotated[VersionChoice | None, Since(2)] = None
 
 
 def autosave_local_draft(
-    session: Session, *, assignment: int, student: int, content: GradeContent, base_grade: int | None
+    session: Session,
+    *,
+    assignment: int,
+    student: int,
+    content: GradeContent,
+    base_grade: int | None,
+    choice: VersionChoice | None = None,
 ) -> None:
     """Have a grade draft written to the local disk shortly. Called on every keystroke.
 
@@ -30,15 +42,23 @@ def autosave_local_draft(
         base_grade: The ID of the grade that the user is editing, if any.
     """
     draft = LocalGradeDraft(content, base_grade, session.last_writes.get((GRADE, assignment, student)))
+    if session.supports(VersionChoice):
+        draft = replace(draft, choice=choice)
     session.drafts.save_soon(_draft_key(assignment, student), draft)
 
 
 async def save_local_draft(
-    session: Session, *, assignment: int, student: int, content: GradeContent, base_grade: int | None
+    session: Session,
+    *,
+    assignment: int,
+    student: int,
+    content: GradeContent,
+    base_grade: int | None,
+    choice: VersionChoice | None = None,
 ) -> None:
     """Like `autosave_local_draft`, but write it now."""
     autosave_local_draft(
-        session, assignment=assignment, student=student, content=content, base_grade=base_grade
+        session, assignment=assignment, student=student, content=content, base_grade=base_grade, choice=choice
     )
     await session.drafts.flush()
 
@@ -66,7 +86,7 @@ async def load_local_draft(session: Session, *, assignment: int, student: int) -
 
 async def load_draft_if_newer(
     session: Session, *, assignment: int, student: int, grade: int | None, uncommitted: Set[int]
-) -> GradeContent | None:
+) -> LocalGradeDraft | None:
     """Return the local draft, unless the current grade was written after it.
 
     Args:
@@ -75,7 +95,7 @@ async def load_draft_if_newer(
     """
     draft = await load_local_draft(session, assignment=assignment, student=student)
     if draft and (grade in (draft.base_grade, draft.last_sent_grade) or draft.last_sent_grade in uncommitted):
-        return draft.content
+        return draft
     return None
 
 

@@ -92,6 +92,11 @@ def format_released_grade(grade: ReleasedGrade) -> str:
     )
 
 
+def describe_graded_version(grade: ReleasedGrade) -> str:
+    """Say that a grade is not for the student's current submission, or return ""."""
+    return _("This grade is for an earlier version of your work.") if grade.is_for_earlier_version else ""
+
+
 def describe_late_deduction(grade: ReleasedGrade) -> str:
     """Say what a grade counts as after its late deduction, or return "" if it has none."""
     if not (grade.content.points and grade.late_penalty):

@@ -208,6 +208,8 @@ def _mark_address(version: AttemptVersion, response: Response) -> _MarkAddress:
 
 def _grade_with(row: GradingRow, attempts: AttemptScores, grader: int) -> GradeContent:
     grade = row.latest_grade or GradeContent()
+    if row.has_stale_zero:  # it must not become the score of an attempt that awaits review
+        grade = structs.replace(grade, points=None)
     criterion = Criterion(
         _CRITERION, _("Quiz questions"), CriterionKind.POINTS, row.scale.unapply(row.points)
     )

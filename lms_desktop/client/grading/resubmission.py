@@ -52,7 +52,11 @@ async def return_for_resubmission(
         elif line.row.released is None or line.row.has_unreleased_changes:
             raise InvalidInputError(_("The grade cannot be released: {reason}.").format(reason=line.reason))
     await set_resubmission(
-        session, assignment=assignment, student=row.student, submission=row.submission, until_ms=until_ms
+        session,
+        assignment=assignment,
+        student=row.student,
+        submission=row.current_submission,
+        until_ms=until_ms,
     )
 
 

@@ -44,6 +44,7 @@ from lms_desktop.client.grading.grades import (
     load_grading_roster,
     save_grade_draft,
 )
+from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import temp_files
 from lms_desktop.i18n import _
@@ -233,7 +234,7 @@ async def return_matched_files(
 ) -> BulkReturnResult:
     """Upload the matched files and attach them to each student's draft grade.
 
-    Points and feedback are unchanged. Students see the files at the next release.
+    Points, feedback and the version that counts are unchanged. Students see the files at the next release.
 
     Args:
         on_progress: Called with the numbers of finished and total students.
@@ -251,8 +252,10 @@ async def return_matched_files(
 
     async def return_to_student(recipient: tuple[GradingRow, tuple[CheckedFile, ...]]) -> None:
         nonlocal done
-        student, files = recipient
-        student = structs.replace(current.get(student.student, student), submission=student.submission)
+        annotated, files = recipient
+        student = current.get(annotated.student, annotated)
+        if student.latest_grade is None:
+            student = student.with_choice(VersionChoice(annotated.submission))
         try:
             await return_files(session, assignment=preview.assignment, row=student, files=files)
         except NodeUnreachableError:
@@ -419,6 +422,9 @@ def _classify_by_name(entry: SourceEntry, match: FileMatch) -> ReturnLine:
             state=ReturnState.UNMATCHED,
             note=_("This student has no submission with that version number."),
         )
+    if student.latest_grade is not None and graded.submission != student.submission:
+        note = _("The grade is not for version {number}, and this does not change that.")
+        note = note.format(number=match.version)
     return replace(line, student=graded, note=note)
 
 
@@ -478,8 +484,7 @@ def _flag_mixed_versions(lines: Sequence[ReturnLine]) -> tuple[ReturnLine, ...]:
     versions: dict[int, set[int | None]] = {}
     for line in lines:
         if line.student and line.state is ReturnState.MATCHED:
-            current = line.student.current_version
-            versions.setdefault(line.student.student, set()).add(current.number if current else None)
+            versions.setdefault(line.student.student, set()).add(line.student.submission)
     note = _("This student's files belong to different submission versions.")
     return tuple(
         replace(line, state=ReturnState.AMBIGUOUS, note=note)

@@ -14,6 +14,8 @@ from lms_desktop.assessment.rubrics import (
     MAX_ITEMS,
     MAX_RUBRIC_BYTES,
     MAX_TEXT_LENGTH,
+    Criterion,
+    CriterionKind,
     Rubric,
     RubricSelection,
     set_score,
@@ -51,28 +53,56 @@ def check_rubric(rubric: Rubric) -> None:
         ) from error
 
 
-async def save_rubric(session: Session, *, course: int, assignment: int, rubric: Rubric) -> WriteResult:
+async def save_rubric(
+    session: Session, *, course: int, assignment: int, rubric: Rubric, keep_shares: bool = True
+) -> WriteResult:
     """Set an assignment's rubric, or remove it if it has no criteria. Follow it with `save_rescored_drafts`.
+
+    Args:
+        keep_shares: If a criterion's maximum changes, scores keep their share of it instead of their points.
 
     Raises:
         InvalidInputError: The rubric is too large.
+        FeatureUnavailableError: A share is to be kept, but the school is on rules version 1.
         CommandRejectedError: The user is not an instructor of the course.
     """
     check_rubric(rubric)
     record = AssignmentRubric(rubric)
     if content := await find_assignment(session, course, assignment):
         current = await load_rubric(session, course=course, assignment=assignment)
-        record = AssignmentRubric(inherit_factor(rubric, current, content.points), content.scale)
+        rubric = inherit_scales(rubric, current, content.points, keep_shares=keep_shares)
+        check_rubric(rubric)
+        record = AssignmentRubric(rubric, content.scale)
     sent = await save_record(session, record, course=course, assignment=assignment)
     await remember_edit(session, await queued_rubric_name(session, course, assignment), sent, record)
     return sent
 
 
-def inherit_factor(edited: Rubric, current: Rubric | None, maximum: int) -> Rubric:
-    """Keep scaling the rubric of a rescaled assignment, unless it was edited to add up to `maximum`."""
+def inherit_scales(edited: Rubric, current: Rubric | None, maximum: int, *, keep_shares: bool) -> Rubric:
+    """Return an edit of `current` as `save_rubric` stores it.
+
+    The rubric of a rescaled assignment stays scaled, unless it was edited to add up to `maximum`.
+    """
+    earlier = {criterion.id: criterion for criterion in current.criteria} if current else {}
+
+    def inherit(criterion: Criterion) -> Criterion:
+        old = earlier.get(criterion.id, criterion)
+        return criterion.keeping_share(old) if keep_shares else replace(criterion, scale=old.scale)
+
+    edited = replace(edited, criteria=tuple(map(inherit, edited.criteria)))
     if current is None or current.points != edited.points == maximum:
         return replace(edited, factor=UNSCALED)
     return replace(edited, factor=current.factor)
+
+
+def is_reweighted(edited: Rubric, current: Rubric | None) -> bool:
+    """Return whether an edit changes a criterion's maximum in a way that `keep_shares` affects."""
+    maxima = {criterion.id: criterion.points for criterion in current.criteria} if current else {}
+    return any(
+        criterion.kind is not CriterionKind.LEVELS
+        and UNSCALED.rescaled(maxima.get(criterion.id, 0), criterion.points) != UNSCALED
+        for criterion in edited.criteria
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,8 +141,10 @@ async def save_criterion_scores(
     """
     grade = row.latest_grade or GradeContent()
     merged = grade.scores
+    scales = {criterion.id: criterion.scale for criterion in rubric.criteria}
     for criterion, (points, comment) in scores.items():
-        selection = RubricSelection((), points, comment[:MAX_TEXT_LENGTH], automatic=True)
+        scale = scales.get(criterion, UNSCALED)
+        selection = RubricSelection((), points, comment[:MAX_TEXT_LENGTH], automatic=True, scale=scale)
         if {score.selection for score in merged if score.criterion == criterion} != {selection}:
             merged = set_score(merged, criterion, session.person.number, selection)
     grade = rescore_grade(grade, row.points, rubric, merged)

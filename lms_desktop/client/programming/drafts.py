@@ -10,11 +10,13 @@ from lms_desktop.client.errors import ClientError, SignedOutError
 from lms_desktop.client.grading.grades import GradingRow, load_grading_roster, open_submission
 from lms_desktop.client.grading.rubric_scores import manual_part
 from lms_desktop.client.grading.rubrics import save_criterion_scores
+from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.programming.running import ProgramRunner, read_stored_program
 from lms_desktop.client.programming.suites import CRITERION_IDS
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.sandbox.autograder import CaseResult, CaseStatus, score, score_range
+from lms_desktop.school.submissions.submissions import SubmissionRow
 
 _COMMENT_CHARS = 60
 """Comments are padded, because nodes can see their length."""
@@ -26,7 +28,7 @@ class AutogradeState(Enum):
     SAVED = auto()
     MANUAL = auto()
     KEPT = auto()
-    """This submission already has another automatic score, or an earlier version was graded by hand."""
+    """This submission already has another automatic score, or the grade of an earlier version stays."""
     EDITED = auto()
     """A grader entered a different score for this submission. It is never replaced."""
     NOT_SAVED = auto()
@@ -45,16 +47,23 @@ class AutogradeLine:
 async def autograde_student(
     session: Session, runner: ProgramRunner, row: GradingRow, rubric: Rubric
 ) -> AutogradeLine:
-    """Test a student's current submission and save the scores. Raises only if nobody can be graded."""
-    assert row.current_version is not None
+    """Test a student's submission and save the scores. Raises only if nobody can be graded."""
+    version = _version_to_test(row)
+    if version is None:
+        return AutogradeLine(row, AutogradeState.MANUAL, problem=_("The grade is for no submission."))
     try:
-        files = await read_stored_program(await open_submission(session, version=row.current_version))
+        files = await read_stored_program(await open_submission(session, version=version))
     except SignedOutError:
         raise
     except ClientError as error:
         return AutogradeLine(row, AutogradeState.MANUAL, problem=str(error))
     line = AutogradeLine(row, AutogradeState.NOT_SAVED, tuple(await runner.test(files)))
     return await save_results(session, line, rubric)
+
+
+def _version_to_test(row: GradingRow) -> SubmissionRow | None:
+    """Return the version that counts, unless a newer one awaits grading."""
+    return row.current_version if row.is_outdated else row.counted_version
 
 
 async def save_results(
@@ -75,14 +84,18 @@ async def save_results(
 async def _save(session: Session, line: AutogradeLine, rubric: Rubric, overwrite: bool) -> AutogradeState:
     assignment = line.row.assignment
     roster = await load_grading_roster(session, assignment=assignment, students=[line.row.student])
-    row = next((row for row in roster.rows if row.submission == line.row.submission), None)
-    if row is None:
+    row = next(iter(roster.rows), None)
+    version = None if row is None else _version_to_test(row)
+    tested = _version_to_test(line.row)
+    if row is None or version is None or tested is None or version.submission != tested.submission:
         raise ClientError(_("The submission has changed."), hint=_("Autograde again."))
     if row.decryption_error:
         raise ClientError(row.decryption_error)
     grade, scores, has_conflict = row.latest_grade or GradeContent(), {}, False
     if row.is_outdated:  # saving would pass the whole grade off as one for the new version
-        grade, has_conflict = GradeContent(), row.has_local_draft or _has_manual_grading(grade)
+        has_conflict = row.has_local_draft or _has_manual_grading(grade) or _is_staff_decision(row, version)
+        grade = GradeContent()
+        row = row.with_choice(VersionChoice(version.submission))
     has_typed_total, is_edited = manual_part(grade)[0].points is not None, False
     for criterion, results in _by_criterion(line.results, rubric).items():
         points = score(results, criterion.points)
@@ -103,6 +116,11 @@ async def _save(session: Session, line: AutogradeLine, rubric: Rubric, overwrite
     if is_edited:
         return AutogradeState.EDITED
     return AutogradeState.SAVED if len(points_range(line.results, rubric)) == 1 else AutogradeState.MANUAL
+
+
+def _is_staff_decision(row: GradingRow, version: SubmissionRow) -> bool:
+    """Return whether counting `version` could add a late deduction, or would overrule an earlier choice."""
+    return version.is_late or row.saved_choice.declined is not None
 
 
 def _has_manual_grading(grade: GradeContent) -> bool:

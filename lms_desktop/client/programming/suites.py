@@ -11,6 +11,7 @@ from lms_desktop.assessment.code_tests import (
     is_safe_path,
 )
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
+from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.errors import InvalidInputError, as_input_error, as_update_required
 from lms_desktop.client.grading.grades import GradingRoster
 from lms_desktop.client.grading.rubric_scores import load_rubric
@@ -69,7 +70,7 @@ async def save_suite(
     ):
         result = await save_record(session, record, course=course, assignment=assignment)
     if rubric != current:
-        await save_rubric(session, course=course, assignment=assignment, rubric=rubric)
+        await save_rubric(session, course=course, assignment=assignment, rubric=rubric, keep_shares=False)
     return result
 
 
@@ -102,7 +103,8 @@ def fit_rubric(rubric: Rubric, suite: CodeTestSuite, content: Assignment) -> Rub
     ):
         if points:
             title = criteria[number].title if number in criteria else default_title
-            criteria[number] = Criterion(number, title, CriterionKind.POINTS, points)
+            scale = criteria[number].scale if number in criteria else UNSCALED
+            criteria[number] = Criterion(number, title, CriterionKind.POINTS, points, scale=scale)
         else:
             criteria.pop(number, None)
     return replace(rubric, criteria=tuple(criteria.values()))
@@ -116,5 +118,5 @@ async def prepare_rubric(session: Session, suite: CodeTestSuite, roster: Grading
     before, after = ({criterion.id for criterion in rubric.criteria} for rubric in (current, fitted))
     if (before, current.points) == (after, fitted.points) or not roster.course.is_staff:
         return current
-    await save_rubric(session, course=row.course, assignment=row.assignment, rubric=fitted)
+    await save_rubric(session, course=row.course, assignment=row.assignment, rubric=fitted, keep_shares=False)
     return fitted

@@ -56,6 +56,7 @@ class ReleasedGrade:
         is_regraded: The grade replaces one that was released earlier for the same submission.
         annotated_versions: The submissions that have released annotations, newest first.
         late_penalty: The hundredths of a point that the course total deducts from `content.points`.
+        is_for_earlier_version: The student's current submission is not the one that counts.
     """
 
     row: GradeRow
@@ -65,6 +66,7 @@ class ReleasedGrade:
     annotated_versions: tuple[SubmissionRow, ...]
     grading: GradingType = GradingType.POINTS
     late_penalty: int = 0
+    is_for_earlier_version: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -215,6 +217,8 @@ async def load_released_grade(session: Session, status: SubmissionStatusRow) -> 
                 await _annotated_versions(session, status),
                 status.grading,
                 await load_late_penalty(session, row, status),
+                is_for_earlier_version=row.submission is not None
+                and status.submission not in (None, row.submission),
             )
     return None
 

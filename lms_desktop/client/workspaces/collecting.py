@@ -121,5 +121,10 @@ async def collect_work(session: Session, work: CollectableWork) -> OutboxItem:
         for file in work.files
     ]
     return await submit_contents(
-        session, row.assignment, row.student, contents, saved_at=work.saved_at, replaces=row.submission
+        session,
+        row.assignment,
+        row.student,
+        contents,
+        saved_at=work.saved_at,
+        replaces=row.current_submission,
     )

@@ -3,26 +3,34 @@
 An offer changes no grade. An instructor of the new course enters and signs the grades that they accept.
 """
 
+from dataclasses import replace
 from typing import Annotated
+
+from msgspec import Meta
 
 from lms_desktop.i18n import N_
 from lms_desktop.school.courses.courses import is_enrolled
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.quizzes.quiz_records import MAX_EXTRA_PERCENT
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordSave
 from lms_desktop.school.rules import CommandContext, require
 from lms_desktop.school.schema import Database, Number, Numbers, Points, Title, length_range
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Record, Since
 
 
 class OfferedGrade(Record):
-    """A released grade after any late penalty, in hundredths. ``points`` is None for an exemption."""
+    """A released grade after any late penalty, in hundredths. ``points`` is None for an exemption.
+
+    ``missing`` marks the zero that the grading scheme counts for missing work.
+    """
 
     item: Number
     title: Title
     points: Points | None
     maximum: Points
+    missing: Annotated[bool, Since(2)] = False
 
 
 class GradeOffer(RecordContent):
@@ -49,6 +57,21 @@ class GradeOffer(RecordContent):
         """Disclose grades only to another course that the student takes."""
         require(command.slot != command.course and command.assignment is None, Outcome.INVALID)
         require(is_enrolled(db, command.slot, command.address.student), Outcome.NOT_A_STUDENT)
+
+
+class TransferOffer(GradeOffer):
+    """Replaces `GradeOffer` from rules version 2. It has the student's extra time, and may have no grades."""
+
+    TYPE = "transfer-offer"
+    POLICY = replace(GradeOffer.POLICY, since=2)
+
+    grades: Annotated[tuple[OfferedGrade, ...], length_range(0, MAX_ARRAY_ITEMS)]
+    extra_percent: Annotated[int, Meta(ge=0, le=MAX_EXTRA_PERCENT)] = 0
+
+    @property
+    def padding_size(self) -> int:
+        """The padded size in bytes, which does not show whether there is extra time."""
+        return super().padding_size + 16
 
 
 class MappedItem(Record):
@@ -103,7 +126,7 @@ def list_open_offers(db: Database, person: int) -> list[OfferRow]:
             t.title AS course_title, d.student, p.name, a.name AS author_name, i.timestamp
         FROM school_staff s
         CROSS JOIN school_item_recipients k ON k.recipient = s.course AND k.wrapped_key <> x'00'
-        CROSS JOIN school_records d ON d.item = k.item AND d.type = ?
+        CROSS JOIN school_records d ON d.item = k.item AND d.type IN (:old, :new)
         JOIN school_items i ON i.item = d.item
         JOIN school_courses c ON c.course = s.course AND NOT c.archived
         JOIN school_revisions t ON t.revision = c.revision
@@ -112,8 +135,17 @@ def list_open_offers(db: Database, person: int) -> list[OfferRow]:
         JOIN school_enrolments e ON e.course = s.course AND e.student = d.student AND e.active
         JOIN school_people p ON p.person = d.student
         JOIN school_people a ON a.person = i.author
-        WHERE s.person = ? AND s."group" = 0 AND NOT EXISTS (
-            SELECT 1 FROM school_records x WHERE x.course = s.course AND x.type = ? AND x.assignment = 0
-                AND x.student = d.student AND x.slot = d.item)
+        WHERE s.person = :person AND s."group" = 0 AND NOT EXISTS (
+            SELECT 1 FROM school_records x WHERE x.course = s.course AND x.type = :closed AND x.assignment = 0
+                AND x.student = d.student AND x.slot = d.item
+        ) AND NOT EXISTS (
+            SELECT 1 FROM school_records n WHERE n.course = d.course AND n.type = :new AND n.assignment = 0
+                AND n.student = d.student AND n.slot = d.slot AND n.position > d.position)
         ORDER BY {NAME_ORDER_SQL}, d.position"""
-    return fetch_rows(OfferRow, db.execute(sql, (GradeOffer.TYPE, person, OfferClosed.TYPE)))
+    arguments = {
+        "old": GradeOffer.TYPE,
+        "new": TransferOffer.TYPE,
+        "closed": OfferClosed.TYPE,
+        "person": person,
+    }
+    return fetch_rows(OfferRow, db.execute(sql, arguments))

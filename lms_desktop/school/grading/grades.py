@@ -56,7 +56,7 @@ from lms_desktop.school.schema import (
     length_range,
 )
 from lms_desktop.school.submissions.submission_status import get_current_records, set_current_record
-from lms_desktop.wire import Record
+from lms_desktop.wire import Record, Since
 
 
 class GradeDraft(Command):
@@ -67,6 +67,7 @@ class GradeDraft(Command):
         submission: The version being graded, or None if the student submitted nothing.
         edited_at: When the grader made the edit. Of one grader's concurrent edits, the last wins. None for
             automatic rescoring, which must not win silently over a person's decision.
+        declined: A newer version that staff chose not to count, which then needs no grading.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -77,6 +78,7 @@ class GradeDraft(Command):
     submission: Number | None
     content: EncryptedItem
     edited_at: Timestamp | None = None
+    declined: Annotated[Number | None, Since(2)] = None
 
 
 class GradeWrappedKey(Record):
@@ -106,6 +108,7 @@ class GradeCorrect(Command):
     submission: Number | None
     content: EncryptedItem
     edited_at: Timestamp | None = None
+    declined: Annotated[Number | None, Since(2)] = None
 
 
 class GradeFile(Command):
@@ -150,6 +153,10 @@ CREATE TABLE IF NOT EXISTS school_grades (
 );
 CREATE INDEX IF NOT EXISTS school_grades_conflicts ON school_grades (assignment) WHERE conflicting;
 CREATE INDEX IF NOT EXISTS school_grades_student ON school_grades (assignment, student);
+CREATE TABLE IF NOT EXISTS school_declined_submissions (
+    grade INTEGER PRIMARY KEY,
+    submission INTEGER NOT NULL
+);
 CREATE TABLE IF NOT EXISTS school_grade_files (
     file INTEGER PRIMARY KEY,
     assignment INTEGER NOT NULL,
@@ -164,14 +171,14 @@ CREATE INDEX IF NOT EXISTS school_grade_files_position ON school_grade_files (po
 
 
 def _validate_grade(db: Database, command: GradeDraft | GradeCorrect, ctx: CommandContext) -> AssignmentInfo:
-    """Require that the author may grade this student and that the submission is the student's."""
+    """Require that the author may grade this student and that the submissions are the student's."""
     assignment = require_assignment_staff(db, command.assignment, ctx, command.student)
-    if command.submission is not None:
+    for submission in {command.submission, command.declined} - {None}:
         require_row(
             db,
             Outcome.UNKNOWN_SUBMISSION,
             "SELECT 1 FROM school_submissions WHERE submission = ? AND assignment = ? AND student = ?",
-            (command.submission, assignment.number, command.student),
+            (submission, assignment.number, command.student),
         )
     validate_encrypted_item(db, assignment.course, command.student, command.content)
     return assignment
@@ -222,6 +229,8 @@ def _insert_grade(
         conflicting=conflicting,
         superseded=superseded,
     )
+    if command.declined is not None:
+        insert(db, "school_declined_submissions", grade=grade, submission=command.declined)
     return conflicting
 
 

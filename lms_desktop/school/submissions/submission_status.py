@@ -82,7 +82,8 @@ class SubmissionStatusRow(Row):
         submitted: When it was first accepted, in cluster time.
         queued_at: When it was submitted, by the clock of the student's computer.
         timing: None if there is no submission or the student is exempt.
-        grade: The ID of the latest saved grade, which is for `graded_submission`.
+        grade: The ID of the latest saved grade.
+        graded_submission: The version that `grade` is for, or a newer one that staff chose not to count.
         released: The ID of the grade that the student can see.
         exempt: The student is never missing or late, and is left out of totals.
         needs_resubmission: The current submission was returned for the student to revise.
@@ -276,8 +277,10 @@ LEFT JOIN school_grades h ON h.grade = t.released
 WHERE {{where}}
 ORDER BY {{order}}, {NAME_ORDER_SQL} LIMIT {{limit}}
 """
-_FOR_STAFF = "t.grade, g.submission"
-_FOR_STUDENTS = "t.released AS grade, h.submission"
+_DECLINED = "(SELECT d.submission FROM school_declined_submissions d WHERE d.grade = {grade})"
+_GRADED = f"coalesce({_DECLINED.format(grade='t.grade')}, g.submission)"
+_FOR_STAFF = f"t.grade, {_GRADED}"
+_FOR_STUDENTS = f"t.released AS grade, coalesce({_DECLINED.format(grade='t.released')}, h.submission)"
 
 
 def _select_statuses(
@@ -427,7 +430,7 @@ def list_missing_submissions(
 
 _LATE = f"""
         e.active AND NOT a.archived AND NOT k.archived
-        AND s.timestamp > r.due AND g.submission IS NOT t.submission
+        AND s.timestamp > r.due AND {_GRADED} IS NOT t.submission
         AND (a.quiz IS NULL OR r.points > 0) {_TAUGHT}
 """
 
@@ -547,7 +550,7 @@ _TO_GRADE = f"""{ACCOMMODATIONS_CTE}
 SELECT k.title AS course_title, a.assignment, r.title, r.due,
     sum(t.submission IS NOT NULL OR NOT (r.selected_only AND {EXEMPT_SQL})) AS enrolled,
     count(t.submission) AS submitted,
-    sum(t.submission IS NOT NULL AND g.submission IS NOT t.submission AND NOT {EXEMPT_SQL}
+    sum(t.submission IS NOT NULL AND {_GRADED} IS NOT t.submission AND NOT {EXEMPT_SQL}
         AND (a.quiz IS NULL OR r.points > 0)) AS to_grade,
     sum(t.grade IS NOT NULL AND t.grade IS NOT t.released) AS drafts, count(t.released) AS released
 FROM school_courses c

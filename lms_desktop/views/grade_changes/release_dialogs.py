@@ -65,7 +65,7 @@ class ReleaseDialog(Dialog):
                     100,
                     tone=lambda line: "success" if line.will_release else "",
                 ),
-                Column("", lambda line: line.reason, 150, muted=True),
+                Column("", lambda line: line.reason, 200, muted=True),
                 Column(_("Feedback"), lambda line: " ".join(_content(line).feedback.split()), muted=True),
             ],
             identity=lambda line: line.row.student,
@@ -99,7 +99,8 @@ class ReleaseDialog(Dialog):
         notice = label(
             _("You can update a released grade, but you cannot hide it again."), "muted", wrap=True
         )
-        self.add(Banner(text, "accent"), outdated_banner, _unscored_banner(preview), table, notice)
+        self.add(Banner(text, "accent"), _stale_zero_banner(preview), outdated_banner)
+        self.add(_unscored_banner(preview), table, notice)
         if rows := [line.row for line in preview.lines if line.will_release]:
             release = changes.release_drafts(preview.assignment, {row.student for row in rows})
             effects = ChangesTable("release.changes", 4)
@@ -146,6 +147,7 @@ class RegradeDialog(Dialog):
         before = Card(
             label(_("CURRENT GRADE"), "eyebrow"),
             label(_format_content(released or GradeContent(), student), "title"),
+            *_version_labels(student, student.released_submission),
             RichTextLabel("regrade.old_feedback", _("Feedback"), released.feedback if released else ""),
             None,
             role="inset",
@@ -153,6 +155,7 @@ class RegradeDialog(Dialog):
         after = Card(
             label(_("NEW GRADE"), "eyebrow"),
             label(_format_content(content, student), "title"),
+            *_version_labels(student, student.choice_for(content).submission),
             RichTextLabel("regrade.new_feedback", _("Feedback"), content.feedback),
             label(summarize_names(content.returned.names) if content.returned else "", "muted", wrap=True),
             None,
@@ -217,6 +220,25 @@ class GradeHistoryDialog(Dialog):
 
 def _format_content(content: GradeContent, row: GradingRow) -> str:
     return format_points(None) if content.is_blank else format_grade(content.points, row.grading)
+
+
+def _version_labels(row: GradingRow, submission: int | None) -> list[QWidget]:
+    """Name the version that a grade is for, unless it is the only one."""
+    if all(version.submission == submission for version in row.versions):
+        return []
+    version = row.find_version(submission)
+    text = _("No submission") if version is None else _("Version {number}").format(number=version.number)
+    return [label(text, "muted")]
+
+
+def _stale_zero_banner(preview: api.ReleasePreview) -> Banner:
+    count = preview.stale_zero_count
+    text = ngettext(
+        "{n} zero is withheld because the work has since arrived. Grade the work, or keep the zero.",
+        "{n} zeros are withheld because the work has since arrived. Grade the work, or keep the zeros.",
+        count,
+    )
+    return Banner(text.format(n=count) if count else "", "warning")
 
 
 def _unscored_banner(preview: api.ReleasePreview) -> Banner:

@@ -61,6 +61,8 @@ def _cell_tooltip(item: GradeItem, cell: GradebookCell) -> str:
     notes = [_("Late.")] if cell.late else []
     if cell.is_draft:
         notes.append(_("Draft. The student sees: {grade}").format(grade=mark_text(cell.released) or "–"))
+    if cell.needs_grading and cell.latest.points is not None:
+        notes.append(_("Work has arrived since this grade. Open it to choose which version counts."))
     if cell.has_conflict:
         notes.append(_("Two graders edited this grade. Check it before you release."))
     if (cell.latest.points or 0) > item.points:

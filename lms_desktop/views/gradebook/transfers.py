@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from PySide6.QtWidgets import QGridLayout, QSizePolicy, QWidget
+from dataclasses import replace
+
+from PySide6.QtWidgets import QCheckBox, QGridLayout, QSizePolicy, QWidget
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook import transfers as api
@@ -10,15 +12,19 @@ from lms_desktop.client.gradebook.book import GradebookLine
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import list_courses, list_members
-from lms_desktop.school.gradebook.transfers import OfferRow
+from lms_desktop.school.gradebook.transfers import OfferRow, TransferOffer
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.gradebook.dialogs import add_progress_bar
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.check_list import CheckList
 from lms_desktop.views.widgets.common import button, label, wrap_layout
-from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, check_box, confirm, form_field
 from lms_desktop.views.widgets.fields import DropDown
+
+
+def _extra_time_text(percent: int) -> str:
+    return _("&Keep the student's extra time in quizzes ({percent}%)").format(percent=percent)
 
 
 class OfferGradesDialog(Dialog):
@@ -33,7 +39,8 @@ class OfferGradesDialog(Dialog):
         self._target = DropDown("offer.course", _("New course"))
         self._target.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
         self._target.addItem(_("Choose ..."), "")
-        self._grades = CheckList("offer.grades", _("Released grades"))
+        self._grades = CheckList("offer.grades", _("Grades"))
+        self._extra_time = check_box("offer.extra_time", _("Extra time"), checked=True)
         self.add(
             form_field(
                 _("&New course"),
@@ -41,11 +48,13 @@ class OfferGradesDialog(Dialog):
                 _("Its instructors can read the grades and decide which to accept."),
             ),
             form_field(
-                _("Released grades"),
+                _("Grades"),
                 self._grades,
                 _("Late deductions are included. The originals stay in this course."),
             ),
+            self._extra_time,
         )
+        self._extra_time.hide()
         self.on_submit = self._offer
         self.tasks.start(self._load(), busy=self.submit_button, on_error=self.show_error)
 
@@ -53,6 +62,10 @@ class OfferGradesDialog(Dialog):
         grades = await api.list_offerable(self._session, course=self._course, student=self._student)
         labels = {grade.item: f"{grade.title} · {api.format_offered(grade)}" for grade in grades}
         self._grades.set_choices(labels, labels)
+        if self._session.supports(TransferOffer):
+            percent = await api.load_extra_percent(self._session, course=self._course, student=self._student)
+            self._extra_time.setText(_extra_time_text(percent))
+            self._extra_time.setVisible(percent > 0)
         for row in await self._session.query(list_courses, self._student):
             if row.is_student and not row.archived and row.course != self._course:
                 members = await self._session.query(list_members, row.course)
@@ -68,6 +81,7 @@ class OfferGradesDialog(Dialog):
             student=self._student,
             target=int(target),
             items=self._grades.checked(),
+            extra_time=self._extra_time.isChecked(),
         )
         if sent.is_pending:
             self.messages.info(
@@ -93,6 +107,7 @@ class AcceptGradesDialog(Dialog):
         )
         self._context, self._offer = context, offer
         self._columns: dict[int, DropDown] = {}
+        self._extra_time: QCheckBox | None = None
         hint = _(
             "{name} offers these grades from “{course}”. Each keeps its percentage in the column that you "
             "choose. If none fits, add a column to the gradebook first."
@@ -123,6 +138,10 @@ class AcceptGradesDialog(Dialog):
         for column in (0, 2):
             grid.setColumnStretch(column, 1)
         self.add(wrap_layout(grid))
+        if transfer.extra_percent:
+            text = _extra_time_text(transfer.extra_percent)
+            self._extra_time = check_box("transfer.extra_time", text, checked=True)
+            self.add(self._extra_time)
         self.submit_button.setEnabled(True)
         self.update_tab_order()
         FormAutosave(self, self._context, str(self._offer.offer))
@@ -130,9 +149,11 @@ class AcceptGradesDialog(Dialog):
     async def _accept(self) -> None:
         context, offer = self._context, self._offer
         mapping = {item: int(box.currentData()) for item, box in self._columns.items() if box.currentData()}
-        if not mapping:
+        if self._columns and not mapping:
             raise InvalidInputError(_("Choose a column for at least one grade."))
         transfer = await api.open_offer(context.session, offer)  # An earlier try may have done a part.
+        if self._extra_time is None or not self._extra_time.isChecked():
+            transfer = replace(transfer, extra_percent=0)
         await confirm_edits(
             self, context, offer.course, *api.transfer_edits(transfer, mapping), student=offer.student
         )

@@ -19,6 +19,7 @@ from lms_desktop.client.grading import grades as api
 from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.local_drafts import autosave_local_draft
+from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.views.grade_changes.release_dialogs import notify_conflict
 from lms_desktop.views.screen.page import PageContext
 
@@ -31,6 +32,7 @@ class UndoEntry:
 
     student: int
     before: GradeContent
+    choice: VersionChoice
 
 
 class GradeAutosaver:
@@ -85,6 +87,7 @@ class GradeAutosaver:
             student=row.student,
             content=content,
             base_grade=row.grade,
+            choice=row.choice_for(content),
         )
         self._idle_timer.start()
 
@@ -115,8 +118,9 @@ class GradeAutosaver:
         """Send a draft in the background. Unless `undoing`, push the previous grade onto the undo stack."""
         self._idle_timer.stop()
         before = grade_content(row, saved_only=True)
-        if before != content and not undoing:
-            self._undo_stack.append(UndoEntry(row.student, replace(before, scale=row.scale)))
+        if (before, row.saved_choice) != (content, row.choice_for(content)) and not undoing:
+            entry = UndoEntry(row.student, replace(before, scale=row.scale), row.saved_choice)
+            self._undo_stack.append(entry)
         self._context.run_in_background(self.save(row, content))
 
     async def save(self, row: GradingRow, content: GradeContent) -> None:

@@ -6,7 +6,7 @@ from textwrap import shorten
 from typing import cast
 
 from msgspec.structs import replace
-from PySide6.QtCore import QEvent, QObject, QSize, Qt, Signal
+from PySide6.QtCore import QEvent, QObject, QSize, Qt, QTimer, Signal
 from PySide6.QtGui import QKeyEvent, QKeySequence, QResizeEvent
 from PySide6.QtWidgets import QBoxLayout, QLineEdit, QPlainTextEdit, QSizePolicy, QWidget
 
@@ -26,8 +26,8 @@ from lms_desktop.client.submissions.labels import describe_lateness
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.deadlines import DeadlineSource
-from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.grading.rubric_panel import RubricPanel
+from lms_desktop.views.grading.version_picker import VersionPicker
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -61,7 +61,6 @@ class GradingForm(QWidget):
     undo_requested = Signal()  # Ctrl+Z in a field that has no typing to undo.
     regrade_requested = Signal()
     history_requested = Signal()
-    version_chosen = Signal(object)
     attach_requested = Signal()
     returned_files_requested = Signal()
     conflict_resolved = Signal(bool)  # True keeps the user's grade, False the colleague's.
@@ -75,10 +74,7 @@ class GradingForm(QWidget):
         self._name = label("", "section", wrap=True)
         self._state = pill()
         self._submission_label = label("", "small", wrap=True)
-        self._versions = DropDown("grading.version", _("Version"))
-        self._versions.activated.connect(
-            lambda number: self.version_chosen.emit(self._versions.itemData(number))
-        )
+        self.versions = VersionPicker()
         self._note_text = label("", wrap=True, selectable=True)
         self._note = Card(
             label(_("STUDENT COMMENT"), "eyebrow"), self._note_text, role="inset", gap=4, padding=10
@@ -103,8 +99,6 @@ class GradingForm(QWidget):
         self._remove_returned = icon_button(
             "close", "grading.drop_returned", _("Remove returned files"), lambda: self.set_returned(None)
         )
-        self._outdated = Banner("", "warning")
-        self._reapply_button = button("", "grading.keep", on_click=self._on_edit)
         self._other_grader_banner = Banner("", "accent")
         self._conflict_banner = Banner("", "warning")
         self._keep_mine_button = button(
@@ -132,18 +126,16 @@ class GradingForm(QWidget):
         self.feedback.textChanged.connect(self._on_text)
         self.points.returnPressed.connect(self.feedback.setFocus)
         self._filling = False
-        for edit in (self.points, self.feedback):
+        for edit in (self.points, self.feedback, self.regrade_button):
             edit.installEventFilter(self)
 
     def _lay_out(self) -> None:
         feedback_field = form_field(_("Feedback (&C)"), self.feedback)
         fields = ScrollPage(
             self._submission_label,
-            self._versions,
+            self.versions,
             self._note,
             self._unreadable,
-            self._outdated,
-            self._reapply_button,
             self._other_grader_banner,
             self._conflict_banner,
             self._conflict_buttons,
@@ -302,13 +294,12 @@ class GradingForm(QWidget):
         self._submission_label.setText(self._submission_text(student))
         self._merge_scores(student.saved_grade.scores if student.saved_grade else ())
         self._show_request()
-        self._show_versions(student)
+        self.versions.show_grade(student, self.value())
         self._unreadable.set_message(student.decryption_error, "danger")
-        self._show_outdated(student)
         self._other_grader_banner.set_message(_other_grader_notice(student, self._zone), "accent")
         self._history.setVisible(student.saved_grade is not None)
         self.resubmit_button.setVisible(
-            self._can_return and student.submission is not None and not student.exempt
+            self._can_return and student.current_version is not None and not student.exempt
         )
         relabel(
             self.resubmit_button,
@@ -319,12 +310,13 @@ class GradingForm(QWidget):
         self._update_save_status()
 
     def _submission_text(self, student: GradingRow) -> str:
-        version, extended = student.current_version, student.reason is DeadlineSource.EXTENSION
+        version = student.counted_version or student.current_version
+        extended = student.reason is DeadlineSource.EXTENSION
         if student.exempt and version is None:
             return _("Exempt: not included in totals.")
         if version is None and student.held is not None:
             return _("Work arrived after closing")
-        if version is None and student.versions:
+        if student.current_version is None and student.versions:
             return _("The student unsubmitted this assignment.")
         if version is None:
             return _("Not submitted. Extension granted.") if extended else _("Not submitted.")
@@ -339,43 +331,10 @@ class GradingForm(QWidget):
             text = f"{text} {note.format(when=format_datetime(version.committed, self._zone, now_ms()))}"
         if version.is_collected and not version.attempt:
             text = f"{text} {format_collected(version.queued_at, self._zone, now_ms())}"
-        if student.missing_files:
+        if student.missing_files and version.is_current:
             missing = _("Missing: {files}.").format(files=format_requirements(student.missing_files))
             text = f"{text} {missing}"
         return _("{text} Extension granted.").format(text=text) if extended else text
-
-    def choose_version(self, version: SubmissionRow) -> None:
-        """Select one of the student's versions for viewing."""
-        self._versions.setCurrentIndex(self._row.versions.index(version))
-        self.version_chosen.emit(version)
-
-    def _show_versions(self, student: GradingRow) -> None:
-        listed = [self._versions.itemData(number) for number in range(self._versions.count())]
-        if listed != list(student.versions):
-            self._versions.clear()
-            for version in student.versions:
-                text = (
-                    _("Version {number}")
-                    if version.withdrawn is None
-                    else _("Version {number} (unsubmitted)")
-                )
-                self._versions.addItem(text.format(number=version.number), version)
-            if student.current_version is not None:
-                self._versions.setCurrentIndex(student.versions.index(student.current_version))
-        self._versions.setVisible(len(student.versions) > 1)
-
-    def _show_outdated(self, student: GradingRow) -> None:
-        """Warn if the grade is for another version, and offer to apply it to the current one."""
-        text = ""
-        if student.is_outdated:
-            text = _("This grade is not for the current submission (version {number}).")
-            text = text.format(number=student.current_version.number)
-            relabel(
-                self._reapply_button,
-                _("&Keep for version {number}").format(number=student.current_version.number),
-            )
-        self._outdated.set_message(text, "warning")
-        self._reapply_button.setVisible(student.is_outdated and not self.is_dirty)
 
     def show_note(self, note: str) -> None:
         """Show the student's submission comment."""
@@ -404,6 +363,13 @@ class GradingForm(QWidget):
         self._set_fields(content)
         self._merge_scores(scores)
         self._on_edit()
+
+    def change_version(self, student: GradingRow) -> None:
+        """Show a row in which another version counts, and treat that as a user edit."""
+        self.update_row(student)
+        self._on_edit()
+        if student.released is not None:
+            QTimer.singleShot(0, self, self.regrade_button.setFocus)  # once it is laid out
 
     def _set_fields(self, value: GradeContent) -> None:
         self._filling = True
@@ -466,13 +432,14 @@ class GradingForm(QWidget):
 
     def _on_edit(self) -> None:
         self.is_dirty = True
-        self._reapply_button.hide()
         try:
             parse_points(self.points.text(), maximum=self._maximum)
             self.error_banner.set_message("")
         except InvalidInputError as error:
             self.error_banner.set_message(f"{error.message} {error.hint}".strip(), "danger")
         restyle(self.points, invalid=bool(self.error_banner.text()))
+        if self._row is not None:
+            self.versions.show_grade(self._row, self.value())
         self._update_save_status()
         self.edited.emit()
 

@@ -23,6 +23,7 @@ from lms_desktop.client.grading.comment_bank import Comment, apply_points_adjust
 from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow
 from lms_desktop.client.grading.rubrics import redact_file_name
+from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.i18n import N_, _
@@ -62,6 +63,10 @@ from lms_desktop.views.widgets.common import (
 )
 
 PREFETCH_COUNT = 3
+
+
+def _default_version(row: GradingRow) -> SubmissionRow | None:
+    return row.counted_version or row.current_version
 
 
 class GradingPage(Page):
@@ -189,7 +194,7 @@ class GradingPage(Page):
         self._files_pane = wrap_layout(
             vbox(self.chooser, self.annotated, self.annotator.notice, gap=4, stretch=1)
         )
-        self._held = HeldWorkBanner(self, lambda version: self.form.choose_version(version))
+        self._held = HeldWorkBanner(self, self._show_version)
         self._viewer = vbox(self._held, self._files_pane)
         return wrap_layout(self._viewer)
 
@@ -221,7 +226,8 @@ class GradingPage(Page):
         self.form.undo_requested.connect(self.undo)
         self.form.regrade_requested.connect(self._regrade)
         self.form.history_requested.connect(self._show_history)
-        self.form.version_chosen.connect(self._show_version)
+        self.form.versions.opened.connect(self._show_version)
+        self.form.versions.chosen.connect(self._choose_version)
         self.form.returned_files_requested.connect(self._show_returned)
         self.form.conflict_resolved.connect(self._on_conflict_choice)
 
@@ -267,6 +273,9 @@ class GradingPage(Page):
         self.chooser.format_name = self.file.format_name = partial(redact_file_name, roster.hidden_names)
         self._roster = roster
         self.form.set_roster(roster)
+        self.form.versions.configure(
+            is_quiz=roster.row.quiz is not None, can_decline=self.session.supports(VersionChoice)
+        )
         self._code_actions.set_roster(roster)
         self._title.setText(roster.row.content.title)
         submitted = sum(student.submission is not None for student in roster.rows)
@@ -297,7 +306,7 @@ class GradingPage(Page):
         elif not is_stale:
             self._update_current_student(roster)
         if names_toggled and self._row is not None:
-            self._show_version(self._row.current_version)
+            self._show_version(_default_version(self._row))
         self.autosaver.on_roster_loaded(roster.rows, is_stale=is_stale)
 
     def _update_current_student(self, roster: api.GradingRoster) -> None:
@@ -307,7 +316,13 @@ class GradingPage(Page):
             return
         busy = self.form.is_dirty or self.autosaver.is_saving or self.annotated.selected is not None
         if busy:  # The draft must refer to the grade and version that the grader saw.
-            current = replace(current, grade=shown.grade, submission=shown.submission)
+            current = replace(
+                current,
+                grade=shown.grade,
+                submission=shown.submission,
+                declined_submission=shown.declined_submission,
+                has_stale_zero=shown.has_stale_zero,
+            )
         self._row = current
         if not busy and grade_content(current) != self.form.value() and not self.form.error_banner.text():
             self.form.show_row(current)
@@ -315,15 +330,27 @@ class GradingPage(Page):
         self.form.update_row(current)
         self._held.show_student(current)
         self.annotator.show_student(current)
+        version = _default_version(current)
         if current.submission != shown.submission:
-            self._show_version(current.current_version)
-            version = current.current_version
-            if version is not None and not (version.is_collected or version.accepted_at):
+            self._show_version(version)
+        elif self._failed_version is not None and self._failed_version not in current.versions:
+            self._show_version(version)  # Its key has since been rewrapped for this user.
+        newest = current.current_version
+        is_new = current.current_submission != shown.current_submission
+        if is_new and newest is not None and not (newest.is_collected or newest.accepted_at):
+            text = _("{name} has resubmitted. The grade stays with the version that it was given for.")
+            if current.submission == newest.submission:
                 text = _("{name} has resubmitted. Now showing version {number}.")
-                self.messages.info(text.format(name=current.name, number=version.number))
-        # Its key has since been rewrapped for this user.
-        elif self._failed_version not in (None, current.current_version):
-            self._show_version(current.current_version)
+            self.messages.info(text.format(name=current.name, number=newest.number))
+
+    def _choose_version(self, submission: int | None) -> None:
+        if self._row is not None:
+            self._row = api.choose_version(self.session, self._row, submission)
+            self.form.change_version(self._row)
+            self._show_version(_default_version(self._row))
+            self._save_form()
+            if self._row.released is not None:
+                self.refresh()  # so that the list has the choice, which waits for "Update grade"
 
     # Navigation
 
@@ -370,11 +397,12 @@ class GradingPage(Page):
         self._duplicates_banner.show_student(self._row)
         self._held.show_student(self._row)
         self.annotator.show_student(student)
-        self._show_version(student.current_version)
+        self._show_version(_default_version(student))
         self._check_for_conflict(student)
 
     def _show_version(self, version: SubmissionRow | None) -> None:
         self._returner.watch(None)
+        self.form.versions.show_open(version)
         self.tasks.start(self._open(version), key="open")
 
     async def _open(self, version: SubmissionRow | None) -> None:
@@ -414,9 +442,7 @@ class GradingPage(Page):
         rows = self.list.rows.rows
         index = next((n for n, item in enumerate(rows) if self._row and item.student == self._row.student), 0)
         following = (*rows[index + 1 :], *rows[:index])
-        below = [item.current_version for item in rows[index + 1 :] if item.current_version is not None][
-            :PREFETCH_COUNT
-        ]
+        below = list(filter(None, map(_default_version, rows[index + 1 :])))[:PREFETCH_COUNT]
         ungraded = [
             item.current_version for item in following if item.current_version and needs_grading(item)
         ][:PREFETCH_COUNT]
@@ -477,6 +503,10 @@ class GradingPage(Page):
         self.list.select(step.student)
         if self._row is not None and self._row.student == step.student:
             self._undoing = True
+            if self._row.choice_for(step.before) != step.choice:
+                self._row = self._row.with_choice(step.choice)
+                self.form.change_version(self._row)
+                self._show_version(_default_version(self._row))
             self.form.fill(step.before.at_scale(self._row.scale))
             self.messages.info(_("Undid the last change to {name}'s grade").format(name=self._row.name))
 

@@ -16,6 +16,8 @@ def grading_badge(student: GradingRow) -> tuple[str, str]:
         return _("Regrade request"), "accent"
     if student.held is not None:
         return _("After closing"), "warning"
+    if student.has_stale_zero:
+        return _("Work arrived"), "warning"
     if student.is_outdated:
         return _("Resubmitted"), "accent"
     if student.needs_resubmission:

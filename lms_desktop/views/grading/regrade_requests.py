@@ -68,7 +68,8 @@ class RegradeReplyDialog(Dialog):
         self._session = context.session
         self._thread = thread
         self._row = row
-        self._new_grade = None if grade == row.released_grade else grade
+        is_same_version = row.choice_for(grade).submission == row.released_submission
+        self._new_grade = None if grade == row.released_grade and is_same_version else grade
         effect = _("The grade stays at {before}. To change it, edit it before you reply.")
         if self._new_grade is not None:
             effect = _("Replying also releases the updated grade: {after} instead of {before}.")

@@ -63,7 +63,7 @@ class ResubmissionDialog(Dialog):
             zone, due = page.context.zone, None if has_passed(row.due, now_ms()) else row.due
             self._due = DueDateEdit("resubmission.due", _("Resubmit by"), zone, due)
             self.add(form_field(_("Resubmit &by"), self._due, zone_hint(zone)))
-        if row.is_late:
+        if row.counted_version is not None and row.counted_version.is_late:
             text = _(
                 "This work was late. The new due date removes any late penalty, even without a resubmission."
             )
@@ -73,7 +73,7 @@ class ResubmissionDialog(Dialog):
         self.add(effects)
         self.tasks.start(effects.preview_grade(page.context, row, grade, extension), on_error=self.show_error)
         self.on_submit = self._return
-        FormAutosave(self, page.context, str(row.submission))
+        FormAutosave(self, page.context, str(row.current_submission))
 
     async def _explain_retake(self) -> None:
         for quiz in await self._session.query(get_quiz, self._row.assignment):

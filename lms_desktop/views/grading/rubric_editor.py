@@ -26,7 +26,13 @@ from lms_desktop.client.grading.rubric_text import (
     import_rubric,
     parse_rubric,
 )
-from lms_desktop.client.grading.rubrics import RescoreLine, inherit_factor, preview_rescore, save_rubric
+from lms_desktop.client.grading.rubrics import (
+    RescoreLine,
+    inherit_scales,
+    is_reweighted,
+    preview_rescore,
+    save_rubric,
+)
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.views.grade_changes.preview import ChangesTable
@@ -46,7 +52,14 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import Dialog, FormHost, choose_file, choose_save_path, line_edit
+from lms_desktop.views.widgets.dialogs import (
+    Dialog,
+    FormHost,
+    check_box,
+    choose_file,
+    choose_save_path,
+    line_edit,
+)
 from lms_desktop.views.widgets.fields import DropDown
 
 KIND_LABELS = (N_("Levels"), N_("Deductions"), N_("Additions"), N_("Typed points"))
@@ -210,12 +223,19 @@ class RubricForm(QWidget):
             else _("Shown to students once you publish. It is not private, so leave out the answers.")
         )
         self.editor = CriteriaEditor(format_rubric(rubric) if rubric else [_blank_criterion()])
+        self._keep_shares = check_box(
+            "rubric.keep_shares",
+            _("&Keep each criterion's share: rescale its scores, deductions and additions"),
+            checked=True,
+        )
+        self._keep_shares.hide()
+        self._keep_shares.toggled.connect(self._preview)
         self._summary = Banner()
         self._effects = ChangesTable("rubric.effects", 3)
         self._progress = named(QProgressBar(), "rubric.progress", _("Rescoring"))
         self._progress.setTextVisible(False)
         self._progress.hide()
-        self.status = wrap_layout(vbox(self._summary, self._effects, self._progress))
+        self.status = wrap_layout(vbox(self._keep_shares, self._summary, self._effects, self._progress))
         header = hbox(
             label(notice, "muted", wrap=True),
             button(_("&Import ..."), "rubric.import", on_click=self._choose_import),
@@ -240,11 +260,22 @@ class RubricForm(QWidget):
         """Raise `InvalidInputError` if the rubric cannot be saved."""
         parse_rubric(self.editor.criteria)
 
+    def _can_keep_shares(self, edited: Rubric) -> bool:
+        rows = self._roster.rows if self._roster else ()
+        has_scores = any(row.latest_grade and row.latest_grade.scores for row in rows)
+        kept = inherit_scales(edited, self._base, self._maximum, keep_shares=True)
+        return has_scores and is_reweighted(edited, self._base) and self._session.supports(kept)
+
+    def _keeps_shares(self, edited: Rubric) -> bool:
+        return self._keep_shares.isChecked() and self._can_keep_shares(edited)
+
     def _preview(self) -> None:
         try:
-            rubric = inherit_factor(parse_rubric(self.editor.criteria), self._base, self._maximum)
+            edited = parse_rubric(self.editor.criteria)
         except InvalidInputError:
             return  # still being typed; saving reports it
+        self._keep_shares.setVisible(self._can_keep_shares(edited))
+        rubric = inherit_scales(edited, self._base, self._maximum, keep_shares=self._keeps_shares(edited))
         lines, maximum = preview_rescore(self._roster, rubric) if self._roster else [], self._maximum
         text = _("Total: {total} points.")
         if not rubric.criteria:
@@ -306,16 +337,23 @@ class RubricForm(QWidget):
     async def save(self, assignment: int) -> bool:
         """Save the rubric, and return whether that has committed."""
         rubric, course = parse_rubric(self.editor.criteria), self._course
+        keep_shares = self._keeps_shares(rubric)
+        intended = inherit_scales(rubric, self._base, self._maximum, keep_shares=keep_shares)
         seen, self._base = (
             self._base,
             await load_rubric(self._session, course=course, assignment=assignment),
         )
-        if (self._base or Rubric()).criteria not in ((seen or Rubric()).criteria, rubric.criteria):
+        if (self._base or Rubric()).criteria not in ((seen or Rubric()).criteria, intended.criteria):
             raise InvalidInputError(
                 _("Someone else changed this rubric while you were editing."),
                 hint=_("Save again to replace their version, or discard your changes to keep it."),
             )
-        sent = await save_rubric(self._session, course=course, assignment=assignment, rubric=rubric)
+        sent = await save_rubric(
+            self._session, course=course, assignment=assignment, rubric=rubric, keep_shares=keep_shares
+        )
+        if keep_shares:  # so that saving again does not undo the rescaling of items
+            self._base = intended
+            self.editor.set_criteria(format_rubric(intended))
         if sent.is_pending:
             self.messages.info(
                 _("Saved on this computer. It will sync when the school network is available.")

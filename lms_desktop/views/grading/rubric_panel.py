@@ -119,7 +119,8 @@ class _CriterionSection(QWidget):
             points = parse_points(text, maximum=self.criterion.points)
         except InvalidInputError as error:
             problem = f"{error.message} {error.hint}"
-        self._selection = RubricSelection((), points, self._selection.comment if self._selection else "")
+        comment = self._selection.comment if self._selection else ""
+        self._selection = RubricSelection((), points, comment, scale=self.criterion.scale)
         self.selected.emit(self._selection)
         self._notice.set_message(problem, "danger")
 

@@ -15,7 +15,11 @@ from lms_desktop.client.formatting import (
     format_datetime,
     now_ms,
 )
-from lms_desktop.client.grading.own_grades import describe_late_deduction, format_released_grade
+from lms_desktop.client.grading.own_grades import (
+    describe_graded_version,
+    describe_late_deduction,
+    format_released_grade,
+)
 from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.grading.returned_files import open_returned_files
 from lms_desktop.client.session import Role
@@ -352,6 +356,8 @@ def grade_card(grade: ReleasedGrade, context: PageContext, files: FileActions) -
         *([pill(_("Regraded"), "accent")] if grade.is_regraded else []),
     )
     card = Card(header, gap=8)
+    if earlier := describe_graded_version(grade):
+        card.body.addWidget(Banner(earlier, "accent"))
     if counted := describe_late_deduction(grade):
         card.body.addWidget(Banner(counted, "warning"))
     if content.feedback:

@@ -110,6 +110,7 @@ def grade_card(grade: ReleasedGrade, zone: str) -> Element:
             own_grades.format_released_grade(grade),
             grade.is_regraded and pill(_("Regraded"), "accent"),
         ),
+        banner(own_grades.describe_graded_version(grade), "accent"),
         banner(own_grades.describe_late_deduction(grade), "warning"),
         content.feedback and render_message(content.feedback),
         h("p.muted", joined(grade.row.author_name, format_datetime(grade.row.released or 0, zone, now_ms()))),

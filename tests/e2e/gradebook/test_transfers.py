@@ -21,6 +21,7 @@ from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
+from lms_desktop.client.quizzes import timing
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.records import save_record
 from lms_desktop.client.recovery import changes, restorer
@@ -29,7 +30,7 @@ from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.gradebook import ManualColumn
-from lms_desktop.school.gradebook.transfers import GradeOffer, TransferMapping
+from lms_desktop.school.gradebook.transfers import GradeOffer, TransferMapping, TransferOffer
 from lms_desktop.school.records import get_records, list_records
 from tests.client import pdfs
 from tests.e2e.gradebook.test_gradebook import add_column, paste, percents, release, set_scheme
@@ -129,6 +130,91 @@ def test_late_penalties_and_exemptions_are_offered(classroom: Classroom, tmp_pat
     asyncio.run(scenario())
 
 
+def test_transferred_grade_is_not_penalised_for_late_work_in_the_new_course(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        new, mia = await move_mia(classroom), classroom.students[0]
+        await set_scheme(new, GradingScheme(late=LatePolicy(1000)))
+        new.assignment = await new_assignment(new, due_in_ms=-HOUR_MS)
+        await submit_file(mia, new.assignment, pdfs.sample(tmp_path))
+        await offer(classroom, new)
+        transfer = await opened(new.instructor)
+        await transfers.accept_offer(new.instructor, transfer, {transfer.grades[0].item: new.assignment})
+        assert await percents(new, mia) == [9000]
+        await paste(new, "19")
+        await release(new, new.assignment)
+        assert await percents(new, mia) == [9500]
+
+    asyncio.run(scenario())
+
+
+def test_zeros_for_missing_work_are_offered_and_can_be_left_out(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        omar, mia = classroom.instructor, classroom.students[0].person.number
+        overdue = await new_assignment(classroom, due_in_ms=-HOUR_MS)
+        await set_scheme(classroom, GradingScheme(missing_as_zero=True))
+        await paste(classroom, "18", column=1)
+        await release(classroom, classroom.assignment)
+        created = await course.create_course(omar, Course("8C", "8C", ""))
+        new = replace(classroom, course=created.record_id)
+        for _column in range(2):
+            await new_assignment(new)
+        await course.enrol(omar, course=new.course, students=(mia,))
+        await course.unenrol(omar, course=classroom.course, student=mia)
+
+        await transfers.offer_grades(
+            omar, course=classroom.course, student=mia, target=new.course, items=[classroom.assignment]
+        )
+        assert overdue not in {grade.item for grade in (await opened(omar)).grades}
+        await offer(classroom, new)
+        transfer = await opened(omar)
+        assert list(map(transfers.format_offered, transfer.grades)) == ["0 / 20 (missing)", "18 / 20"]
+        await transfers.accept_offer(omar, transfer, in_order(transfer))
+        assert await percents(new) == [4500]
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize(
+    ("is_offered", "before", "after"), [(True, 0, 50), (True, 25, 50), (True, 100, 100), (False, 0, 0)]
+)
+def test_extra_time_follows_the_student(
+    classroom: Classroom, is_offered: bool, before: int, after: int
+) -> None:
+    async def scenario() -> None:
+        omar, mia = classroom.instructor, classroom.students[0]
+        number = mia.person.number
+        await timing.set_extra_time(omar, classroom.course, {number: 50})
+        new = await move_mia(classroom)
+        await timing.set_extra_time(new.instructor, new.course, {number: before})
+        await transfers.offer_grades(
+            omar,
+            course=classroom.course,
+            student=number,
+            target=new.course,
+            items=[] if is_offered else None,
+            extra_time=is_offered,
+        )
+        await transfers.accept_offer(new.instructor, await opened(new.instructor), {})
+        assert await timing.load_own_extra_time(mia, new.course) == after
+
+    asyncio.run(scenario())
+
+
+def test_offer_from_before_an_update_can_be_opened_and_replaced(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        new, mia = await move_mia(classroom), classroom.students[0].person.number
+        offered = await transfers.list_offerable(classroom.instructor, course=classroom.course, student=mia)
+        old = GradeOffer(offered[:1])
+        await save_record(classroom.instructor, old, course=classroom.course, student=mia, slot=new.course)
+        assert (await opened(new.instructor)).grades == offered[:1]
+        await offer(classroom, new)
+        assert (await opened(new.instructor)).grades == offered
+
+    asyncio.run(scenario())
+
+
 def test_teaching_administrator_reads_only_what_is_offered_to_their_course(classroom: Classroom) -> None:
     async def scenario() -> None:
         new, omar, mia = await move_mia(classroom), classroom.instructor, classroom.students[0]
@@ -145,11 +231,11 @@ def test_teaching_administrator_reads_only_what_is_offered_to_their_course(class
         (record,) = await omar.query(get_records, (transfer.row.offer,), third)
         for outsider in (classroom.admin, mia):
             with pytest.raises(CannotDecryptError):
-                await outsider.decryptor.decrypt_as_staff(record, GradeOffer)
+                await outsider.decryptor.decrypt_as_staff(record, TransferOffer)
             with pytest.raises(CommandRejectedError):
                 await save_record(
                     outsider,
-                    GradeOffer(transfer.grades),
+                    TransferOffer(transfer.grades),
                     course=classroom.course,
                     student=mia.person.number,
                     slot=third,

@@ -39,7 +39,7 @@ from tests.support.rubrics import LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, ST
 WORK = resource("courses", "sample-halving-1.pdf")
 
 
-def key(room: Classroom) -> dict[str, int]:
+def key(room: Classroom) -> dict[str, Any]:
     return {"course": room.course, "assignment": room.assignment}
 
 

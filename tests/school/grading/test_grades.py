@@ -52,6 +52,28 @@ def test_draft_grade_is_hidden_from_student(classroom: Classroom) -> None:
     assert (staff.student, staff.has_draft_grade, staff.needs_grading) == (classroom.ann, True, False)
 
 
+def test_declined_version_needs_no_grading_until_another_arrives(classroom: Classroom) -> None:
+    world, assignment, ann = classroom.world, classroom.assignment, classroom.ann
+
+    def waiting() -> tuple[int, bool]:
+        (summary,) = submission_status.list_grading_summaries(world.db, classroom.instructor)
+        status = submission_status.list_assignment_statuses(world.db, assignment, classroom.instructor)[0]
+        return summary.to_grade, status.needs_grading
+
+    first = world.accept(ann, world.make_submission(assignment))
+    second = world.accept(ann, world.make_submission(assignment, replaces=first))
+    grade = world.draft_grade(classroom.instructor, assignment, ann, submission=first)
+    assert waiting() == (1, True)
+    draft = GradeDraft(assignment, ann, grade, first, fake_encrypted_item(), declined=second)
+    assert (
+        world.reject(classroom.instructor, replace(draft, declined=assignment)) == Outcome.UNKNOWN_SUBMISSION
+    )
+    world.accept(classroom.instructor, draft)
+    assert waiting() == (0, False)
+    world.accept(ann, world.make_submission(assignment, replaces=second))
+    assert waiting() == (1, True)
+
+
 def test_release_gives_student_key_and_unread_badge(classroom: Classroom) -> None:
     world = classroom.world
     grade = world.draft_grade(classroom.instructor, classroom.assignment, classroom.ann)

@@ -59,6 +59,7 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride
+from lms_desktop.school.gradebook.transfers import GradeOffer
 from lms_desktop.school.machines.lifecycle import RulesUpgrade, Void
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.appearance import AppearanceSet
@@ -438,6 +439,9 @@ class Story:
         ).record_id
         await course.enrol(staff, course=following, students=(yusuf,))
         await seed_gradebook(staff, following, ())
+        offered = await transfers.list_offerable(staff, course=here, student=yusuf)
+        older_format = GradeOffer(tuple(grade for grade in offered if not grade.missing))
+        await records.save_record(staff, older_format, course=here, student=yusuf, slot=following)
         await transfers.offer_grades(staff, course=here, student=yusuf, target=following)
         transfer = await transfers.open_offer(staff, (await transfers.list_offers(staff))[0])
         await transfers.accept_offer(staff, transfer, transfer.mapping)

@@ -165,7 +165,7 @@ def test_annotations_stay_with_their_version_and_rotate_with_the_page(grader, sc
     grader.find("annotation.text")
     grader.press_keys("Ctrl+Z")
     assert page.annotated.annotations == [area]
-    page.form.version_chosen.emit(page.list.selected_row().versions[1])
+    page.form.versions.opened.emit(page.list.selected_row().versions[1])
     grader.wait_until(lambda: texts(page.annotated.annotations) == ["Still typing"])
 
 

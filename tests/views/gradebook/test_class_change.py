@@ -4,6 +4,7 @@ from lms_desktop.client.courses import course as courses
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_manual_column
 from lms_desktop.client.gradebook.transfers import list_offerable
+from lms_desktop.client.quizzes.timing import load_extra_time, set_extra_time
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.views.screen.page import Route
 from tests.views.accessibility import find_label_problems
@@ -39,6 +40,7 @@ def test_former_student_keeps_their_work_and_their_grades_follow(open_app) -> No
     new = ines.page.course_id
     ines.run(save_manual_column(admin, course=new, column=ManualColumn(grade.title, 2 * grade.maximum)))
     ines.run(courses.enrol(admin, course=new, students=(student,)))
+    omar.run(set_extra_time(staff, old, {student: 25}))
     ines.run(courses.unenrol(admin, course=old, student=student))
 
     go(omar, Route("gradebook", old))
@@ -53,6 +55,7 @@ def test_former_student_keeps_their_work_and_their_grades_follow(open_app) -> No
     omar.press("course_grades.transfer")
     omar.find("offer.course").setCurrentText("Science 8C (Ines Dahl)")
     assert find_label_problems(omar.dialog("offer")) == []
+    assert omar.find("offer.extra_time").isChecked()
     open_tab(ines, "gradebook")
     omar.press("offer.ok")
 
@@ -65,6 +68,8 @@ def test_former_student_keeps_their_work_and_their_grades_follow(open_app) -> No
     ines.wait_until_closed("transfer")
     ines.wait_until(lambda: "are waiting for" not in ines.visible_text())
     ines.wait_until(lambda: ines.page.table.rows.rows[0].cells[0].released.points == 2 * grade.points)
+
+    assert ines.run(load_extra_time(admin, new)) == {student: 25}
 
     moved = open_app("C").sign_in(line.username)
     moved.press("nav.grades")

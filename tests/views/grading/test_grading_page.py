@@ -32,6 +32,7 @@ from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Route
 from tests.client import pdfs
+from tests.e2e.gradebook.test_gradebook import release
 from tests.e2e.lab import Classroom, create_classroom, submit_file
 from tests.support.polling import eventually
 from tests.support.templates import Template, Templates
@@ -293,12 +294,60 @@ def test_resubmission_after_grading_needs_regrading(
     page.list.setFocus()
     grader.press_keys("Z")
     grader.wait_until(lambda: page._row.student == replaced.student)
-    assert "not for the current submission (version 2)" in grader.visible_text(form)
-    grader.press("grading.keep", settle=False)  # the same points, without typing them again
+    assert "The grade is for version 1. Version 2 does not count." in grader.visible_text(form)
+    grader.press("grading.count", settle=False)  # the same points, without typing them again
     grader.wait_until(lambda: not page._next_button.isEnabled())
     assert not any(row.is_outdated for row in committed_rows(grader, scenario))
-    grader.wait_until(lambda: "not for the current submission (version 2)" not in grader.visible_text(form))
+    grader.wait_until(lambda: "does not count" not in grader.visible_text(form))
     grader.settle()
+    assert grader.find("grading.version").currentText() == "Version 2 · counts"
+    page.undo()
+    wait_for_commit(grader, scenario, lambda rows: rows[0].is_outdated)
+    grader.settle()
+    grader.press("grading.keep")
+    wait_for_commit(grader, scenario, lambda rows: not rows[0].is_outdated)
+    grader.wait_until(lambda: "0 to grade" in page._subtitle.text())
+    assert grader.find("grading.version").currentText() == "Version 1 · counts"
+
+
+def test_counting_another_version_of_a_released_grade_is_previewed(
+    grader: Actor, scenario: GradingScenario, tmp_path: Path
+) -> None:
+    room, row = scenario.classroom, submitted_rows(grader)[0]
+    grader.run(
+        grades.save_grade_draft(
+            room.instructor, assignment=room.assignment, row=row, points=1800, feedback=""
+        )
+    )
+    grader.run(release(room, room.assignment))
+    grader.run(submit_file(room.students[0], room.assignment, pdfs.unique(tmp_path, "second.pdf", 20)))
+    grader.wait_for_text("Version 2 does not count")
+    grader.press("grading.count")
+    assert committed_rows(grader, scenario)[0].is_outdated, "nothing changes before the preview"
+    grader.press("grading.correct")
+    assert {"Version 1", "Version 2"} <= set(grader.visible_text(grader.dialog("correction")).splitlines())
+    grader.press("correction.ok")
+    grader.wait_until_closed("correction")
+    updated = committed_rows(grader, scenario)[0]
+    assert (updated.released_submission, updated.released_grade.points) == (updated.current_submission, 1800)
+
+
+def test_zero_for_work_that_has_arrived_is_withheld_until_it_is_kept(
+    grader: Actor, scenario: GradingScenario, tmp_path: Path
+) -> None:
+    room, missing = scenario.classroom, grader.page.list.rows.rows[2]
+    select_student(grader, missing)
+    grader.type("grading.points", "0")
+    wait_for_commit(grader, scenario, lambda rows: points(rows)[2] == 0)
+    grader.run(submit_file(room.students[2], room.assignment, pdfs.unique(tmp_path, "late.pdf", 20)))
+    grader.wait_for_text("This zero is for missing work")
+    grader.press("grading.release")
+    assert "1 zero is withheld" in grader.visible_text(grader.dialog("release"))
+    grader.dialog("release").reject()
+    grader.wait_until_closed("release")
+    grader.press("grading.keep")
+    wait_for_commit(grader, scenario, lambda rows: not rows[2].has_stale_zero)
+    assert grader.run(grades.preview_release(room.instructor, assignment=room.assignment)).release_count == 1
 
 
 def test_release_includes_recovered_drafts_and_reports_pending_sync(
@@ -370,13 +419,13 @@ def test_grade_typed_during_resubmission_applies_to_viewed_version(
     student = next(item for item in scenario.classroom.students if item.person.number == row.student)
     grader.run(submit_file(student, assignment, pdfs.unique(tmp_path, "second.pdf", 40)))
     grader.wait_until(lambda: any(len(item.versions) == 2 for item in page.list.rows.rows))
-    assert page._row.current_version.number == 1
+    assert page._row.counted_version.number == 1
     assert "Now showing" not in grader.visible_text()
     page._save_form()  # trigger the autosave
     wait_for_commit(grader, scenario, lambda students: 900 in points(students))
     assert [item.student for item in committed_rows(grader, scenario) if item.is_outdated] == [row.student]
-    grader.wait_for_text(f"{row.name} has resubmitted. Now showing version 2.")
-    assert "not for the current submission (version 2)" in grader.visible_text(form)
+    grader.wait_for_text(f"{row.name} has resubmitted. The grade stays")
+    assert "The grade is for version 1. Version 2 does not count." in grader.visible_text(form)
     grader.settle()
 
 

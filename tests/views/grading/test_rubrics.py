@@ -128,6 +128,21 @@ def test_keys_grade_and_an_edit_rescores_after_a_preview(omar: Actor, scenario: 
     wait_for_commit(omar, scenario, lambda rows: points(rows)[1] != 1050)
 
 
+def test_reweighting_offers_to_keep_each_share(omar: Actor, scenario: GradingScenario) -> None:
+    press(omar, "2 1 J")
+    wait_for_commit(omar, scenario, lambda rows: points(rows)[0] == 1250)  # 6 + 6.5 of 8
+    omar.settle()
+    omar.press("grading.rubric")
+    assert "Keep each criterion" not in omar.visible_text(omar.dialog("rubric"))
+    omar.type("rubric.2.points", "16")
+    for expected in ("19", "20"):  # 6 + 13, then 6 + 14.5 up to the maximum
+        assert [line.after for line in omar.find("rubric.effects").rows.rows] == [expected]
+        omar.press("rubric.keep_shares")
+    omar.press("rubric.ok")
+    omar.wait_until_closed("rubric")
+    assert points(committed_rows(omar, scenario))[0] == 1900
+
+
 def test_partly_graded_work_is_marked_and_names_the_applied_level(omar: Actor) -> None:
     press(omar, "Return 2")
     assert omar.find("grading.criterion.2").hasFocus()

@@ -290,7 +290,7 @@ class SchoolYear(RuleBasedStateMachine):
         column = [column.title for column in book.columns].index(title)
         edit = editing.parse_edit(book, book.lines[0], column, format_points(points))
         assert await editing.save_edits(self.staff, course=course.id, edits=[edit]) == []
-        item.enter(student, points, item.work[student].last_day)
+        item.enter(student, points, item.work[student].graded_day(points))
         if release:
             await self._release(course, title)
 
@@ -303,9 +303,14 @@ class SchoolYear(RuleBasedStateMachine):
         grade, grader = row.latest_grade or GradeContent(), self.staff.person.number
         scores = set_score(grade.scores, 1, grader, RubricSelection((level + 1,)))
         scores = set_score(scores, 2, grader, RubricSelection((1,) if penalty else ()))
+        assert rubric is not None
+        style = RubricSelection(points=item.style_points // 2, scale=rubric.criteria[2].scale)
+        scores = set_score(scores, 3, grader, style)
         grade = rescore_grade(grade, row.points, rubric, scores)
         await grades.save_grade_content(self.staff, assignment=row.assignment, row=row, content=grade)
-        work.selection, work.draft = (level, penalty), (oracle.Score(0, work.last_day),)
+        work.draft = (oracle.Score(0, work.graded_day()),)
+        work.selection = level, penalty
+        work.style = item.style_points // 2
         item.rescore()
         if release:
             await self._release(course, "report")
@@ -320,13 +325,51 @@ class SchoolYear(RuleBasedStateMachine):
     async def regrade(self, student: str, title: str, percent: int) -> None:
         course, item = self._find(student, title)
         work, points = item.work[student], item.points * percent // 100
-        if not work.released:
+        if not work.released or (work.has_stale_zero and not points):
             return
         row = await self._row(course, title, student)
         async with self._previewed(course, changes.set_grades(row.assignment, [(row, GradeContent(points))])):
             await grades.regrade(self.staff, assignment=row.assignment, row=row, points=points, feedback="")
-            item.enter(student, points, work.last_day)
+            item.enter(student, points, work.graded_day(points))
             work.released = work.draft
+
+    @rule(student=STUDENTS, title=titles("essay", "report"), index=st.integers(0, 2))
+    @blocking
+    async def choose_version(self, student: str, title: str, index: int) -> None:
+        """Make a version count. A released grade is updated at once."""
+        course, item = self._find(student, title)
+        work = item.work[student]
+        if not (work.days and work.draft) or work.draft[0].points > item.points:
+            return
+        index %= len(work.days)
+        row = await self._row(course, title, student)
+        row = grades.choose_version(self.staff, row, row.versions[::-1][index].submission)
+        grade = row.latest_grade
+        assert grade is not None
+        work.draft = (oracle.Score(oracle.round_half_up(work.draft[0].points), work.days[index]),)
+        if not work.released:
+            await grades.save_grade_content(self.staff, assignment=row.assignment, row=row, content=grade)
+            return
+        async with self._previewed(course, changes.set_grades(row.assignment, [(row, grade)])):
+            await grades.regrade(
+                self.staff, assignment=row.assignment, row=row, points=grade.points, feedback=grade.feedback
+            )
+            work.released = work.draft
+
+    @rule(student=STUDENTS, title=titles("essay", "report"), release=st.booleans())
+    def enter_zero_as_work_arrives(self, student: str, title: str, release: bool = False) -> None:
+        """The grader's computer has not seen the submission, as if it were offline."""
+        course, item = self._find(student, title)
+        if item.work[student].days or item.work[student].exempt:
+            return
+        row = self.run(self._row(course, title, student))
+        self.submit(student, title)
+        self.run(
+            grades.save_grade_draft(self.staff, assignment=row.assignment, row=row, points=0, feedback="")
+        )
+        item.enter(student, 0, None)
+        if release:
+            self.release(student, title)
 
     @rule(student=STUDENTS, title=ASSIGNMENTS)
     @blocking
@@ -345,8 +388,6 @@ class SchoolYear(RuleBasedStateMachine):
             await return_for_resubmission(
                 self.staff, row=row, grade=row.latest_grade, due_ms=self._evening(day)
             )
-            if not work.answers:
-                work.draft = (work.draft[0]._replace(day=work.last_day),)
             work.released, work.extension, work.granted = work.draft, day, len(work.days) + 1
 
     @rule(student=STUDENTS, title=ASSIGNMENTS, days=st.integers(0, 3))
@@ -432,6 +473,14 @@ class SchoolYear(RuleBasedStateMachine):
         await self._save_rubric(course)
         await grades.save_rescored_drafts(self.staff, assignment=course.items["report"])
 
+    @rule(student=STUDENTS, points=st.sampled_from([400, 100, 200]), keep_shares=st.booleans())
+    @blocking
+    async def reweight_rubric(self, student: str, points: int, keep_shares: bool) -> None:
+        course, item = self._find(student, "report")
+        item.reweight(points, keep_shares=keep_shares)
+        await self._save_rubric(course, keep_shares=keep_shares)
+        await grades.save_rescored_drafts(self.staff, assignment=course.items["report"])
+
     @rule(student=STUDENTS, key=st.sampled_from(["ab", "bb", "aa"]))
     @blocking
     async def correct_key(self, student: str, key: str) -> None:
@@ -502,13 +551,13 @@ class SchoolYear(RuleBasedStateMachine):
     async def change_class(self, student: str, to: int) -> None:
         await self._move(student, self.courses[to % len(self.courses)])
 
-    @rule(student=STUDENTS)
+    @rule(student=STUDENTS, zeros=st.booleans())
     @blocking
-    async def transfer_grades(self, student: str) -> None:
-        """Accept the grades of the student's other courses, where they fit."""
+    async def transfer_grades(self, student: str, zeros: bool = True) -> None:
+        """Accept the grades of the student's other courses where they fit, with or without `zeros`."""
         course = self._course_of(student)
         for source in (other for other in self.courses if other is not course):
-            if not (offered := source.model.transferable(student, course.model)):
+            if not (offered := source.model.transferable(student, course.model, zeros=zeros)):
                 continue
             await transfers.offer_grades(
                 self.staff, course=source.id, student=self.ids[student], target=course.id
@@ -631,15 +680,20 @@ class SchoolYear(RuleBasedStateMachine):
                 new.released, changed[student] = new.draft, self.ids[student]
         checks.check_preview(preview, before, after, changed)
 
-    async def _save_rubric(self, course: Course) -> None:
+    async def _save_rubric(self, course: Course, *, keep_shares: bool = False) -> None:
         levels = course.model.items["report"].levels
         items = tuple(RubricItem(number, "Level", points) for number, points in enumerate(levels, 1))
         work = Criterion(1, "Work", CriterionKind.LEVELS, max(levels), items)
         penalty = Criterion(
             2, "Penalty", CriterionKind.DEDUCTIONS, 0, (RubricItem(1, "Copied", -oracle.PENALTY),)
         )
+        style = Criterion(3, "Style", CriterionKind.POINTS, course.model.items["report"].style_points)
         await rubrics.save_rubric(
-            self.staff, course=course.id, assignment=course.items["report"], rubric=Rubric((work, penalty))
+            self.staff,
+            course=course.id,
+            assignment=course.items["report"],
+            rubric=Rubric((work, penalty, style)),
+            keep_shares=keep_shares,
         )
 
     async def _create_course(self, scheme: oracle.Scheme) -> None:

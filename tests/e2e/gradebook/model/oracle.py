@@ -79,6 +79,8 @@ class Work:
     unselected: bool = False
     selection: tuple[int, bool] | None = None
     """The rubric's level, and whether its penalty applies."""
+    style: Fraction | int = 0
+    """The points that were typed for the rubric's style criterion."""
     adjustment: Fraction | int = 0
     granted: int = 0
     """The number of the attempt that returning the quiz allows."""
@@ -89,6 +91,17 @@ class Work:
     def last_day(self) -> Fraction | int | None:
         return max(self.days, default=None)
 
+    @property
+    def has_stale_zero(self) -> bool:
+        """Whether the draft is a zero for missing work that has since arrived."""
+        return bool(self.days) and self.draft == (Score(0, None),)
+
+    def graded_day(self, points: int | None = None) -> int | None:
+        """Return the day of the version that a new grade is for. A rubric gives it if `points` is None."""
+        if not self.draft or (self.has_stale_zero and points != 0):
+            return self.last_day
+        return self.draft[0].day
+
 
 @dataclass
 class Item:
@@ -98,6 +111,7 @@ class Item:
     due: int
     category: int | None
     levels: tuple[int, ...] = ()
+    style_points: int = 200
     key: str = ""
     attempts: int = 3
     withdrawn: bool = False
@@ -111,7 +125,7 @@ class Item:
         """Type a draft. Over a rubric's total, the difference is kept as an adjustment."""
         work = self.work[student]
         if work.selection is not None and points != work.draft[0].points:
-            work.adjustment = points - self._rubric_total(*work.selection)
+            work.adjustment = points - self._rubric_total(work)
         work.draft = (Score(points, day),)
 
     def accept(self, student: str, share: Fraction | None) -> None:
@@ -126,13 +140,17 @@ class Item:
     def can_release(self, student: str) -> bool:
         work = self.work[student]
         fits = all(round_half_up(score.points) <= self.points for score in work.draft)
-        return self.due == NEVER or (bool(work.draft) and fits and not work.exempt)
+        return self.due == NEVER or (bool(work.draft) and fits and not (work.exempt or work.has_stale_zero))
 
     def is_rounding_ambiguous(self, points: int) -> bool:
         """Whether rescaling splits hundredths in a derived grade. The guide does not say when they round."""
         parts: list[Fraction | int] = [100 * self.factor]
         for work in self.work.values():
-            parts += [work.adjustment, *(score.points for score in work.draft + work.released)]
+            parts += [
+                work.style * self.factor,
+                work.adjustment,
+                *(score.points for score in work.draft + work.released),
+            ]
         return bool(self.levels or self.key) and any(part * points % self.points for part in parts)
 
     def set_points(self, points: int, *, rescale: bool) -> None:
@@ -146,21 +164,30 @@ class Item:
             )
         self.rescore()
 
+    def reweight(self, style_points: int, *, keep_shares: bool) -> None:
+        for work in self.work.values():
+            work.style *= Fraction(style_points, self.style_points) if keep_shares else 1
+        self.style_points = style_points
+        self.rescore()
+
     def rescore(self) -> None:
         """Derive the drafts from the rubric or the answer key."""
         for work in self.work.values():
             if work.selection is not None:
-                total = self._rubric_total(*work.selection) + work.adjustment
+                total = self._rubric_total(work) + work.adjustment
                 work.draft = (Score(self._clamp(total), work.draft[0].day),)
             elif work.answers:
                 scores = tuple(map(Score, map(self._quiz_total, work.answers), work.days))
                 work.draft = scores[-1:] if self.latest_counts else scores
 
-    def _clamp(self, points: Fraction) -> int:
+    def _clamp(self, points: Fraction | int) -> int:
         return min(max(0, round_half_up(points)), self.points)
 
-    def _rubric_total(self, level: int, has_penalty: bool) -> Fraction:
-        return (self.levels[level] - PENALTY * has_penalty) * self.factor
+    def _rubric_total(self, work: Work) -> int:
+        assert work.selection is not None
+        level, has_penalty = work.selection
+        style = min(round_half_up(work.style), self.style_points)
+        return round_half_up((self.levels[level] + style - PENALTY * has_penalty) * self.factor)
 
     def _quiz_total(self, answers: str) -> int:
         if self.withdrawn:  # the first question earns full points
@@ -215,14 +242,19 @@ class Course:
             elif selection is not None and not work.exempt:
                 work.exempt = work.unselected = True
 
-    def transferable(self, student: str, target: "Course") -> dict[str, Fraction | None]:
-        """Return the released shares up to 100% and the exemptions, except for a quiz that was retaken."""
+    def transferable(self, student: str, target: "Course", *, zeros: bool) -> dict[str, Fraction | None]:
+        """Return the released shares up to 100% and the exemptions, except for a quiz that was retaken.
+
+        With `zeros`, also return those that count for missing work.
+        """
         shares: dict[str, Fraction | None] = {}
         for title, item in self.items.items():
-            work, points = item.work[student], self.counted(item, student) or 0
+            work, points = item.work[student], self.counted(item, student)
             if work.exempt:
                 shares[title] = None
-            elif work.released and points <= item.points and not target.items[title].work[student].answers:
+            elif points is None or not (work.released or zeros):
+                continue
+            elif points <= item.points and not target.items[title].work[student].answers:
                 shares[title] = Fraction(points, item.points)
         return shares
 

@@ -154,10 +154,36 @@ def test_grades_survive_a_restore(state: SchoolYear, tmp_path: Path) -> None:
 
 def test_same_points_for_a_new_version_can_be_released(state: SchoolYear) -> None:
     state.start(Scheme())
-    for _version in range(2):
+    for version in range(2):
         state.submit("mia", "essay")
         state.grade("mia", "essay", 90, release=True)
+        state.choose_version("mia", "essay", version)
         state.wait(1)
+        state.check()
+
+
+def test_only_staff_change_which_work_counts(state: SchoolYear) -> None:
+    state.start(Scheme())
+    state.submit("mia", "report")
+    state.grade_with_rubric("mia", level=1, penalty=False, release=True)
+    steps: tuple[Callable[[], object], ...] = (
+        lambda: state.wait(3),
+        lambda: state.submit("mia", "report"),
+        lambda: state.reweight_rubric("mia", 400, keep_shares=True),
+        lambda: state.regrade("mia", "report", 90),
+        lambda: state.reweight_rubric("mia", 100, keep_shares=False),
+        lambda: state.choose_version("mia", "report", 1),
+        lambda: state.grade_with_rubric("mia", level=1, penalty=False, release=True),
+        lambda: state.choose_version("mia", "report", 0),
+        lambda: state.enter_zero_as_work_arrives("mia", "essay", release=True),
+        lambda: state.grade("mia", "essay", 90, release=True),
+        lambda: state.copy_course("yusuf", shift=True),
+        lambda: state.transfer_grades("yusuf", zeros=True),
+        lambda: state.submit("yusuf", "essay"),
+        lambda: state.grade("yusuf", "essay", 90, release=True),
+    )
+    for step in steps:
+        step()
         state.check()
 
 

@@ -1,0 +1,17 @@
+"""Which of a student's submissions a grade is for. That version decides the late deduction."""
+
+from lms_desktop.wire import Record
+
+
+class VersionChoice(Record):
+    """The version that counts. It stays the same until staff choose another.
+
+    Attributes:
+        submission: The ID of that version, or None if the grade is for no submission.
+        declined: The ID of a newer version that staff chose not to count, which then needs no grading.
+    """
+
+    SINCE = 2
+
+    submission: int | None = None
+    declined: int | None = None

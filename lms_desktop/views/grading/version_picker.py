@@ -1,0 +1,119 @@
+"""Shows which version of a student's work counts, and lets staff open or choose another."""
+
+from __future__ import annotations
+
+from PySide6.QtCore import Signal
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.i18n import _
+from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.views.widgets.common import Banner, button, relabel, vbox
+from lms_desktop.views.widgets.fields import DropDown
+
+
+class VersionPicker(QWidget):
+    """Emits `opened(SubmissionRow)` to view a version, and `chosen(submission ID or None)` to count it.
+
+    It is hidden while there is nothing to choose.
+    """
+
+    opened = Signal(object)
+    chosen = Signal(object)
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._row: GradingRow | None = None
+        self._open: int | None = None
+        self._offered: int | None = None
+        self._kept: int | None = None
+        self._is_stale_zero = False
+        self._is_quiz = False
+        self._can_decline = False
+        self._list = DropDown("grading.version", _("Version"))
+        self._list.activated.connect(self._on_activated)
+        self._notice = Banner("", "warning")
+        self._count = button("", "grading.count", on_click=lambda: self.chosen.emit(self._offered))
+        self._keep = button("", "grading.keep", on_click=lambda: self.chosen.emit(self._kept))
+        self.setLayout(vbox(self._list, self._notice, self._count, self._keep, gap=6))
+        self.hide()
+
+    def configure(self, *, is_quiz: bool, can_decline: bool) -> None:
+        """A quiz's settings decide which attempt counts, so its versions can only be opened."""
+        self._is_quiz = is_quiz
+        self._can_decline = can_decline
+
+    def show_grade(self, row: GradingRow, grade: GradeContent) -> None:
+        """List a student's versions, and mark the one for which `grade` would be saved."""
+        self._row = row
+        self._is_stale_zero = row.has_stale_zero and row.choice_for(grade).submission is None
+        self._update()
+
+    def show_open(self, version: SubmissionRow | None) -> None:
+        """Select the version that the viewer shows."""
+        self._open = None if version is None else version.submission
+        self._update()
+
+    def _on_activated(self, index: int) -> None:
+        if self._row is not None:
+            self.opened.emit(self._row.versions[index])
+
+    def _update(self) -> None:
+        row = self._row
+        if row is None:
+            return
+        titles = [self._title(row, version) for version in row.versions]
+        if titles != [self._list.itemText(index) for index in range(self._list.count())]:
+            self._list.clear()
+            self._list.addItems(titles)
+        shown = row.find_version(self._open)
+        if shown is not None:
+            self._list.setCurrentIndex(row.versions.index(shown))
+        self._list.setVisible(len(titles) > 1)
+        self._show_choices(row, shown)
+        self.setVisible(len(titles) > 1 or bool(self._notice.text()))
+
+    def _title(self, row: GradingRow, version: SubmissionRow) -> str:
+        title = _("Version {number}") if version.withdrawn is None else _("Version {number} (unsubmitted)")
+        parts = [title.format(number=version.number)]
+        if version.submission == row.submission and not (self._is_quiz or self._is_stale_zero):
+            parts.append(_("counts"))
+        if version.is_late:
+            parts.append(version.late_text)
+        return " · ".join(parts)
+
+    def _show_choices(self, row: GradingRow, shown: SubmissionRow | None) -> None:
+        """Offer the open version if it does not count, and otherwise a newer one that awaits a decision."""
+        counted, current = row.counted_version, row.current_version
+        is_undecided = row.current_submission not in (None, row.submission, row.declined_submission)
+        offered = current if is_undecided else None
+        if shown is not None and shown != counted and not shown.held:  # held work is accepted first
+            offered = shown
+        if self._is_quiz or row.exempt:
+            offered = None
+        notice = keep = ""
+        self._kept = row.submission
+        if self._is_stale_zero:
+            notice = _("This zero is for missing work, which has since arrived. Grade it, or keep the zero.")
+            keep = "" if self._is_quiz else _("&Keep the zero")
+        elif offered is not None:
+            notice = _describe_choice(counted, offered)
+            if is_undecided and self._can_decline and counted is not None:
+                keep = _("&Keep version {number}").format(number=counted.number)
+            elif is_undecided and self._can_decline:
+                keep = _("&Keep the grade")
+        self._notice.set_message(notice, "warning")
+        relabel(self._keep, keep)
+        self._keep.setVisible(bool(keep))
+        if offered is not None:
+            self._offered = offered.submission
+            relabel(self._count, _("Count version {number}").format(number=offered.number))
+        self._count.setVisible(offered is not None)
+
+
+def _describe_choice(counted: SubmissionRow | None, other: SubmissionRow) -> str:
+    if counted is None:
+        return _("The grade is for no submission. Version {other} does not count.").format(other=other.number)
+    text = _("The grade is for version {counted}. Version {other} does not count.")
+    return text.format(counted=counted.number, other=other.number)
