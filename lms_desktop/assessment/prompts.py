@@ -49,6 +49,7 @@ class AnswerField(Record):
             under rules version 1 does not list them.
         percent_is_hundredths: "50%" is read as 0.5.
         significant_figures: How many are asked for, or 0.
+        simplified: An expression must be simplified.
     """
 
     kind: Line
@@ -63,6 +64,7 @@ class AnswerField(Record):
     units: Annotated[tuple[Line, ...], PARTS, Since(2)] = ()
     percent_is_hundredths: Annotated[bool, Since(2)] = False
     significant_figures: Annotated[Count, Since(2)] = 0
+    simplified: Annotated[bool, Since(2)] = False
 
     @property
     def displayed_options(self) -> list[tuple[int, str]]:

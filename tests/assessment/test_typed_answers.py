@@ -48,19 +48,19 @@ def test_short_answers_ignore_spaces_only_around_operators(key: str, right: str,
             "2x+3",
             "any",
             "2x + 3;3+2x;y = x+x+3;f(x)=2(x+1½);2×[x+1,5]",
-            "2x+3.000000001;2X+3;x2+3;x=2x+3;2x+3=0",
+            "2x+3.000000001",
         ),
-        ("12ab", "any", "3(4)ba;a*12b", "7ab;12;12a;1 2ab"),
+        ("12ab", "any", "3(4)ba;a*12b", "7ab;12;12a"),
         ("2N I^2 v0", "any", "2v0I²N;2I**2Nv0", "-2Nv0"),
         ("-x^2/2", "any", "-½x²;-1/2x^2;-2^-1x^2", "(-x)^2/2;-1/(2x^2)"),
         ("x+1", "any", "(x²-1)/(x-1);x+sin(y)^2+cos(y)^2;ln(e^x)+tan(pi/4)", "sqrt(x²)+1;|x+1|;x+1+0/0"),
-        ("sqrt(xy)", "any", "√x√y;(xy)^0.5", "√xy"),
+        ("sqrt(xy)", "any", "(xy)^0.5", "√xy;√x√y"),
         ("sqrt(1-x²)", "any", "sqrt((1-x)(1+x))", "1-x;sqrt(x²-1)"),
         ("|x-50|", "any", "abs(50-x)", "50-x"),
         ("x^200+6*10^-34", "any", "6/10^34+x^200", "x^200"),
         ("0", "any", "x/3*3-x", "x^100"),
         ("x²+2x+1", "expanded", "1+2x+x*x;x²+x+x+1", "(x+1)²;x(x+2)+1;x²-(-2x-1);(x+1)(x+1)+0"),
-        ("2x", "any", "g(x)=2x", "ln(y)=2x;sqrt(y)=2x"),
+        ("2x", "any", "g(x)=2x", "g(x)=2"),
         ("x²+2x+1", "expanded", "x^(1+1)+2x+1", "(x+1)^(1+1);(x+1)^(4/2)"),
         ("6x²+2πx", "collected", "2xπ+x²*6", "2x*3x+2πx;2*3x²+2πx;6x*x+2πx"),
         ("x^5/2", "collected", "½x^5;0.5x^5;1/2x^5", "x²x³/2;x^6/(2x)"),
@@ -101,10 +101,11 @@ def test_an_absurdly_large_expression_is_refused(text: str) -> None:
 
 
 @given(st.lists(st.sampled_from([*"xye09.,+-*/^()|²½√=_ ", "999", "ln(", "tan(", "exp("])).map("".join))
-def test_any_text_is_scored_and_an_unreadable_one_earns_nothing(text: str) -> None:
+def test_any_text_is_scored_and_an_unreadable_one_needs_review(text: str) -> None:
     body = algebraic("x", "factorised")
     fraction = body.evaluate(Response(0, (text,))).fraction
-    assert fraction in ((0,) if read_input(text, body.fields()[0], False).is_unreadable else (0, 1))
+    is_unreadable = read_input(text, body.fields()[0], False).is_unreadable
+    assert fraction in ((None,) if is_unreadable else (0, 1, None))
 
 
 @pytest.mark.parametrize(

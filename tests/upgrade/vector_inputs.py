@@ -169,6 +169,12 @@ def _typed_answers() -> Named:
     yield from _typed("exact text", exact, "Co;CO;co;a*;ab")
     for (key, form), texts in EXPRESSIONS.items():
         yield from _typed(f"{form} {key}", Algebraic(_accepting(key), "x y a b", form), texts)
+    positive = Algebraic(_accepting("ln(x^2 abs(y))"), "x y", domains=(("x", "positive"),))
+    yield from _typed("positive x", positive, "2ln(x)+ln(|y|);2ln(x)+ln(y)")
+    whole = Algebraic(_accepting("3(-2)^(n-1)"), "n", domains=(("n", "whole"),))
+    yield from _typed("whole n", whole, "-1.5(-2)^n;3*2^(n-1)")
+    simplified = Algebraic(_accepting("2(x+1)²/3"), simplified=True)
+    yield from _typed("simplified", simplified, "⅔(1+x)^2;4(x+1)²/6;(2x²+4x+2)/3")
 
 
 def _accepting(key: str) -> tuple[WeightedAnswer, ...]:

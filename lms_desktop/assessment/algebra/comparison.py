@@ -8,23 +8,31 @@ from collections.abc import Iterator
 from decimal import Decimal, localcontext
 from functools import lru_cache
 from math import gcd
-from typing import Final
+from typing import Final, Literal
 
-from lms_desktop.assessment.algebra.expressions import ARITHMETIC, Expression, value_at
+from lms_desktop.assessment.algebra.expressions import ARITHMETIC, Expression, real_value, value_at
 from lms_desktop.assessment.shuffling import derive_seed
+
+Domain = Literal["real", "positive", "whole"]
+"""The values that a variable takes. Whole numbers start at 1."""
+Domains = tuple[tuple[str, Domain], ...]
 
 _POINTS: Final = 60
 _MIN_DEFINED_POINTS: Final = 4
 _SCALES: Final = (1, 3, 10, 100, 1_000)
+_SMALL_WHOLE_NUMBERS: Final = 4
 _RELATIVE_ERROR: Final = Decimal("1e-50")
 _ABSOLUTE_ERROR: Final = Decimal("1e-75")
 
 
-def _coordinate(name: str, index: int) -> Decimal:
+def _coordinate(name: str, domain: Domain, index: int) -> Decimal:
     """Every third point is positive throughout, so that roots of several variables are defined somewhere."""
     bits = int.from_bytes(derive_seed(b"", name, index)[:6])
-    sign = -1 if index % 3 and bits % 2 else 1
-    return Decimal(sign * bits * _SCALES[index % len(_SCALES)]) / 2**48
+    scale = _SCALES[index % len(_SCALES)]
+    if domain == "whole":
+        return Decimal(1 + bits % (_SMALL_WHOLE_NUMBERS * scale))
+    sign = -1 if domain == "real" and index % 3 and bits % 2 else 1
+    return Decimal(sign * bits * scale) / 2**48
 
 
 def _are_close(first: Decimal, second: Decimal) -> bool:
@@ -34,17 +42,30 @@ def _are_close(first: Decimal, second: Decimal) -> bool:
 
 
 @lru_cache(maxsize=4_096)
-def are_equivalent(first: Expression, second: Expression) -> bool:
-    """Return whether they agree wherever both have a real value. So `x²/x` is `x`, but `sqrt(x²)` is not."""
-    names, agreed = first.variables | second.variables, 0
+def matches(key: Expression, response: Expression, domains: Domains = ()) -> bool | None:
+    """Return whether `response` has the value of `key` wherever that has one, or None if that is unclear.
+
+    Isolated points are not sampled, so `x²/x` matches `x`. `sqrt(x)²` does so only if x is positive.
+
+    Args:
+        domains: Any other variable is real.
+    """
+    names = key.variables | response.variables
+    domain_of = dict(domains)
+    agreed = 0
     for index in range(_POINTS):
-        point = {name: _coordinate(name, index) for name in names}
-        left, right = value_at(first, point), value_at(second, point)
-        if left is not None and right is not None:
-            if not _are_close(left, right):
-                return False
-            agreed += 1
-    return agreed >= _MIN_DEFINED_POINTS
+        point = {name: _coordinate(name, domain_of.get(name, "real"), index) for name in names}
+        expected = value_at(key, point)
+        if expected is None:
+            continue
+        try:
+            value = real_value(response, point)
+        except OverflowError:
+            continue
+        if value is None or not _are_close(expected, value):
+            return False
+        agreed += 1
+    return True if agreed >= _MIN_DEFINED_POINTS else None
 
 
 def terms(expression: Expression) -> tuple[Expression, ...]:
@@ -52,11 +73,11 @@ def terms(expression: Expression) -> tuple[Expression, ...]:
     return expression.operands if expression.kind == "sum" else (expression,)
 
 
-def _factors(expression: Expression, *through: str) -> Iterator[Expression]:
+def factors(expression: Expression, *through: str) -> Iterator[Expression]:
     """Yield the factors without their signs, also looking into nodes of the kinds in `through`."""
     if expression.kind in ("product", "negative", *through):
         for operand in expression.operands[: 1 if expression.kind == "power" else None]:
-            yield from _factors(operand, *through)
+            yield from factors(operand, *through)
     else:
         yield expression
 
@@ -64,8 +85,8 @@ def _factors(expression: Expression, *through: str) -> Iterator[Expression]:
 def is_expanded(expression: Expression) -> bool:
     """Return whether no brackets are left to multiply out, except in divisors and functions' arguments."""
     for term in terms(expression):
-        for factor in _factors(term):
-            is_whole_power = factor.kind == "power" and _is_whole(factor.operands[1])
+        for factor in factors(term):
+            is_whole_power = factor.kind == "power" and is_whole(factor.operands[1])
             base = factor.operands[0] if is_whole_power else factor
             if base.kind == "sum" or (base.variables and base.kind in ("product", "negative")):
                 return False
@@ -74,7 +95,8 @@ def is_expanded(expression: Expression) -> bool:
     return True
 
 
-def _is_whole(expression: Expression) -> bool:
+def is_whole(expression: Expression) -> bool:
+    """Return whether it is a constant with the value 0, 1, 2 or so on."""
     value = None if expression.variables else value_at(expression, {})
     return value is not None and value >= 0 and value == value.to_integral_value()
 
@@ -82,8 +104,8 @@ def _is_whole(expression: Expression) -> bool:
 def is_collected(expression: Expression, key: Expression) -> bool:
     """Return whether it is expanded, has no more terms than `key`, and has none like `2·3x` or `x·x²`."""
     for term in terms(expression):
-        names = [factor.text for factor in _factors(term, "power", "inverse") if factor.kind == "variable"]
-        if len(set(names)) < len(names) or sum(factor.text[:1].isdecimal() for factor in _factors(term)) > 1:
+        names = [factor.text for factor in factors(term, "power", "inverse") if factor.kind == "variable"]
+        if len(set(names)) < len(names) or sum(factor.text[:1].isdecimal() for factor in factors(term)) > 1:
             return False
     return is_expanded(expression) and len(terms(expression)) <= len(terms(key))
 
@@ -93,11 +115,11 @@ def is_factorised(expression: Expression, key: Expression) -> bool:
 
     Each sum among its factors must be one of the key's, up to its sign, or be linear without a common factor.
     """
-    allowed = [factor for factor in _factors(key, "power", "inverse") if factor.kind == "sum"]
+    allowed = [factor for factor in factors(key, "power", "inverse") if factor.kind == "sum"]
     allowed += [Expression("negative", (factor,)) for factor in allowed]
     return all(
-        _is_primitive_linear(factor) or any(are_equivalent(factor, other) for other in allowed)
-        for factor in _factors(expression, "power", "inverse")
+        _is_primitive_linear(factor) or any(matches(other, factor) for other in allowed)
+        for factor in factors(expression, "power", "inverse")
         if factor.kind == "sum"
     )
 
@@ -105,7 +127,7 @@ def is_factorised(expression: Expression, key: Expression) -> bool:
 def _is_primitive_linear(total: Expression) -> bool:
     coefficients: dict[frozenset[str], Decimal] = {}
     for term in total.operands:
-        varying = [factor.kind for factor in _factors(term) if factor.variables]
+        varying = [factor.kind for factor in factors(term) if factor.variables]
         value = value_at(term, dict.fromkeys(term.variables, Decimal(1)))
         if varying not in ([], ["variable"]) or term.variables in coefficients or not value:
             return False

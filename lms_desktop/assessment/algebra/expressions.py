@@ -57,8 +57,22 @@ FUNCTIONS: Final[dict[str, Callable[[Decimal], Decimal]]] = {
 def value_at(expression: Expression, point: Mapping[str, Decimal]) -> Decimal | None:
     """Return the real value, or None where it is undefined or too large to compute accurately."""
     try:
+        return real_value(expression, point)
+    except OverflowError:
+        return None
+
+
+def real_value(expression: Expression, point: Mapping[str, Decimal]) -> Decimal | None:
+    """Return the real value, or None where it is undefined.
+
+    Raises:
+        OverflowError: It is too large or too small to compute accurately.
+    """
+    try:
         with localcontext(ARITHMETIC):
             value = _value(expression, point)
+    except (Overflow, Underflow) as error:
+        raise OverflowError from error
     except ArithmeticError:
         return None
     return value if value.is_finite() else None

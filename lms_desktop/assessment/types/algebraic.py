@@ -4,32 +4,52 @@ import re
 from fractions import Fraction
 from typing import Annotated, Final
 
-from lms_desktop.assessment.algebra.comparison import are_equivalent, is_collected, is_expanded, is_factorised
+from msgspec import Meta
+
+from lms_desktop.assessment.algebra.comparison import (
+    Domain,
+    is_collected,
+    is_expanded,
+    is_factorised,
+    matches,
+)
 from lms_desktop.assessment.algebra.expressions import FUNCTIONS, Expression
 from lms_desktop.assessment.algebra.parser import UnreadableExpressionError, parse_expression
+from lms_desktop.assessment.algebra.simplification import is_simplified
 from lms_desktop.assessment.prompts import PARTS, AlgebraicForm, AnswerField, Line, Response
 from lms_desktop.assessment.types.base import (
+    FULL_CREDIT,
     Evaluation,
     InvalidItemError,
     ItemBody,
     WeightedAnswer,
     credit_fraction,
+    needs_review,
     require_correct_answer,
 )
 from lms_desktop.assessment.types.numeric import require_unambiguous
 from lms_desktop.i18n import N_, _
+from lms_desktop.wire import Since
 
 _VARIABLE: Final = re.compile(r"[A-Za-zΑ-ω][A-Za-zΑ-ω0-9₀-₉_]{0,19}")
 
 
 class Algebraic(ItemBody, tag="algebraic"):
-    """`variables` are separated by commas or spaces. Students see them and `form`."""
+    """Students see `variables`, `form` and `simplified`.
+
+    Attributes:
+        variables: Separated by commas or spaces.
+        domains: The (name, domain) of the variables that are not simply real.
+        simplified: The response must be simplified as far as the accepted answer.
+    """
 
     LABEL = N_("Algebraic expression")
 
     answers: Annotated[tuple[WeightedAnswer, ...], PARTS] = ()
     variables: Line = "x"
     form: AlgebraicForm = "any"
+    domains: Annotated[tuple[tuple[Line, Domain], ...], Meta(max_length=500), Since(2)] = ()
+    simplified: Annotated[bool, Since(2)] = False
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -37,7 +57,7 @@ class Algebraic(ItemBody, tag="algebraic"):
         return tuple(sorted(set(re.findall(r"[^\s,;]+", self.variables))))
 
     def fields(self) -> tuple[AnswerField, ...]:
-        return (AnswerField(self.kind(), variables=self.names, form=self.form),)
+        return (AnswerField(self.kind(), variables=self.names, form=self.form, simplified=self.simplified),)
 
     def validate(self, text: str) -> None:
         require_correct_answer(answer.credit for answer in self.answers)
@@ -57,11 +77,11 @@ class Algebraic(ItemBody, tag="algebraic"):
         except UnreadableExpressionError as error:
             raise InvalidItemError(error.message, location=location, hint=error.hint) from error
         require_unambiguous(*re.findall(r"[\d.,]+", answer.text))
-        if not are_equivalent(key, key):
+        if not matches(key, key, self.domains):
             raise InvalidItemError(
                 _("The answer has too few real values to be compared"),
                 location=location,
-                hint=_("Check its divisors, roots and powers."),
+                hint=_("Check its divisors, roots and powers. A variable may need to be a whole number."),
             )
         has_form = key.kind != "sum" if self.form == "factorised" else self._has_form(key, key)
         if answer.credit > 0 and not has_form:
@@ -72,15 +92,26 @@ class Algebraic(ItemBody, tag="algebraic"):
             )
 
     def evaluate(self, response: Response) -> Evaluation:
+        if not response.value().strip():
+            return Evaluation(Fraction(0))
         try:
             typed = parse_expression(response.value(), self.names, decimal_comma=response.decimal_comma)
-        except UnreadableExpressionError:
-            return Evaluation(Fraction(0))
+        except UnreadableExpressionError as error:
+            return needs_review(error.message)
+        doubt = ""
         for answer in self.answers:
             key = parse_expression(answer.text, self.names)
-            if are_equivalent(key, typed) and (answer.credit <= 0 or self._has_form(typed, key)):
+            is_match = matches(key, typed, self.domains)
+            if is_match is None:
+                return needs_review(_("Its values are too large or too small to be compared."))
+            if not is_match or (answer.credit > 0 and not self._has_form(typed, key)):
+                continue
+            is_simple = is_simplified(typed, key) if self.simplified and answer.credit > 0 else True
+            if is_simple is None:
+                doubt = _("It is equivalent, but longer than the accepted answer. Is it simplified?")
+            elif is_simple and (not doubt or answer.credit == FULL_CREDIT):
                 return Evaluation(credit_fraction(answer.credit), (answer.feedback,))
-        return Evaluation(Fraction(0))
+        return needs_review(doubt) if doubt else Evaluation(Fraction(0))
 
     def _has_form(self, typed: Expression, key: Expression) -> bool:
         match self.form:

@@ -2,9 +2,11 @@
 
 import re
 import unicodedata
+from collections.abc import Callable
 from fractions import Fraction
 from typing import Annotated, Final
 
+from lms_desktop.assessment.keyboard import keyboard_spelling, loose_spelling
 from lms_desktop.assessment.prompts import (
     MAX_ANSWER_LENGTH,
     PARTS,
@@ -16,6 +18,7 @@ from lms_desktop.assessment.types.base import (
     ItemBody,
     WeightedAnswer,
     credit_fraction,
+    needs_review,
     require_correct_answer,
 )
 from lms_desktop.i18n import N_, _
@@ -43,31 +46,53 @@ class ShortAnswer(ItemBody, tag="short_answer"):
             )
 
     def evaluate(self, response: Response) -> Evaluation:
-        typed = self._normalise(response.value())
-        for answer in self.answers if typed else ():
-            if self._accepts(self._normalise(answer.text), typed):
-                return Evaluation(credit_fraction(answer.credit), (answer.feedback,))
-        return Evaluation(Fraction(0))
+        typed = response.value()
+        if not typed.strip():
+            return Evaluation(Fraction(0))
+        answer = self._first_match(typed, str)
+        if answer is None or len(self._literals(answer.text)) > 1:  # An author may list both H2O and H₂O.
+            answer = self._first_match(typed, keyboard_spelling)
+            similar = self._first_match(typed, loose_spelling)
+            if similar is not None and similar.credit > (answer.credit if answer else 0):
+                reason = _("It differs from “{answer}” only in its superscripts or multiplication signs.")
+                return needs_review(reason.format(answer=similar.text))
+        if answer is None:
+            return Evaluation(Fraction(0))
+        return Evaluation(credit_fraction(answer.credit), (answer.feedback,))
 
     def solution(self) -> tuple[str, ...]:
         return ("*".join(self._literals(max(self.answers, key=lambda answer: answer.credit).text)),)
 
-    def _accepts(self, pattern: str, typed: str) -> bool:
-        literals = self._literals(pattern)
+    def _first_match(self, typed: str, spell: Callable[[str], str]) -> WeightedAnswer | None:
+        """Return the first answer that matches as it is written, or after `spell` has rewritten both."""
+        typed = _tidy(typed)
+        for answer in self.answers:
+            literals = self._literals(_tidy(answer.text))
+            is_ascii = typed.isascii() and answer.text.isascii()  # In code, `a_1` is not `a1`.
+            if self._accepts(literals, typed):
+                return answer
+            if not is_ascii and self._accepts(list(map(spell, literals)), spell(typed)):
+                return answer
+        return None
+
+    def _accepts(self, literals: list[str], typed: str) -> bool:
+        if not self.case_sensitive:
+            literals = [literal.lower() for literal in literals]
+            typed = typed.lower()
         if _tighten("*".join(literals)) == _tighten(typed):  # An imported `2 * x` has a wildcard.
             return True
         return len(literals) > 1 and (
             _matches(literals, typed) or _matches(list(map(_tighten, literals)), _tighten(typed))
         )
 
-    def _normalise(self, text: str) -> str:
-        text = " ".join(unicodedata.normalize("NFC", text).translate(_TYPOGRAPHY).split())
-        return text if self.case_sensitive else text.lower()
-
     def _literals(self, pattern: str) -> list[str]:
         if not self.wildcards:
             return [pattern]
         return [part.replace(r"\*", "*") for part in re.split(r"(?<!\\)\*", pattern)]
+
+
+def _tidy(text: str) -> str:
+    return " ".join(unicodedata.normalize("NFC", text).translate(_TYPOGRAPHY).split())
 
 
 def _tighten(text: str) -> str:

@@ -1,6 +1,13 @@
 """Algebraic answers, with the required form and a line that shows how the input was read."""
 
+from collections.abc import Sequence
+
+from PySide6.QtCore import Signal
+from PySide6.QtWidgets import QGridLayout, QWidget
+
+from lms_desktop.assessment.algebra.comparison import Domains
 from lms_desktop.assessment.readings import read_input
+from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.i18n import N_, _
 from lms_desktop.views.quizzes.items.answer_widget import TextInput
@@ -13,7 +20,8 @@ from lms_desktop.views.quizzes.items.body_editor import (
 )
 from lms_desktop.views.quizzes.items.types.numeric import reading_label
 from lms_desktop.views.quizzes.items.types.short_answer import ShortAnswerWidget
-from lms_desktop.views.widgets.common import label
+from lms_desktop.views.widgets.common import clear_layout, label
+from lms_desktop.views.widgets.dialogs import form_field
 
 FORM_TITLES = {
     "any": N_("Any equivalent form"),
@@ -21,6 +29,12 @@ FORM_TITLES = {
     "collected": N_("Expanded, with like terms collected"),
     "factorised": N_("Factorised"),
 }
+_DOMAIN_TITLES = {
+    "real": N_("Real numbers"),
+    "positive": N_("Positive numbers"),
+    "whole": N_("Whole numbers (1, 2, 3 ...)"),
+}
+_DOMAIN_COLUMNS = 3
 
 
 class AlgebraicWidget(ShortAnswerWidget):
@@ -31,18 +45,63 @@ class AlgebraicWidget(ShortAnswerWidget):
             rules.append(_("Variables: {names}.").format(names=", ".join(field.variables)))
         if field.form != "any":
             rules.append(_("Required form: {form}.").format(form=_(FORM_TITLES[field.form])))
+        if field.simplified:
+            rules.append(_("Simplify your answer."))
         if rules:
             self.body.insertWidget(1, label(" ".join(rules), "muted", wrap=True))
             self.inputs[0].setAccessibleName(f"{_('Your answer')}. {' '.join(rules)}")
         self.body.addWidget(reading_label(self, 0))
 
 
+class _DomainsInput(QWidget):
+    """A drop-down for each variable. A choice is remembered while its variable is being retyped."""
+
+    changed = Signal()
+
+    def __init__(self, prefix: str) -> None:
+        super().__init__()
+        self._prefix = prefix
+        self._chosen: dict[str, str] = {}
+        self._names: Sequence[str] = ()
+        self._grid = QGridLayout(self)
+        self._grid.setContentsMargins(0, 0, 0, 0)
+        for column in range(_DOMAIN_COLUMNS):
+            self._grid.setColumnStretch(column, 1)
+
+    def value(self) -> tuple[tuple[str, str], ...]:
+        domains = ((name, self._chosen.get(name, "real")) for name in self._names)
+        return tuple((name, domain) for name, domain in domains if domain != "real")
+
+    def set_value(self, domains: Domains) -> None:
+        self._chosen = dict(domains)
+
+    def show_variables(self, names: Sequence[str]) -> None:
+        if names == self._names:
+            return
+        self._names = names
+        clear_layout(self._grid)
+        for position, name in enumerate(names):
+            title = _("Values of {variable}").format(variable=name)
+            field = ChoiceInput(f"{self._prefix}.{name}", title, _DOMAIN_TITLES)
+            field.set_value(self._chosen.get(name, "real"))
+            field.changed.connect(lambda _index, name=name, field=field: self._choose(name, field.value()))
+            self._grid.addWidget(form_field(title, field), *divmod(position, _DOMAIN_COLUMNS))
+
+    def _choose(self, name: str, domain: str) -> None:
+        self._chosen[name] = domain
+        self.changed.emit()
+
+
 class AlgebraicEditor(BodyEditor):
-    PROMPT_ATTRIBUTES = ("variables", "form")
+    PROMPT_ATTRIBUTES = ("variables", "form", "simplified")
 
     def build(self) -> None:
         title, hint = _("Variables"), _("List names such as x, y, v0.")
         self.bind("variables", TextInput(f"{self.prefix}.variables", title), title, hint)
+        self._domains = _DomainsInput(f"{self.prefix}.domain")
+        self.bind("domains", self._domains)
+        if not self.supports(Algebraic(domains=(("x", "positive"),))):
+            self._domains.hide()
         columns = (EditorColumn("text", _("Accepted answer"), TextInput), *credit_columns())
         self.bind(
             "answers",
@@ -52,10 +111,13 @@ class AlgebraicEditor(BodyEditor):
         self.layout().addWidget(self._readings)
         title = _("Required form")
         self.bind("form", ChoiceInput(f"{self.prefix}.form", title, FORM_TITLES), title)
+        if self.supports(Algebraic(simplified=True)):
+            self.bind_flag("simplified", _("Must be simplified, as far as the accepted answer"))
         self.on_edit()
 
     def on_edit(self, *_args: object) -> None:
         body = self.value()
+        self._domains.show_variables(body.names)
         texts = [answer.text for answer in body.answers] or [""]
         self._readings.setText("\n".join(read_input(text, body.fields()[0], False).text for text in texts))
         super().on_edit()

@@ -1,0 +1,73 @@
+"""Spells symbols as they are typed on a keyboard, so that `H2O` can match `H₂O` and `->` can match `→`.
+
+This is Unicode's compatibility normalisation (NFKC, UAX #15), except where that changes the meaning: it turns
+`10²` into `102` and `1½` into `11⁄2`.
+"""
+
+import re
+import unicodedata
+from itertools import groupby
+from typing import Final
+
+_SYMBOLS: Final = str.maketrans(
+    {
+        **dict.fromkeys("→⟶➔➝", "->"),
+        **dict.fromkeys("←⟵", "<-"),
+        **dict.fromkeys("↔⟷", "<->"),
+        **dict.fromkeys("⇒⟹", "=>"),
+        **dict.fromkeys("⇔⟺⇌⇄", "<=>"),
+        **dict.fromkeys("≤⩽", "<="),
+        **dict.fromkeys("≥⩾", ">="),
+        **dict.fromkeys("−‐‒–—", "-"),
+        **dict.fromkeys("÷⁄∕", "/"),
+        **dict.fromkeys("×∗", "*"),
+        **dict.fromkeys("′ʼ", "'"),
+        **dict.fromkeys("\N{SOFT HYPHEN}\N{ZERO WIDTH SPACE}\N{WORD JOINER}", ""),
+        "≠": "!=",
+        "±": "+/-",
+    }
+)
+_OTHER_SPELLINGS: Final = {"-->": "->", "<--": "<-", "==>": "=>", "<==": "<=", "=/=": "!=", "+-": "+/-"}
+_EXPONENT: Final = re.compile(r" ?\^ ?(?:\{([^{}]*)\}|(\d*[-+]$|[-+]?\d+|[^\W\d]))")
+_SIMPLE_INDEX: Final = re.compile(r"(?<=[^\W\d]|\))_(?=\d|\w\b)")
+
+
+def keyboard_spelling(text: str) -> str:
+    """Return a form in which texts are equal if they differ only in how their symbols are typed."""
+    spelled = ""
+    for tag, characters in groupby(text, _compatibility_tag):
+        plain = unicodedata.normalize("NFKC", "".join(characters))
+        follows_digit = spelled[-1:].isdecimal()
+        if tag == "<super>":
+            spelled += f"^({plain})"
+        elif tag == "<sub>" and not plain.isalnum():
+            spelled += f"_({plain})"
+        elif tag == "<sub>" and follows_digit:
+            spelled += f"_{plain}"
+        elif tag == "<fraction>" and follows_digit:
+            spelled += f" {plain}"
+        else:
+            spelled += plain
+    for other, usual in _OTHER_SPELLINGS.items():
+        spelled = spelled.replace(other, usual)
+    spelled = _EXPONENT.sub(lambda match: f"^({match[1] or match[2] or ''})", spelled.translate(_SYMBOLS))
+    return _SIMPLE_INDEX.sub("", spelled)
+
+
+def loose_spelling(text: str) -> str:
+    """Like `keyboard_spelling`, but also equate what only a reader can tell apart.
+
+    `Ca2+` means `Ca²⁺`, but `x-1` does not mean `x⁻¹`. `2·3` is `2×3`, but not for vectors.
+    """
+    lowered = ""
+    for tag, characters in groupby(text, _compatibility_tag):
+        run = "".join(characters)
+        is_power_of_number = lowered[-1:].isdecimal() and run[0].isdigit()
+        lowered += unicodedata.normalize("NFKC", run) if tag == "<super>" and not is_power_of_number else run
+    return re.sub("[·⋅•]", "*", keyboard_spelling(lowered))
+
+
+def _compatibility_tag(character: str) -> str:
+    """Return a tag such as "<super>", or "" if the character is not a compatibility form."""
+    decomposition = unicodedata.decomposition(character)
+    return decomposition.split()[0] if decomposition.startswith("<") else ""
