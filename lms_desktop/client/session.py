@@ -174,6 +174,8 @@ class Session:
         """ID of the user's latest local write, committed or not, by (kind, assignment, student)."""
         self.grade_locks: defaultdict[tuple[int, int], asyncio.Lock] = defaultdict(asyncio.Lock)
         """Serialises grade writes per (assignment, student), since each must reference the previous one."""
+        self.score_checks: dict[tuple[int, int], Any] = {}
+        """The latest `ScoreCheck` of each saved quiz grade that was loaded, by (assignment, student)."""
         self.edits: dict[int, tuple[int, Any]] = {}
         """Maps a version that the user edited to the newest (version, content) known to this session."""
 

@@ -30,6 +30,12 @@ FAULTS = {
     "changed option order": ("assessment/quiz.py", VECTORS, '"options", prompt', '"choices", prompt'),
     "changed shuffle": ("assessment/shuffling.py", VECTORS, "enumerate(values)", "enumerate(values, 1)"),
     "changed seed": ("client/quizzes/publishing.py", VECTORS, "((student, number))", "((number, student))"),
+    "update rescores": (
+        "client/grading/quiz_scoring.py",
+        "upgrade/test_rescoring.py",
+        "kept |= scores",
+        "pass",
+    ),
     "changed rounding": ("assessment/items.py", VECTORS, " + Fraction(1, 2)", ""),
     "changed rescale": ("assessment/scaling.py", VECTORS, "numerator + self.denominator)", "numerator)"),
     "changed dropped grades": ("assessment/totals.py", VECTORS, "surpluses[:-1]", "surpluses"),

@@ -1,4 +1,4 @@
-"""Previews a corrected key, a withdrawn question or new quiz settings."""
+"""Previews a corrected key, a withdrawn question, new quiz settings or an update's new scores."""
 
 import asyncio
 
@@ -17,7 +17,7 @@ async def preview_rescoring(session: Session, before: QuizResults, after: QuizRe
     quiz = before.quiz
     if quiz.settings.practice:
         return []
-    rows = [row for row in before.roster.rows if row.versions and not row.is_inactive]
+    rows = before.active_rows
     grades = await asyncio.to_thread(
         lambda: [(row, before.grade_for(row), after.grade_for(row)) for row in rows]
     )

@@ -1,15 +1,19 @@
 """Turns submitted quiz attempts into draft grades, in a staff member's app.
 
-Scores are always derived from the signed answers, the current key and the graders' marks, so scoring can be
+Scores are derived from the signed answers, the current key and the graders' marks, so scoring can be
 interrupted and repeated. A grade holds the score as its only criterion: points that a grader adds by hand
 are then an adjustment, which survives regrading.
+
+An update may score an answer differently. The app therefore compares each saved score with its own when it
+first sees it. One that it reproduces follows later edits of the key and marks. Any other is kept, apart from
+graders' marks, until staff accept the new score in a preview.
 """
 
 import asyncio
 import contextlib
 import hashlib
 from collections import deque
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple, Self
 
@@ -25,6 +29,7 @@ from lms_desktop.assessment.attempt_scores import (
 )
 from lms_desktop.assessment.grading_scheme import LatePolicy
 from lms_desktop.assessment.item_analysis import ItemStatistics, analyse_items
+from lms_desktop.assessment.items import ItemReview
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizKey, QuizSettings
 from lms_desktop.assessment.rubrics import (
@@ -39,7 +44,13 @@ from lms_desktop.assessment.rubrics import (
 from lms_desktop.client.courses.granted_time import load_granted_time
 from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    CommandRejectedError,
+    InvalidInputError,
+    NodeRequestError,
+    UpdateRequiredError,
+)
 from lms_desktop.client.grading.grades import (
     GradingRoster,
     GradingRow,
@@ -47,6 +58,7 @@ from lms_desktop.client.grading.grades import (
     update_grade_drafts,
 )
 from lms_desktop.client.grading.rubric_scores import rescore_grade
+from lms_desktop.client.grading.saved_scores import SavedScore, ScoreCheck, find_saved_scores, saved_attempts
 from lms_desktop.client.quizzes.collecting import (
     AttemptHistory,
     AttemptVersion,
@@ -54,7 +66,7 @@ from lms_desktop.client.quizzes.collecting import (
     load_attempt_histories,
 )
 from lms_desktop.client.quizzes.publishing import QuizPaper, load_quiz, load_staff_paper
-from lms_desktop.client.quizzes.review import encode_review, review_record
+from lms_desktop.client.quizzes.review import encode_review, read_review, review_record
 from lms_desktop.client.records import load_records, save_record, save_student_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
@@ -76,30 +88,47 @@ _MarkAddress = tuple[int, int, int]
 class ScoredAttempt:
     """One version of an attempt, with its questions in the order that the student saw.
 
-    `rivals` are the other attempts that could count under another due date or late policy.
+    Attributes:
+        rivals: The other attempts that could count under another due date or late policy.
+        is_kept: It has saved points that this build would not give.
+        kept_total: The saved total, if the saved points of its responses are not known.
     """
 
     history: AttemptHistory
     version: AttemptVersion
     responses: tuple[ScoredResponse, ...]
     rivals: AttemptScores = ()
+    is_kept: bool = False
+    kept_total: int | None = None
 
     @property
     def score(self) -> AttemptScore:
-        """The total, with the time that decides its late deduction. Reopening does not change that."""
-        first = self.history.replaced[0].submitted if self.history.replaced else None
-        submission = (first or self.version).submission
-        return AttemptScore(submission.penalty_time if submission else None, self.total)
+        """The total, with the time that decides its late deduction."""
+        return AttemptScore(self.history.penalty_time(self.version), self.total)
 
     @property
     def total(self) -> int | None:
         """Hundredths earned, or None while a response is ungraded."""
-        return attempt_total(self.responses)
+        return attempt_total(self.responses) if self.kept_total is None else self.kept_total
 
     @property
     def graded_total(self) -> int:
         """Hundredths earned so far."""
+        if self.kept_total is not None:
+            return self.kept_total
         return max(0, sum(scored.points or 0 for scored in self.responses))
+
+    @property
+    def reviewed_responses(self) -> tuple[ScoredResponse, ...]:
+        """The responses as the student may see them: without points that would contradict a kept total."""
+        if self.kept_total is None:
+            return self.responses
+        return tuple(map(_without_points, self.responses))
+
+
+def _without_points(scored: ScoredResponse) -> ScoredResponse:
+    review = ItemReview(scored.prompt.item, None, None)
+    return replace(scored, result=structs.replace(scored.result, review=review))
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -109,6 +138,7 @@ class QuizResults:
     Attributes:
         histories: The submitted attempts by student, oldest first, without those that a reopening replaced.
         marks: By (student, item, slot).
+        kept: The saved scores that this build does not reproduce, by attempt ID.
     """
 
     quiz: QuizRow
@@ -119,6 +149,7 @@ class QuizResults:
     marks: Mapping[_MarkAddress, ResponseMark]
     late: LatePolicy
     granted: Mapping[tuple[int, int], GrantedTime] = field(default_factory=dict, kw_only=True)
+    kept: Mapping[int, SavedScore] = field(default_factory=dict, kw_only=True)
     _scored: dict[tuple[Response, int, ResponseMark], ScoredResponse] = field(
         default_factory=dict, init=False, compare=False
     )
@@ -128,7 +159,49 @@ class QuizResults:
         return self.marks.get(_mark_address(version, response), ResponseMark())
 
     def score(self, history: AttemptHistory, version: AttemptVersion) -> ScoredAttempt:
-        """Score one version of an attempt."""
+        """Score one version of an attempt, keeping any saved points that this build would not give."""
+        attempt = self._compute(history, version)
+        saved = self.kept.get(history.row.attempt)
+        return attempt if saved is None else self._restore(attempt, saved)
+
+    def _restore(self, attempt: ScoredAttempt, saved: SavedScore) -> ScoredAttempt:
+        submission = attempt.version.submission
+        is_saved_version = submission is not None and submission.submission == saved.submission
+        if is_saved_version and saved.total not in (None, attempt.total):
+            return replace(attempt, is_kept=True, kept_total=saved.total)
+        responses = tuple(
+            saved.restore(scored) if self.mark(attempt.version, scored.response).points is None else scored
+            for scored in attempt.responses
+        )
+        return replace(attempt, responses=responses, is_kept=responses != attempt.responses)
+
+    def differing(self, student: int, saved: Mapping[int, SavedScore]) -> dict[int, SavedScore]:
+        """Return those of a student's saved scores, by attempt ID, that this build does not reproduce."""
+        differing = {}
+        for history in self.histories[student]:
+            score = saved.get(history.row.attempt)
+            if score is None or history.submitted is None:
+                continue
+            if self._restore(self._compute(history, history.submitted), score).is_kept:
+                differing[history.row.attempt] = score
+        return differing
+
+    def kept_attempts(self, rows: Iterable[GradingRow]) -> list[ScoredAttempt]:
+        """Return these students' attempts that would score differently now."""
+        attempts = (
+            self.score(history, history.submitted)
+            for row in rows
+            for history in self.histories.get(row.student, ())
+            if history.submitted and history.row.attempt in self.kept
+        )
+        return [attempt for attempt in attempts if attempt.is_kept]
+
+    @property
+    def active_rows(self) -> list[GradingRow]:
+        """The students whose attempts a preview covers."""
+        return [row for row in self.roster.rows if row.versions and not row.is_inactive]
+
+    def _compute(self, history: AttemptHistory, version: AttemptVersion) -> ScoredAttempt:
         given, scored = {response.item: response for response in version.save.answers.responses}, []
         for prompt in history.prompts(self.paper):
             response = given.get(prompt.item, Response(prompt.item))
@@ -186,9 +259,24 @@ class QuizResults:
             [self.score(history, history.submitted).responses for history in first if history.submitted]
         )
 
+    def encode_review(self, attempt: ScoredAttempt) -> bytes:
+        """Return the plaintext of the `QuizReview` that shows an attempt to its student."""
+        history = attempt.history
+        return encode_review(
+            self.key,
+            history.row.attempt,
+            history.number,
+            attempt.reviewed_responses,
+            show_answers=self.quiz.shows_answers(history.row.student),
+        )
+
+    def regraded(self) -> Self:
+        """Return the results after `QuizScorer.accept_new_scores`."""
+        return replace(self, kept={})
+
     def with_key(self, key: QuizKey) -> Self:
-        """Return the results that a corrected key would give."""
-        return replace(self, key=key)
+        """Return the results that regrading with a corrected key would give."""
+        return replace(self.regraded(), key=key)
 
     def with_settings(self, settings: QuizSettings) -> Self:
         """Return the results that other settings would give."""
@@ -233,6 +321,7 @@ class _NewScore(NamedTuple):
     review: bytes
     digest: bytes
     results: tuple[ResponseResult, ...]
+    is_kept: bool
 
 
 class QuizScorer:
@@ -249,6 +338,7 @@ class QuizScorer:
         self._former, self._students = former, students
         self._results: QuizResults | None = None
         self._key_versions: list[int] = []
+        self._checked_students: set[int] = set()
         self._sent_forks: set[bytes] = set()
         self._queued_marks: dict[_MarkAddress, tuple[int, ResponseMark]] = {}
         self._load_lock = asyncio.Lock()
@@ -279,7 +369,7 @@ class QuizScorer:
                 students=self._students,
             )
             histories = await self._load_histories(quiz, roster, None if reread else last)
-            self._results = QuizResults(
+            results = QuizResults(
                 quiz,
                 paper,
                 paper.answer_key,
@@ -289,8 +379,89 @@ class QuizScorer:
                 (await load_scheme(session, quiz.course)).late,
                 granted=await load_granted_time(session, [quiz.assignment], histories.keys()),
             )
+            kept = await self._load_kept_scores(results, versions)
+            self._results = replace(results, kept=kept) if kept else results
             self._key_versions = versions
             return self._results
+
+    async def _load_kept_scores(self, results: QuizResults, key_versions: list[int]) -> dict[int, SavedScore]:
+        inputs = _hash_inputs(results, key_versions)
+        kept: dict[int, SavedScore] = {}
+        unchecked = []
+        for row in results.roster.rows:
+            if not row.versions or not saved_attempts(row):
+                continue
+            check: ScoreCheck | None = self._session.score_checks.get((self._assignment, row.student))
+            if check is None or not check.applies_to(row):
+                unchecked.append(row)
+            elif check.inputs != inputs[row.student] or row.student in self._checked_students:
+                kept |= check.kept
+            else:
+                unchecked.append(row)
+        saved, incomplete = await self._load_saved_scores(results, unchecked)
+        differing = await asyncio.to_thread(
+            lambda: [results.differing(row.student, saved[row.student]) for row in unchecked]
+        )
+        for row, scores in zip(unchecked, differing, strict=True):
+            kept |= scores
+            if row.student not in incomplete:
+                grade = row.grade if scores else None
+                self._remember(
+                    row.student, ScoreCheck(saved_attempts(row), inputs[row.student], scores, grade)
+                )
+        return kept
+
+    async def _load_saved_scores(
+        self, results: QuizResults, rows: Sequence[GradingRow]
+    ) -> tuple[dict[int, dict[int, SavedScore]], set[int]]:
+        """Return the scores by student and attempt, and the students whose work is not all available yet."""
+        if not rows:
+            return {}, set()
+        reviews = await self._load_reviews(results.quiz, rows[0].student if len(rows) == 1 else None)
+        saved = await asyncio.to_thread(_recompute_saved_scores, results, rows, reviews)
+        incomplete = set()
+        for row in rows:
+            histories = results.histories[row.student]
+            if any(history.error for history in histories):
+                incomplete.add(row.student)
+            if row.student in saved:
+                continue
+            try:
+                review = (
+                    await read_review(self._session, reviews[row.student]) if row.student in reviews else None
+                )
+            except UpdateRequiredError:
+                raise
+            except (CannotDecryptError, NodeRequestError):  # The totals in the grade are still kept.
+                review = None
+                incomplete.add(row.student)
+            if review is None:
+                saved[row.student] = find_saved_scores(row, histories, None, ())
+            else:
+                saved[row.student] = find_saved_scores(row, histories, review.attempt, review.results)
+        return saved, incomplete
+
+    async def _load_reviews(self, quiz: QuizRow, student: int | None = None) -> dict[int, QuizReview]:
+        records = await load_records(
+            self._session,
+            QuizReview,
+            course=quiz.course,
+            assignment=quiz.assignment,
+            student=student,
+            skip_locked=True,
+        )
+        return {record.row.student: record.content for record in records}
+
+    def _remember(self, student: int, check: ScoreCheck) -> None:
+        self._session.score_checks[self._assignment, student] = check
+        self._checked_students.add(student)
+
+    async def accept_new_scores(self, previewed: QuizResults) -> None:
+        """Let the next `score` replace the saved scores that `previewed` kept. Show staff a preview first."""
+        async with self._load_lock:
+            for row in previewed.active_rows:
+                if any(history.row.attempt in previewed.kept for history in previewed.histories[row.student]):
+                    self._remember(row.student, ScoreCheck(saved_attempts(row), inputs=None))
 
     async def _load_histories(
         self, quiz: QuizRow, roster: GradingRoster, last: QuizResults | None
@@ -357,10 +528,7 @@ class QuizScorer:
             await self._commit_forks(
                 quiz, [history for row in rows for history in results.histories[row.student]]
             )
-            reviews = await load_records(
-                session, QuizReview, course=quiz.course, assignment=quiz.assignment, skip_locked=True
-            )
-            digests = {record.row.student: record.content.digest for record in reviews}
+            digests = {student: review.digest for student, review in (await self._load_reviews(quiz)).items()}
             # A colleague may just have returned an attempt. Its review must not get the key back.
             results = replace(results, quiz=await load_quiz(session, quiz.assignment))
             remaining = deque(rows)
@@ -393,13 +561,50 @@ class QuizScorer:
         if not await save_student_records(session, reviews, course=quiz.course, assignment=quiz.assignment):
             return False
 
+        updated: dict[int, AttemptScores] = {}
+
         def update(row: GradingRow) -> GradeContent | None:
             score = scores[row.student]
             if row.submission != score.submission or row.decryption_error:
                 return None
+            if not score.is_kept:
+                updated[row.student] = score.attempts
             return _grade_with(row, score.attempts, session.person.number)
 
-        return await update_grade_drafts(session, results.roster, scores.keys(), update)
+        is_saved = await update_grade_drafts(session, results.roster, scores.keys(), update)
+        inputs = _hash_inputs(results, self._key_versions)
+        for student, attempts in updated.items():
+            self._remember(student, ScoreCheck(attempts, inputs[student]))
+        return is_saved
+
+
+def _hash_inputs(results: QuizResults, key_versions: Sequence[int]) -> dict[int, int]:
+    """Return a hash of everything that each student's scores are computed from."""
+    marks: dict[int, set[object]] = {}
+    for (student, item, slot), mark in results.marks.items():
+        marks.setdefault(student, set()).add((item, slot, mark))
+    key = tuple(key_versions), frozenset(results.quiz.withdrawn)
+    return {
+        student: hash(
+            (key, frozenset(marks.get(student, ())), *(history.row.submission for history in histories))
+        )
+        for student, histories in results.histories.items()
+    }
+
+
+def _recompute_saved_scores(
+    results: QuizResults, rows: Sequence[GradingRow], reviews: Mapping[int, QuizReview]
+) -> dict[int, dict[int, SavedScore]]:
+    """Return the saved scores of each student whose review this build reproduces, without reading it."""
+    saved = {}
+    for row in rows:
+        attempt = results.counted(row.student)
+        review = reviews.get(row.student)
+        if attempt and review and hashlib.sha256(results.encode_review(attempt)).digest() == review.digest:
+            pairs = ((scored.response, scored.result) for scored in attempt.responses)
+            histories = results.histories[row.student]
+            saved[row.student] = find_saved_scores(row, histories, attempt.history.row.attempt, pairs)
+    return saved
 
 
 def _append_attempt(histories: list[AttemptHistory], history: AttemptHistory) -> None:
@@ -420,18 +625,15 @@ def _next_batch(
         attempt = results.counted(row.student)
         if attempt is None or (attempt.total is None and row.saved_grade is None):
             continue  # Without a draft, it stays in the queue of work to grade.
-        history, attempts = attempt.history, (attempt.score, *attempt.rivals)
-        review = encode_review(
-            results.key,
-            history.row.attempt,
-            history.number,
-            attempt.responses,
-            show_answers=results.quiz.shows_answers(row.student),
-        )
+        attempts = (attempt.score, *attempt.rivals)
+        kept = results.kept_attempts([row])
+        reviewed = attempt
+        if attempt.total is None:  # A kept attempt may count again, and only its review has its points.
+            reviewed = next((other for other in kept if other.kept_total is None), attempt)
+        review = results.encode_review(reviewed)
         digest = hashlib.sha256(review).digest()
         if digest != digests.get(row.student) or not _has_scores(row, attempts):
-            batch[row.student] = _NewScore(
-                row.submission, attempts, review, digest, tuple(scored.result for scored in attempt.responses)
-            )
+            stored = tuple(scored.result for scored in reviewed.responses)
+            batch[row.student] = _NewScore(row.submission, attempts, review, digest, stored, bool(kept))
             size += len(review)
     return batch

@@ -76,6 +76,12 @@ class AttemptHistory:
         claimed = self.versions[0].save.answers.number if self.is_start_missing and self.versions else 0
         return claimed if 1 <= claimed <= max(self.row.quiz.attempts, self.row.number) else self.row.number
 
+    def penalty_time(self, version: AttemptVersion | None) -> int | None:
+        """Return the time that decides a version's late deduction. Reopening does not change it."""
+        first = self.replaced[0].submitted if self.replaced else None
+        version = first or version
+        return version.submission.penalty_time if version and version.submission else None
+
     def prompts(self, paper: QuizPaper) -> tuple[ItemPrompt, ...]:
         """Return the questions that the student saw."""
         return paper.draw(self.row.student, self.number)

@@ -64,6 +64,21 @@ async def review_record(session: Session, review: bytes, digest: bytes) -> QuizR
     return QuizReview(digest, blob=await upload_blob(session, review))
 
 
+async def read_review(session: Session, stored: QuizReview) -> _ReviewContent:
+    """Return the ID and number of the reviewed attempt, with its results.
+
+    Raises:
+        CannotDecryptError: They are damaged, or need a newer app.
+        NodeRequestError: No computer that stores them is reachable.
+    """
+    try:
+        data = unpad(await read_blob(session, stored.blob)) if stored.blob else stored.inline
+        with as_update_required():
+            return await asyncio.to_thread(lambda: decode(_ReviewContent, data, limit=MAX_QUIZ_BYTES))
+    except InvalidDataError as error:
+        raise hash_mismatch_error() from error
+
+
 async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
     """Return the signed-in student's released results, or those of their latest practice attempt.
 
@@ -83,13 +98,8 @@ async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
             _("Your results are not available yet."),
             hint=_("They appear when your instructor releases them."),
         )
-    paper, stored = await load_student_paper(session, quiz), record.content
-    try:
-        data = unpad(await read_blob(session, stored.blob)) if stored.blob else stored.inline
-        with as_update_required():
-            content = await asyncio.to_thread(lambda: decode(_ReviewContent, data, limit=MAX_QUIZ_BYTES))
-    except InvalidDataError as error:
-        raise hash_mismatch_error() from error
+    paper = await load_student_paper(session, quiz)
+    content = await read_review(session, record.content)
     results = {
         response.item: (response, result if quiz.shows_answers(student) else result.without_answers())
         for response, result in content.results

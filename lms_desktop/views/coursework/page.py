@@ -220,6 +220,7 @@ class CourseworkPage(Page):
             self.tabs.fill(Tab.ANALYSIS, results.questions)
             self.tabs.fill_scrolling(Tab.SCORES, results.scores, None)
             self._heading.addLayout(hbox(results.counts, results.progress, stretch=0))
+            self._heading.addWidget(results.kept_scores)
             self._actions.addWidget(results.release)
             results.release.stackUnder(self.tabs)  # `tab_order` follows the order of children
 

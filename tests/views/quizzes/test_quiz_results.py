@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable
+from fractions import Fraction
 from pathlib import Path
 from unittest.mock import AsyncMock
 
@@ -14,6 +15,8 @@ from shiboken6 import isValid
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
+from lms_desktop.assessment.types.base import Evaluation
+from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.client.courses.course import edit_assignment, get_assignment, list_courses
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.gradebook.history import load_change_history
@@ -280,6 +283,53 @@ def test_a_prompt_can_be_given_another_of_the_published_options(omar: Actor, kin
     after = dialog.item()
     assert after.prompt() == before.prompt()
     assert after.body.solution() != before.body.solution()
+
+
+def submit_before_an_update(
+    omar: Actor, mia: Session, monkeypatch: pytest.MonkeyPatch, *values: str
+) -> QuizRow:
+    """Release a grade for which every short answer was right, then let this build score again."""
+    with monkeypatch.context() as earlier:
+        earlier.setattr(ShortAnswer, "evaluate", lambda _body, _response: Evaluation(Fraction(1)))
+        quiz = publish(omar, "short_answer", "true_false")
+        omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), *values).submit())
+        omar.wait_until(lambda: mias_row(omar).grading.saved_grade)
+        omar.press("monitor.release")
+        confirm(omar, "release")
+    omar.press("coursework.grade")
+    return quiz
+
+
+def test_score_that_an_update_changes_is_kept_until_its_preview_is_accepted(
+    omar: Actor, mia: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    quiz = submit_before_an_update(omar, mia, monkeypatch, "Porto", "1")
+    omar.wait_for_text("Its saved points are shown")
+    assert "Incorrect" not in omar.visible_text()
+    omar.press("grading.quiz")
+    omar.wait_for_text("1 attempt would score differently now")
+    for choice, points in (("cancel", "4"), ("ok", "2")):
+        assert mias_row(omar).points == "4"
+        omar.press("monitor.regrade", settle=False)
+        assert previewed(omar) == [("4 / 4", "2 / 4")]
+        omar.press(f"grade_changes.{choice}")
+        omar.wait_until(lambda points=points: mias_row(omar).points == points)
+    assert "would score differently" not in omar.visible_text()
+    assert released_points(omar, mia, quiz) == 400
+
+
+def test_corrected_key_previews_and_applies_the_scores_of_an_update_too(
+    omar: Actor, mia: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    submit_before_an_update(omar, mia, monkeypatch, "Porto", "1")
+    omar.press("grading.quiz")
+    switch_to(omar, Tab.ANALYSIS)
+    omar.press("analysis.correct")
+    omar.type("item_dialog.answers.1.text", "Lisboa")
+    omar.press("item_dialog.ok", settle=False)
+    assert previewed(omar) == [("4 / 4", "2 / 4")]
+    confirm(omar, "grade_changes")
+    omar.wait_until(lambda: mias_row(omar).points == "2")
 
 
 @pytest.mark.parametrize("is_edited", [False, True])

@@ -230,6 +230,8 @@ class ItemAnalysisTab(QWidget):
             corrected = results.with_key(results.key.corrected(row.index, item))
             await confirm_rescoring(editor, page, results, corrected)
             await send(page, replace_answer_key(page.session, results.quiz, results.paper, corrected.key))
+            await self._scorer.accept_new_scores(results)
+            page.refresh()
             if source is not None and also_bank.isChecked():
                 await bank.change({question: as_bank_item(item, source)})
 

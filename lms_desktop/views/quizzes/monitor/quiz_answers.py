@@ -251,7 +251,7 @@ class QuizAnswersPane(QWidget):
             return
         history, version = self._choices[self._versions.currentIndex()]
         attempt = results.score(history, version)
-        self._notice.set_message(_describe(history, version, self._page.context.zone), "warning")
+        self._notice.set_message(_describe(attempt, self._page.context.zone), "warning")
         self._use.setVisible(version is not history.submitted)
         can_filter = len(history.versions) == 1 and any(scored.is_manual for scored in attempt.responses)
         self._show_all.setVisible(can_filter)
@@ -300,8 +300,10 @@ class QuizAnswersPane(QWidget):
             )
 
 
-def _describe(history: AttemptHistory, version: AttemptVersion, zone: str) -> str:
-    """Return what a grader should know about how these answers arrived."""
+def _describe(attempt: ScoredAttempt, zone: str) -> str:
+    """Return what a grader should know about how these answers arrived and were scored."""
+    history = attempt.history
+    version = attempt.version
     notes = []
     if version is not history.submitted:
         notes.append(_("This version does not count."))
@@ -321,4 +323,11 @@ def _describe(history: AttemptHistory, version: AttemptVersion, zone: str) -> st
         notes.append(_("Received: {time}.").format(time=format_exact_time(version.received, zone)))
     if history.is_start_missing:
         notes.append(_("Its start was lost in a system recovery, so the time limit cannot be checked."))
+    if attempt.kept_total is not None:
+        text = _("The points below would give a different total. This attempt keeps its saved total.")
+        notes.append(text)
+    elif attempt.is_kept:
+        notes.append(_("This attempt would score differently now. Its saved points are shown."))
+    if attempt.is_kept:
+        notes.append(_("To preview and accept the new score, choose Monitor and results."))
     return "\n".join(notes)

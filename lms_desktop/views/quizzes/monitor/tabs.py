@@ -6,17 +6,19 @@ from statistics import fmean, median
 
 from PySide6.QtCore import QTimer
 
+from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
 from lms_desktop.client.grading.grades import preview_release
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.views.grade_changes.preview import GradeChangesDialog
 from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
 from lms_desktop.views.quizzes.monitor.questions import ItemAnalysisTab
 from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
 from lms_desktop.views.quizzes.monitor.students import StudentMonitor
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.bar_chart import BarChart, percent_histogram
-from lms_desktop.views.widgets.common import Card, button, label
+from lms_desktop.views.widgets.common import Banner, Card, button, label
 
 POLL_MS = 3_000
 
@@ -35,6 +37,12 @@ class QuizResultTabs:
             icon_name="send",
             on_click=lambda: self.tasks.start(self._prepare_release(), busy=self.release),
         )
+        self._regrade = button(
+            _("Preview new scores ..."),
+            "monitor.regrade",
+            on_click=lambda: self.tasks.start(self._offer_new_scores(), busy=self._regrade),
+        )
+        self.kept_scores = Banner(action=self._regrade)
         self.students, self.questions = StudentMonitor(page), ItemAnalysisTab(page, self._scoring.scorer)
         self._summary, self._scores = (
             label("", "muted", wrap=True),
@@ -49,6 +57,7 @@ class QuizResultTabs:
         results = await self._scoring.scorer.load()
         totals = await asyncio.to_thread(_totals, results)
         self._show_summary(results, totals)
+        self._show_kept(len(await asyncio.to_thread(results.kept_attempts, results.active_rows)))
         self.questions.show_results(results, await asyncio.to_thread(results.analyse))
         await self.students.show_results(results, totals)
         self._scoring.request()
@@ -79,6 +88,28 @@ class QuizResultTabs:
             if points
             else _("No attempt is fully graded yet.")
         )
+
+    def _show_kept(self, count: int) -> None:
+        text = ngettext(
+            "{n} attempt would score differently now. Its saved score stays until you accept the change.",
+            "{n} attempts would score differently now. Their saved scores stay until you accept the change.",
+            count,
+        )
+        self.kept_scores.set_message(text.format(n=count) if count else "", "warning")
+
+    async def _offer_new_scores(self) -> None:
+        results = await self._scoring.scorer.load()
+        note = _(
+            "These attempts were scored by an earlier version of the app, or before a later change. "
+            "Answers that now need review count as 0 here, and then wait for you to grade them. "
+            "Points that you entered by hand are kept. Students see the new grades when you release them."
+        )
+        changes = await preview_rescoring(self.session, results, results.regraded())
+        dialog = GradeChangesDialog(self._page, self._page.context, note)
+        dialog.show_changes(changes)
+        await dialog.ask()
+        await self._scoring.scorer.accept_new_scores(results)
+        self._page.refresh()
 
     def _poll(self) -> None:
         if not self.tasks.is_running("poll"):

@@ -1,0 +1,105 @@
+"""The scores that a quiz grade already holds, which an update must not change."""
+
+import dataclasses
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.attempt_scores import ResponseResult, ScoredResponse
+from lms_desktop.assessment.items import ItemReview
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.rubrics import AttemptScores
+from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.quizzes.collecting import AttemptHistory
+
+
+@dataclass(frozen=True, slots=True)
+class SavedScore:
+    """What was saved for one attempt.
+
+    Attributes:
+        reviews: The result of each response that had points. They are stored only for the counted attempt.
+        total: Hundredths, or None if a response was ungraded. It applies only if there are no `reviews`.
+        submission: The version that `total` is for.
+    """
+
+    reviews: Mapping[Response, ItemReview]
+    total: int | None = None
+    submission: int | None = None
+
+    def restore(self, scored: ScoredResponse) -> ScoredResponse:
+        """Return a response with its saved points, if it has any."""
+        saved, review = self.reviews.get(scored.response), scored.result.review
+        if saved is None or saved.points == review.points:
+            return scored
+        result = replace(scored.result, review=replace(saved, solution=review.solution))
+        return dataclasses.replace(scored, result=result, is_manual=False, review_reason="")
+
+
+@dataclass(frozen=True, slots=True)
+class ScoreCheck:
+    """The outcome of comparing a student's saved scores with those that this build computes.
+
+    Attributes:
+        scores: The attempts in the grade that was compared.
+        inputs: A hash of the key, marks and answers at the time, or None if staff accepted new scores.
+        kept: The saved scores that differ, by attempt ID.
+        grade: The ID of that grade, if any differ.
+    """
+
+    scores: AttemptScores
+    inputs: int | None
+    kept: Mapping[int, SavedScore] = dataclasses.field(default_factory=dict)
+    grade: int | None = None
+
+    def applies_to(self, row: GradingRow) -> bool:
+        """Return whether the student's grade still holds what was compared."""
+        return self.scores == saved_attempts(row) and self.grade in (None, row.grade)
+
+
+def saved_attempts(row: GradingRow) -> AttemptScores:
+    """Return the attempts in a student's grade: the counted one, and then its rivals, oldest first."""
+    assessment = row.saved_grade.rubric if row.saved_grade else None
+    return assessment.attempts if assessment else ()
+
+
+def find_saved_scores(
+    row: GradingRow,
+    histories: Sequence[AttemptHistory],
+    reviewed: int | None,
+    results: Iterable[tuple[Response, ResponseResult]],
+) -> dict[int, SavedScore]:
+    """Return a student's saved scores by attempt ID, given the stored `results` of the attempt `reviewed`."""
+    scored = [history for history in histories if _was_scored(row, history)]
+    saved = {
+        history.row.attempt: SavedScore({}, total, history.row.submission)
+        for history, total in _match_totals(saved_attempts(row), scored, reviewed)
+    }
+    reviews = {response: result.review for response, result in results if result.review.points is not None}
+    if reviewed is not None and reviews:
+        saved[reviewed] = SavedScore(reviews)
+    return saved
+
+
+def _was_scored(row: GradingRow, history: AttemptHistory) -> bool:
+    """Return whether an attempt's answers were submitted before the grade was saved."""
+    numbers: dict[int | None, int] = {version.submission: version.number for version in row.versions}
+    is_newer = numbers.get(history.row.submission, 0) > numbers.get(row.graded_submission, 0)
+    return not (row.is_outdated and is_newer)
+
+
+def _match_totals(
+    scores: AttemptScores, histories: Sequence[AttemptHistory], reviewed: int | None
+) -> list[tuple[AttemptHistory, int | None]]:
+    """A grade identifies attempts by their time. Collected ones have none, so their order matters too."""
+    counted, *rivals = scores
+    unmatched = sorted(histories, key=lambda history: (history.row.attempt != reviewed, -history.row.number))
+    totals = []
+    for score in (counted, *reversed(rivals)):
+        for history in unmatched:
+            if history.penalty_time(history.submitted) == score.submitted:
+                unmatched.remove(history)
+                totals.append((history, score.points))
+                break
+    return totals

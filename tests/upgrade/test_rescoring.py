@@ -1,0 +1,207 @@
+"""An update changes no saved score or total until staff accept a preview.
+
+The school is the one that `rescoring/write.py` wrote with 0.1.0. This build scores three of its attempts
+differently: Mia's, Yusuf's first, which did not count, and Zofia's, whose total stays the same.
+"""
+
+import asyncio
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from types import ModuleType
+from unittest.mock import patch
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.assessment.attempt_scores import ResponseMark
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
+from lms_desktop.client.grading import quiz_scoring
+from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer, ScoredAttempt
+from lms_desktop.client.quizzes import collecting, proctoring, publishing
+from lms_desktop.client.quizzes.review import load_own_review
+from lms_desktop.client.session import Session
+from lms_desktop.demo.nodes import DemoNode
+from lms_desktop.demo.school import wait_for_voters
+from lms_desktop.school.deadlines import HOUR
+from tests.support.polling import eventually
+from tests.upgrade.golden.release import GoldenSchool
+from tests.upgrade.rescoring.write import gradebook_points, release, take_quiz
+from tests.upgrade.test_golden import another_computer, unpack
+
+pytestmark = [pytest.mark.integration, pytest.mark.real_kdf]
+
+SAVED = {"mia": [100, 100, 0, 50], "yusuf": [100, 0, 0, 50], "zofia": [100, 100, 0, 0]}
+
+
+@dataclass
+class OldSchool:
+    node: DemoNode
+    golden: GoldenSchool
+    staff: Session
+    scorer: QuizScorer
+
+    @classmethod
+    async def open(cls, node: DemoNode, golden: GoldenSchool) -> "OldSchool":
+        """Start the instructor's app, and do what opening the quiz does."""
+        await node.wait_until_ready()
+        await wait_for_voters((node,))
+        staff = await golden.sign_in(node, "omar")
+        scorer = QuizScorer(staff, golden.ids["quiz"])
+        assert await scorer.score()
+        return cls(node, golden, staff, scorer)
+
+    async def reopen(self) -> "OldSchool":
+        self.staff.sign_out()
+        return await self.open(self.node, self.golden)
+
+    async def counted(self, username: str) -> ScoredAttempt:
+        results = await self.scorer.load()
+        (row,) = [row for row in results.roster.rows if row.username == username]
+        attempt = results.counted(row.student)
+        assert attempt is not None
+        return attempt
+
+    async def mark_essay(self, username: str, points: int) -> None:
+        attempt = await self.counted(username)
+        await self.scorer.save_mark(attempt, attempt.responses[-1].response, ResponseMark(points))
+        assert await self.scorer.score()
+
+    async def drafts(self) -> list[int | None]:
+        rows = (await self.scorer.load()).roster.rows
+        return [row.saved_grade.points if row.saved_grade else None for row in rows]
+
+    async def release_to(self, username: str, points: list[int | None]) -> None:
+        """Release the drafts, and wait until the student's review shows `points`."""
+        await release(self.staff, self.golden.ids["quiz"])
+        student = await self.golden.sign_in(self.node, username)
+        quiz = (await self.scorer.load()).quiz
+
+        async def is_shown() -> bool:
+            return [scored.points for scored in (await load_own_review(student, quiz)).responses] == points
+
+        await eventually(is_shown)
+
+
+@pytest.fixture
+def old(tmp_path: Path) -> Iterator[tuple[DemoNode, GoldenSchool]]:
+    golden = unpack(Path(__file__).with_name("rescoring") / "0.1.0", tmp_path)
+    with another_computer(tmp_path, golden.written_ms + HOUR) as node:
+        yield node, golden
+
+
+def count_kept(results: QuizResults) -> int:
+    return len(results.kept_attempts(results.active_rows))
+
+
+def test_no_total_differs_until_staff_accept_the_preview(old: tuple[DemoNode, GoldenSchool]) -> None:
+    async def run() -> None:
+        school = await OldSchool.open(*old)
+        course = school.golden.ids["course"]
+        results = await school.scorer.load()
+        preview = await preview_rescoring(school.staff, results, results.regraded())
+        assert [(change.before, change.after) for change in preview] == [
+            ("2.1 / 4 (late)", "0.1 / 4 (late)"),
+            ("1.1 / 4 (late)", "1.6 / 4 (late)"),
+        ]
+        assert await school.scorer.score(reread=True)
+        assert await gradebook_points(school.staff, course) == school.golden.seen
+        assert [row.has_unreleased_changes for row in results.roster.rows] == [False, False, True]
+        for username, points in SAVED.items():
+            assert [scored.points for scored in (await school.counted(username)).responses] == points
+        await school.release_to("zofia", [100, 100, 0, 0])
+
+        school = await school.reopen()
+        results = await school.scorer.load()
+        assert count_kept(results) == 3
+        assert results.analyse()[results.key.sources.index(1)].difficulty == pytest.approx(2 / 3)
+        await school.scorer.accept_new_scores(results)
+        assert await school.scorer.score()
+        assert await school.drafts() == [None, 200, 200]
+        await school.release_to("zofia", [100, 0, 100, 0])
+        book = await gradebook_points(school.staff, course)
+        assert book["mia"][0] == school.golden.seen["mia"][0], "her new score awaits review"
+        assert book["yusuf"][0] == 4000
+        assert count_kept(await (await school.reopen()).scorer.load()) == 0
+
+    asyncio.run(run())
+
+
+def test_grading_an_essay_or_withdrawing_a_question_rescores_no_other(
+    old: tuple[DemoNode, GoldenSchool],
+) -> None:
+    async def run() -> None:
+        school = await OldSchool.open(*old)
+        await school.mark_essay("mia", 100)
+        await school.mark_essay("yusuf", 75)
+        assert await school.drafts() == [300, 175, 200]
+        school = await school.reopen()
+        await school.release_to("mia", [100, 100, 0, 100])
+        results = await school.scorer.load()
+        await proctoring.withdraw_question(
+            school.staff, results.quiz, results.key.sources.index(3), withdrawn=True
+        )
+        assert await school.scorer.score()
+        assert await school.drafts() == [300, 200, 300]
+        assert count_kept(await school.scorer.load()) == 3
+
+    asyncio.run(run())
+
+
+def test_further_attempt_rescores_no_earlier_one(old: tuple[DemoNode, GoldenSchool]) -> None:
+    async def run() -> None:
+        school = await OldSchool.open(*old)
+        mia = await school.golden.sign_in(school.node, "mia")
+        await take_quiz(mia, school.golden.ids["quiz"], "4", "ln(x)", "H2O", "The axis")
+        school = await school.reopen()
+        assert await school.drafts() == [None, 150, 200]
+        assert [scored.points for scored in (await school.counted("mia")).responses] == [0, 0, 100, None]
+        school = await school.reopen()
+        await school.mark_essay("mia", 100)
+        assert await school.drafts() == [250, 150, 200]
+        await school.release_to("mia", [100, 100, 0, 50])
+
+    asyncio.run(run())
+
+
+def test_attempt_that_comes_to_count_keeps_its_saved_total(old: tuple[DemoNode, GoldenSchool]) -> None:
+    async def run() -> None:
+        school = await OldSchool.open(*old)
+        quiz = (await school.scorer.load()).quiz
+        attempt = await school.counted("yusuf")
+        await school.scorer.save_mark(attempt, attempt.responses[0].response, ResponseMark(0))
+        await publishing.edit_quiz_settings(school.staff, quiz, replace(quiz.settings, show_answers=False))
+        assert await school.scorer.score()
+        school = await school.reopen()
+        assert await school.drafts() == [250, 100, 200]
+        await school.release_to("yusuf", [None] * 4)
+        await school.mark_essay("mia", 0)
+        await school.release_to("mia", [100, 100, 0, 0])
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize(
+    ("module", "reader"), [(collecting, "read_submitted_answers"), (quiz_scoring, "read_review")]
+)
+def test_work_that_is_unreachable_at_first_is_not_rescored_later(
+    old: tuple[DemoNode, GoldenSchool], module: ModuleType, reader: str
+) -> None:
+    async def run() -> None:
+        node, golden = old
+        await node.wait_until_ready()
+        await wait_for_voters((node,))
+        staff = await golden.sign_in(node, "omar")
+        school = OldSchool(node, golden, staff, QuizScorer(staff, golden.ids["quiz"]))
+        with (
+            patch.object(collecting, "match_autosaves", return_value={}),
+            patch.object(module, reader, side_effect=NodeRequestError("unavailable", "Offline")) as read,
+        ):
+            await school.scorer.load()
+        assert read.called
+        assert await school.scorer.score()
+        for username, points in SAVED.items():
+            assert [scored.points for scored in (await school.counted(username)).responses] == points
+
+    asyncio.run(run())
