@@ -14,22 +14,31 @@ from lms_desktop.client.courses.materials import get_section
 from lms_desktop.client.courses.placement import Placement, match_placement
 from lms_desktop.client.courses.plan import Plan, PlanItem
 from lms_desktop.client.courses.scheme import load_scheme
+from lms_desktop.client.coursework.coursework import Coursework
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course, require_due_after
+from lms_desktop.client.coursework.unpublishing import unpublish_quiz
 from lms_desktop.client.errors import (
     CannotDecryptError,
     CommandRejectedError,
+    FeatureUnavailableError,
     InvalidInputError,
     NodeRequestError,
 )
 from lms_desktop.client.gradebook.changes import Edit, add_assignment, preview_changes, set_archived
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.quizzes.bank.quiz_drafts import as_assignment, build_key, publish_quiz_draft
-from lms_desktop.client.records import delete_records
+from lms_desktop.client.quizzes.bank.quiz_drafts import (
+    as_assignment,
+    build_key,
+    delete_quiz_draft,
+    publish_quiz_draft,
+)
+from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentArchive
 from lms_desktop.school.courses.drafts import DraftDelete
 from lms_desktop.school.courses.materials import MaterialArchive
+from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.deadlines import has_passed
 
 
@@ -54,7 +63,13 @@ async def apply_to_each(
         try:
             await action(item)
             result.done.append(item)
-        except (CannotDecryptError, CommandRejectedError, InvalidInputError, NodeRequestError) as error:
+        except (
+            CannotDecryptError,
+            CommandRejectedError,
+            FeatureUnavailableError,
+            InvalidInputError,
+            NodeRequestError,
+        ) as error:
             result.failed.append((item.title, f"{error.message} {error.hint}".strip()))
     return result
 
@@ -76,10 +91,10 @@ async def publish_items(
     async def publish(item: PlanItem) -> None:
         if item.solves:
             raise InvalidInputError(_("Solutions are released separately, from their own menu."))
-        if isinstance(item.draft, Draft):
+        if item.quiz_draft is not None:
+            await publish_quiz_draft(bank, item.plan_id, item.quiz_draft.content)
+        elif isinstance(item.draft, Draft):
             await drafts.publish(session, course=course, content=item.draft.content, draft=item.draft)
-        elif item.draft is not None:
-            await publish_quiz_draft(bank, item.plan_id, item.draft.content)
         else:
             raise CannotDecryptError(_("Try again when syncing has finished."))
 
@@ -94,14 +109,17 @@ async def schedule_items(
     publish_at: int,
     on_progress: Callable[[int, int], None],
 ) -> BulkResult:
-    """Schedule drafts for `publish_at` (Unix ms), except quizzes, solutions and work that is due earlier."""
+    """Schedule drafts for `publish_at` (Unix ms), except solutions and work that is due earlier."""
+    bank = ItemBank(session, plan.course.course)
 
     async def schedule(item: PlanItem) -> None:
         if item.solves:
             raise InvalidInputError(_("Solutions are released separately, from their own menu."))
-        if not isinstance(item.draft, Draft):
-            raise InvalidInputError(_("Quizzes cannot be scheduled. Publish it when the time comes."))
         require_due_after(item.due, publish_at)
+        if item.quiz_draft is not None:
+            await publish_quiz_draft(bank, item.plan_id, item.quiz_draft.content, publish_at=publish_at)
+            return
+        assert isinstance(item.draft, Draft)
         await drafts.save_draft(
             session,
             course=plan.course.course,
@@ -121,7 +139,10 @@ async def post_items(
     days: int,
     on_progress: Callable[[int, int], None],
 ) -> BulkResult:
-    """Post items to another course with their dates `days` later. Safe to cancel and to repeat."""
+    """Post items to another course with their dates `days` later. Safe to cancel and to repeat.
+
+    Publishing a quiz discloses its questions, so for a quiz the time of publication moves too.
+    """
     now, notes = await session.now_ms(), []
 
     async def post(item: PlanItem) -> None:
@@ -132,18 +153,23 @@ async def post_items(
             if place.section != item.plan_id:
                 return  # Its items join the section of the same title.
         due, publish_at = shift_by_days(item.due, days, session.zone)[0], None
-        if isinstance(item.draft, Draft) and item.draft.row.scheduled_at is not None:
-            publish_at = shift_by_days(item.draft.row.scheduled_at, days, session.zone)[0]
+        if item.scheduled_at is not None:
+            publish_at = shift_by_days(item.scheduled_at, days, session.zone)[0]
             if publish_at <= now:
                 raise InvalidInputError(_("This time is in the past. Choose a later time or publish now."))
+        elif item.record and item.kind is ItemKind.QUIZ and days > 0:
+            published = (await get_assignment(session, item.record)).published
+            shifted = shift_by_days(published, days, session.zone)[0]
+            publish_at = shifted if shifted > now else None
         if item.record or publish_at:
             require_due_after(due, publish_at or now)
-        if note := await post_to_course(
-            session,
-            course=plan.course.course,
-            item=item.plan_id,
-            target=PostTarget(course, publish_at=publish_at, days=days),
-        ):
+        as_draft = bool(publish_at) and item.kind is ItemKind.QUIZ and not supports_quiz_drafts(session)
+        target = PostTarget(course, publish_at=publish_at, as_draft=as_draft, days=days)
+        note = await post_to_course(session, course=plan.course.course, item=item.plan_id, target=target)
+        if as_draft:
+            reason = _("Quizzes can be scheduled once all computers are updated. Publish it there yourself.")
+            notes.append((item.title, reason))
+        if note:
             notes.append((item.title, note))
 
     result = await apply_to_each(items, post, on_progress)
@@ -158,15 +184,17 @@ async def overdue_edits(session: Session, plan: Plan, items: Sequence[PlanItem])
     for item in items:
         if item.draft is None or not has_passed(item.due, now):
             continue
-        if isinstance(item.draft, Draft):
+        if item.quiz_draft is None:
+            assert isinstance(item.draft, Draft)
             content, row = item.draft.content, item.draft.row
             audience = await load_audience(session, course, row.draft, selected_only=content.selected_only)
             edits.append(add_assignment(content, scheme.rule_for(row.stable_id), audience.assigned))
             continue
         with suppress(InvalidInputError):  # publishing it fails for the same reason, and reports that
-            quiz = item.draft.content
+            quiz = item.quiz_draft.content
+            stable_id = item.draft.row.stable_id if isinstance(item.draft, Draft) else item.plan_id
             content = as_assignment(quiz, await build_key(bank, quiz.plan), session.zone)
-            edits.append(add_assignment(content, scheme.rule_for(item.plan_id), quiz.students))
+            edits.append(add_assignment(content, scheme.rule_for(stable_id), quiz.students))
     return edits
 
 
@@ -174,8 +202,9 @@ async def unpublish_item(session: Session, plan: Plan, item: PlanItem) -> None:
     """Turn a published item back into a draft.
 
     Raises:
-        InvalidInputError: It already counts in grades.
-        CommandRejectedError: It is a quiz, or students have used it.
+        InvalidInputError: It already counts in grades, or is a quiz that a student has started.
+        CommandRejectedError: Students have used it.
+        FeatureUnavailableError: It is a quiz, and the school's rules cannot unpublish quizzes yet.
     """
     course = plan.course.course
     content: drafts.Content
@@ -190,14 +219,21 @@ async def unpublish_item(session: Session, plan: Plan, item: PlanItem) -> None:
             hint=_("Archive it or change its due date instead."),
         )
     else:
-        content = (await get_assignment(session, item.record)).content
+        row = await get_assignment(session, item.record)
+        content = row.content
+        if row.quiz is not None:
+            await unpublish_quiz(session, Coursework(course, item.plan_id, content, True, row))
+            return
     await drafts.unpublish(session, course=course, item_id=item.record, content=content)
 
 
 async def unpublish_items(
     session: Session, plan: Plan, items: Sequence[PlanItem], on_progress: Callable[[int, int], None]
 ) -> BulkResult:
-    """Unpublish items, which are in plan order. A section stays published while any of its contents do."""
+    """Unpublish items, which are in plan order, and cancel the schedules of the drafts among them.
+
+    A section stays published while any of its contents do.
+    """
     visible = {
         item.plan_id: item.section
         for item in plan.items
@@ -205,6 +241,11 @@ async def unpublish_items(
     }
 
     async def unpublish(item: PlanItem) -> None:
+        if isinstance(item.draft, Draft):
+            await drafts.save_draft(
+                session, course=plan.course.course, content=item.draft.content, draft=item.draft
+            )
+            return
         if item.plan_id in visible.values():
             raise InvalidInputError(_("It still contains published items."))
         await unpublish_item(session, plan, item)
@@ -228,9 +269,10 @@ async def archive_items(session: Session, items: Sequence[PlanItem], *, archived
 
 async def delete_draft(session: Session, item: PlanItem) -> None:
     """Delete a draft of any kind."""
-    if isinstance(item.draft, Draft):
-        await drafts.delete_draft(session, draft=item.draft)
-    elif item.draft is not None:
-        await delete_records(session, [item.draft.row])
+    draft = item.draft if isinstance(item.draft, Draft) else None
+    if item.quiz_draft is not None:
+        await delete_quiz_draft(session, item.quiz_draft, draft)
+    elif draft is not None:
+        await drafts.delete_draft(session, draft=draft)
     elif item.is_erased:
         await session.send(DraftDelete(item.row.record), label=_("Draft deleted"))

@@ -118,8 +118,10 @@ class ScheduledPublisher:
         draft = decode(DraftContent, decrypt_item(key, row.ciphertext, context))
         if row.manifest is not None:
             await self._decrypt_files(row.manifest, draft, row.course)
-        body = encode((row.course, Raw(draft.content), DraftReference(row.draft, draft.nonce)))
-        return decode(rules.COMMAND_SPECS[draft.kind].command, body)
+        fields: list[object] = [row.course, Raw(draft.content), DraftReference(row.draft, draft.nonce)]
+        if draft.quiz is not None:
+            fields.append(draft.quiz)
+        return decode(rules.COMMAND_SPECS[draft.kind].command, encode(fields))
 
     async def _decrypt_files(self, encrypted_manifest: bytes, draft: DraftContent, course: int) -> None:
         """Store the draft's files as the plaintext blob that its content references."""

@@ -1,6 +1,7 @@
 """Scoring, draws, and the separation of prompts from keys."""
 
 from fractions import Fraction
+from typing import Any
 
 import pytest
 from msgspec.structs import replace
@@ -142,13 +143,15 @@ _ASKED = QuizItem("Name this: ![](flask.png)", SingleChoice(answers(Water=100, O
         (_ASKED, {"text": "Do not name this: ![](flask.png)"}),
         (_ASKED, {"images": (replace(_PICTURE, data=b"oil"),)}),
         (_ASKED, {"body": SingleChoice(answers(Water=100, Ice=0))}),
-        (_ASKED, {"body": replace(_ASKED.body, shuffle=not _ASKED.body.shuffle)}),
+        (_ASKED, {"body": SingleChoice(answers(Water=100, Oil=0), shuffle=False)}),
         (ITEMS["algebraic"], {"body": replace(ITEMS["algebraic"].body, form="any")}),
         (ITEMS["short_answer"], {"body": ITEMS["essay"].body}),
     ],
     ids=["text", "picture", "option", "shuffling", "required form", "type"],
 )
-def test_a_correction_cannot_change_what_students_are_asked(published: QuizItem, changes: dict) -> None:
+def test_a_correction_cannot_change_what_students_are_asked(
+    published: QuizItem, changes: dict[str, Any]
+) -> None:
     key = build_quiz(QuizPlan((FixedQuestion(1),), QuizSettings(shuffle_options=False)), {1: published}, b"")
     with pytest.raises(InvalidQuizError, match="question that students are asked") as error:
         key.corrected(0, replace(published, **changes))

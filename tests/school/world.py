@@ -29,7 +29,7 @@ from lms_desktop.school.access.devices import DeviceGrant, DeviceKind
 from lms_desktop.school.access.settings import AccessSettings
 from lms_desktop.school.audit import audit
 from lms_desktop.school.audit.audit import AuditRow
-from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, QuizDefinition
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
 from lms_desktop.school.courses.courses import (
     Course,
     CourseCreate,
@@ -40,6 +40,7 @@ from lms_desktop.school.courses.courses import (
 )
 from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish
 from lms_desktop.school.courses.overrides import Override
+from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.discussions.discussions import ThreadCreate
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
 from lms_desktop.school.grading.comment_bank import BankComment

@@ -36,6 +36,7 @@ from lms_desktop.client.records import LoadedRecord, load_copyable_records, save
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
+from lms_desktop.school.courses import drafts as school_drafts
 from lms_desktop.school.courses.assignments import (
     Assignment,
     AssignmentPublish,
@@ -197,6 +198,8 @@ async def preview_copy(
         *((row.content, get_visibility(row, row.material)) for row in materials if not row.archived),
     ]
     for draft in await list_drafts(session, course=course):
+        if draft.is_quiz:
+            continue
         publish_at = None if get_solved_assignment(draft.content) else shift(draft.row.scheduled_at)
         hidden = Visibility(
             True,
@@ -247,17 +250,22 @@ async def load_course_records(
     session: Session, course: int, assignments: Sequence[AssignmentRow]
 ) -> list[LoadedRecord[RecordContent]]:
     """Return the records to copy. A quiz is copied as its draft, which takes over its category and edits."""
-    published, scheme, records = (
-        {row.assignment: row for row in assignments},
-        await load_scheme(session, course),
-        [],
-    )
+    published = {row.assignment: row for row in assignments}
+    stable_ids = {row.assignment: row.stable_id for row in assignments}
+    stable_ids |= {row.draft: row.stable_id for row in await session.query(school_drafts.list_drafts, course)}
+    placed = {entry.plan_id: entry.record or 0 for entry in await session.query(list_plan_entries, course)}
+    scheme = await load_scheme(session, course)
+    records = []
     for record in await load_copyable_records(session, course=course):
         content = record.content
-        if isinstance(content, QuizDraft) and (row := published.get(content.published_as)):
-            rules = (rule for rule in scheme.rules if rule.item != record.row.slot)
-            scheme = remap_ids(replace(scheme, rules=tuple(rules)), {row.stable_id: record.row.slot})
-            content = await _with_published_edits(session, content, row)
+        if isinstance(content, QuizDraft):
+            slot = record.row.slot
+            number = content.published_as if content.published_as in published else placed.get(slot, 0)
+            if number in stable_ids:
+                rules = (rule for rule in scheme.rules if rule.item != slot)
+                scheme = remap_ids(replace(scheme, rules=tuple(rules)), {stable_ids[number]: slot})
+            if number in published:
+                content = await _with_published_edits(session, content, published[number])
         if not (isinstance(content, ManualColumn) and content.deleted):
             records.append(LoadedRecord(record.row, content))
     return [

@@ -31,6 +31,7 @@ from lms_desktop.client.files.preflight import CheckedFile, check_size, inspect_
 from lms_desktop.client.session import CommandRef, Session, WriteResult, encode_command
 from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.local import ValidateCommand
 from lms_desktop.school import limits
 from lms_desktop.school.courses import drafts as school_drafts
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementPublish
@@ -45,10 +46,13 @@ from lms_desktop.school.courses.drafts import (
     schedule_commitment,
 )
 from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish, Preview
+from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.courses.sections import Section, SectionPublish
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
 from lms_desktop.school.machines.machines import list_machines
+from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.schema import AttachedBlob, encode_compact
+from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, generate_item_key, wrap_item_key
 from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES
 from lms_desktop.trust.primitives import random_bytes
@@ -82,8 +86,13 @@ class Draft(Generic[C]):
         return self.row.draft
 
     @property
+    def is_quiz(self) -> bool:
+        """Whether it belongs to a `QuizDraft`. See `client.quizzes.bank.quiz_drafts`."""
+        return self.payload.quiz is not None
+
+    @property
     def files(self) -> AttachedBlob | None:
-        """The blob that holds the encrypted attachments, if there are any."""
+        """The blob that holds the encrypted attachments or questions, if there are any."""
         row = self.row
         return None if row.manifest is None or row.size is None else AttachedBlob(row.manifest, row.size)
 
@@ -177,7 +186,7 @@ async def publish(
         )
     if files:
         content = _with_files(content, await upload_unencrypted(session, files, on_progress))
-    elif draft is not None and draft.files is not None and _has_files(content):
+    elif draft is not None and draft.files is not None and (draft.is_quiz or _has_files(content)):
         key = draft.payload.file_key(course)
         await copy_blob(session.link, draft.files.manifest, key.decrypt_chunk, PLAIN_CHUNK_BYTES)
     origin = None if draft is None else DraftReference(draft.number, draft.payload.nonce)
@@ -185,6 +194,8 @@ async def publish(
     command = _PUBLISH_COMMANDS[type(content)](course, content, origin)
     if draft is None and not isinstance(content, Announcement):
         command = replace(command, plan_id=await reserve(session, course, place))
+    if draft is not None and draft.is_quiz:
+        command = replace(command, quiz=draft.payload.quiz)
     return await session.send(command, label=label)
 
 
@@ -212,7 +223,8 @@ async def save_draft(  # noqa: PLR0913
         CommandRejectedError: The command was rejected.
     """
     key = random_bytes(_KEY_BYTES) if draft is None or files else draft.payload.key
-    payload = DraftContent(_PUBLISH_COMMANDS[type(content)].KIND, b"", random_bytes(_KEY_BYTES), key)
+    quiz = None if draft is None else draft.payload.quiz
+    payload = DraftContent(_PUBLISH_COMMANDS[type(content)].KIND, b"", random_bytes(_KEY_BYTES), key, quiz)
     blob = draft.files if draft is not None and _has_files(content) else None
     if files:
         check_size(_total_size(files), limits.MAX_UPLOAD_BYTES)
@@ -234,15 +246,16 @@ async def save_draft(  # noqa: PLR0913
     )
 
 
-async def unpublish(session: Session, *, course: int, item_id: int, content: Content) -> WriteResult:
+async def unpublish(
+    session: Session, *, course: int, item_id: int, content: Content, quiz: QuizDefinition | None = None
+) -> WriteResult:
     """Turn a published item back into a draft.
 
     Raises:
         CommandRejectedError: The item already has student activity.
     """
-    return await _send_draft(
-        session, course, content, await _reencrypt_files(session, course, content), None, item_id
-    )
+    payload, files = await _reencrypt_files(session, course, content)
+    return await _send_draft(session, course, content, (replace(payload, quiz=quiz), files), None, item_id)
 
 
 async def undo_publish(session: Session, *, course: int, sent: WriteResult, kind: type[Any]) -> WriteResult:
@@ -287,13 +300,17 @@ async def copy_as_draft(
     return await _send_draft(session, course, content, encrypted, publish_at, None, place=place)
 
 
+def new_payload(content: Content) -> DraftContent:
+    """Return a payload with a new nonce and file key, to which `encrypt_draft` adds the content."""
+    kind = _PUBLISH_COMMANDS[type(content)].KIND
+    return DraftContent(kind, b"", random_bytes(_KEY_BYTES), random_bytes(_KEY_BYTES))
+
+
 async def _reencrypt_files(
     session: Session, course: int, content: Content, source: Draft[Content] | None = None
 ) -> tuple[DraftContent, AttachedBlob | None]:
     """Generate keys for a new draft and encrypt the content's stored files under them."""
-    payload = DraftContent(
-        _PUBLISH_COMMANDS[type(content)].KIND, b"", random_bytes(_KEY_BYTES), random_bytes(_KEY_BYTES)
-    )
+    payload = new_payload(content)
     if isinstance(content, Announcement | Section) or content.files is None:
         return payload, None
 
@@ -366,8 +383,17 @@ async def _send_draft(
     command = DraftSave(course, replaces, ciphertext, schedule, files, plan_id, is_section)
     label = _("Draft")  # no title: the outbox is not encrypted, and is handed to other machines
     envelope = session.sign(session.keys, command_id, command)
+    if replaces is not None:
+        await _require_no_activity(session, envelope)
     item = await session.enqueue(envelope, None if files is None else files.manifest, label)
     return WriteResult(await session.wait_for_outcome(item, label), command_id.reference)
+
+
+async def _require_no_activity(session: Session, envelope: Envelope) -> None:
+    """Refuse at once what the rule would reject, which would also leave a notice in the inbox."""
+    code = await session.link.call(ValidateCommand(envelope.raw))
+    if code == Outcome.HAS_STUDENT_ACTIVITY:
+        raise CommandRejectedError(code, outcome_message(code))
 
 
 async def encrypt_draft(
@@ -399,7 +425,7 @@ async def encrypt_draft(
         ]
         schedule = PublishSchedule(
             publish_at,
-            schedule_commitment(draft.kind, content, draft.nonce),
+            schedule_commitment(draft.kind, content, draft.nonce, draft.quiz),
             tuple(wrapped_keys[: limits.MAX_SCHEDULE_RECIPIENTS]),
         )
     return encrypt_item(draft, context, staff=staff, student=None, item_key=key), schedule

@@ -41,6 +41,7 @@ class PlanItem(NamedTuple):
         draft: None if it is published, or the user cannot read it.
         status: A student's own status in an assignment or quiz.
         is_erased: It is a draft whose content an administrator has erased. It can only be deleted.
+        quiz_draft: Of an unpublished quiz. It is also the `draft`, unless the quiz has a plan draft.
     """
 
     row: PlanItemRow
@@ -49,6 +50,7 @@ class PlanItem(NamedTuple):
     draft: AnyDraft | None = None
     status: SubmissionStatusRow | None = None
     is_erased: bool = False
+    quiz_draft: LoadedRecord[QuizDraft] | None = None
 
     @property
     def plan_id(self) -> int:
@@ -94,6 +96,11 @@ class PlanItem(NamedTuple):
         return (self.status or self.summary).due
 
     @property
+    def scheduled_at(self) -> int | None:
+        """When the draft will be published, as Unix time in ms."""
+        return self.draft.row.scheduled_at if isinstance(self.draft, Draft) else None
+
+    @property
     def solves(self) -> int | None:
         """For unreleased solutions, the stable ID of their assignment."""
         return drafts.get_solved_assignment(self.draft.content) if isinstance(self.draft, Draft) else None
@@ -101,8 +108,8 @@ class PlanItem(NamedTuple):
     @property
     def needs_selection(self) -> bool:
         """Whether it is for selected students but has no selection yet, as in every copy."""
-        if isinstance(self.draft, LoadedRecord) and self.draft.content.students:
-            return False
+        if self.quiz_draft is not None:
+            return self.summary.selected_only and not self.quiz_draft.content.students
         return self.summary.selected_only and not self.row.has_overrides
 
     @property
@@ -260,14 +267,21 @@ async def _load_with_drafts(session: Session, course: CourseRow) -> Plan:
     if any(row.record and row.summary is None and row.record not in readable for row in rows):
         stored = await session.query(list_drafts, course.course)
         erased = {row.draft for row in stored if row.ciphertext == ERASED_CIPHERTEXT}
+    erased |= {draft.number for draft in readable.values() if draft.is_quiz}  # unless it has a `QuizDraft`
     placed = {row.plan_id for row in rows}
     items, section = [], NO_SECTION
     for row in (*rows, *(PlanItemRow(slot) for slot in quizzes if slot not in placed)):
         section = row.plan_id if row.is_section else section
+        draft = readable.get(row.record)
+        quiz = quizzes.get(row.plan_id)
         if row.summary is not None:
             items.append(PlanItem(row, row.summary, section))
-        elif draft := readable.get(row.record):
+        elif draft and not draft.is_quiz:
             items.append(PlanItem(row, summarise(draft.content), section, draft))
+        elif quiz and (draft or not row.record):
+            items.append(
+                PlanItem(row, _summarise_quiz(quiz.content), section, draft or quiz, quiz_draft=quiz)
+            )
         elif row.record:
             kind = ItemKind.SECTION if row.is_section else ItemKind.PAGE
             items.append(
@@ -275,19 +289,19 @@ async def _load_with_drafts(session: Session, course: CourseRow) -> Plan:
                     row, ItemSummary(kind, _("Draft not available")), section, is_erased=row.record in erased
                 )
             )
-        elif quiz := quizzes.get(row.plan_id):
-            content = quiz.content
-            summary = ItemSummary(
-                ItemKind.QUIZ,
-                content.title,
-                due=content.due or NO_DUE_DATE,
-                points=content.points,
-                selected_only=content.selected_only,
-                opens=content.opens,
-                closes=content.closes,
-            )
-            items.append(PlanItem(row, summary, section, quiz))
     return Plan(course, tuple(items))
+
+
+def _summarise_quiz(quiz: QuizDraft) -> ItemSummary:
+    return ItemSummary(
+        ItemKind.QUIZ,
+        quiz.title,
+        due=quiz.due or NO_DUE_DATE,
+        points=quiz.points,
+        selected_only=quiz.selected_only,
+        opens=quiz.opens,
+        closes=quiz.closes,
+    )
 
 
 async def load_solved_assignments(session: Session, plan: Plan) -> dict[int, tuple[str, int | None]]:

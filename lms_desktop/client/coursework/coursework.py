@@ -6,6 +6,7 @@ from typing import Final, Self, cast
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.quizzes.bank.quiz_drafts import outline
 from lms_desktop.client.records import LoadedRecord, load_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -19,7 +20,9 @@ DEFAULT_POINTS: Final = 1000
 
 @dataclass(frozen=True, slots=True)
 class Coursework:
-    """An assignment or quiz. At most one of `row`, `draft` and `quiz_draft` is set, and none if it is new.
+    """An assignment or quiz. It has a `row` if it is published, and otherwise a `draft` unless it is new.
+
+    An unpublished quiz has a `quiz_draft`, and a `draft` only once it has been scheduled or unpublished.
 
     Attributes:
         content: For an unpublished quiz, `points` 0 stands for the sum of its questions.
@@ -46,7 +49,7 @@ class Coursework:
 
     @property
     def record(self) -> int:
-        """The current ID of the assignment or assignment draft, or else 0."""
+        """The current ID of the assignment or its `draft`, or else 0."""
         return self.row.assignment if self.row else self.draft.number if self.draft else 0
 
     @property
@@ -69,28 +72,24 @@ async def find_coursework(session: Session, course: int, item: int) -> Coursewor
     entries = await session.query(list_plan_entries, course)
     entry = next((entry for entry in entries if item in (entry.plan_id, entry.record)), None)
     if entry is None or entry.record is None:
-        if (record := await load_record(session, QuizDraft, course=course, slot=item)) is None:
-            return None
-        quiz = record.content
-        content = Assignment(
-            quiz.title,
-            quiz.text,
-            None,
-            quiz.due,
-            session.zone,
-            quiz.points,
-            selected_only=quiz.selected_only,
-            opens=quiz.opens,
-            closes=quiz.closes,
-        )
-        return Coursework(course, item, content, True, quiz_draft=record)
+        return await _find_quiz_draft(session, course, item, None)
     for row in await session.query(assignments.get_assignment, entry.record):
         return Coursework(course, entry.plan_id, row.content, row.quiz is not None, row)
     for draft in await drafts.list_drafts(session, course=course):
         if draft.number == entry.record and isinstance(draft.content, Assignment):
-            return Coursework(
-                course, entry.plan_id, draft.content, False, draft=cast(Draft[Assignment], draft)
-            )
+            stored = cast(Draft[Assignment], draft)
+            if draft.is_quiz:
+                return await _find_quiz_draft(session, course, entry.plan_id, stored)
+            return Coursework(course, entry.plan_id, draft.content, False, draft=stored)
     if entry not in await session.query(list_plan_entries, course):  # saved or published meanwhile
         return await find_coursework(session, course, entry.plan_id)
     raise CannotDecryptError(_("Draft not available"), hint=_("Try again when syncing has finished."))
+
+
+async def _find_quiz_draft(
+    session: Session, course: int, plan_id: int, draft: Draft[Assignment] | None
+) -> Coursework | None:
+    record = await load_record(session, QuizDraft, course=course, slot=plan_id)
+    if record is None:
+        return None
+    return Coursework(course, plan_id, outline(record.content, session.zone), True, None, draft, record)

@@ -27,8 +27,9 @@ from lms_desktop.client.coursework.questions import copy_questions, duplicate_qu
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, as_input_error
 from lms_desktop.client.gradebook.explanation import category_name
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
-from lms_desktop.client.records import LoadedRecord, decrypt_records, load_copyable_records, save_record
+from lms_desktop.client.quizzes.bank.quiz_drafts import as_quiz_draft, publish_quiz_draft, save_quiz_draft
+from lms_desktop.client.quizzes.publishing import require_quiz_drafts
+from lms_desktop.client.records import decrypt_records, load_copyable_records, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -37,7 +38,6 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
-from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import RECORD_TYPES, list_records
 from lms_desktop.school.tutor.tutor import TutorConfigure, list_stored_tutor_settings
 
@@ -48,8 +48,8 @@ class PostTarget:
 
     Attributes:
         due: The due date of an assignment or quiz there. Its other dates move with it.
-        publish_at: When to publish anything but a quiz there. With None, the copy is published, scheduled or
-            a draft, like the original.
+        publish_at: When to publish it there. With None, the copy is published, scheduled or a draft, like
+            the original.
         as_draft: Neither publish nor schedule the copy.
         days: How much later the dates are there, if `due` is None.
     """
@@ -117,6 +117,8 @@ async def post_to_course(session: Session, *, course: int, item: int, target: Po
         publish_at = None
     elif publish_at and source.work:
         require_due_after(target.with_dates(source.work.content, session.zone).due, publish_at)
+    if publish_at and source.work and source.work.is_quiz:
+        await require_quiz_drafts(session)
     place = source.place and await match_placement(session, source.place, source=course, target=target.course)
     if not existing and place and place.section and not await _find(session, target.course, place.section):
         await post_to_course(
@@ -126,7 +128,11 @@ async def post_to_course(session: Session, *, course: int, item: int, target: Po
             target=PostTarget(target.course, as_draft=target.as_draft),
         )
     copy, note = await _copy(session, source, target, place, existing)
-    if isinstance(copy.draft, Draft):
+    if copy.work and copy.work.quiz_draft:
+        if is_published or publish_at is not None:
+            bank = ItemBank(session, target.course)
+            await publish_quiz_draft(bank, copy.work.plan_id, copy.work.quiz_draft.content, None, publish_at)
+    elif isinstance(copy.draft, Draft):
         if publish_at is not None:
             require_committed(
                 await drafts.save_draft(
@@ -141,8 +147,6 @@ async def post_to_course(session: Session, *, course: int, item: int, target: Po
             require_committed(
                 await drafts.publish(session, course=target.course, content=copy.content, draft=copy.draft)
             )
-    elif copy.draft and is_published:
-        await publish_quiz_draft(ItemBank(session, target.course), copy.draft.row.slot, copy.draft.content)
     if source.work and source.work.content.selected_only:
         note += " " + _("It is assigned to nobody there until you select students.")
     return note.strip()
@@ -184,19 +188,10 @@ async def _copy(
         assert place is not None
         bank, item = ItemBank(session, course), place.plan_id
         plan = await (duplicate_questions if course == work.course else copy_questions)(session, work, bank)
-        if existing and isinstance(existing.draft, LoadedRecord):
-            _require_same_questions(existing.draft.content.plan, plan, bank)
+        if existing and existing.work and existing.work.quiz_draft:
+            _require_same_questions(existing.work.quiz_draft.content.plan, plan, bank)
         points = 0 if work.row and content.points == _total(plan, bank) else content.points
-        quiz = QuizDraft(
-            content.title,
-            content.text,
-            content.due,
-            plan,
-            points=points,
-            selected_only=content.selected_only,
-            opens=content.opens,
-            closes=content.closes,
-        )
+        quiz = as_quiz_draft(replace(content, points=points), plan)
         require_committed(await save_quiz_draft(bank, item, quiz, place))
     elif existing:
         item = require_committed(

@@ -117,8 +117,8 @@ class PlanLabels:
         """Return the (text, tone) of an item's status labels."""
         if item.archived:
             return [(_("Archived"), "")]
-        if isinstance(item.draft, Draft) and item.draft.row.scheduled_at is not None:
-            return [(format_schedule(item.draft.row.scheduled_at, self.zone), "accent")]
+        if item.scheduled_at is not None:
+            return [(format_schedule(item.scheduled_at, self.zone), "accent")]
         if not item.record:
             return [(_("Draft"), "warning")] if self.plan.course.is_staff else []
         badges = [(_("Up next"), "accent")] if item is self.next_item else []

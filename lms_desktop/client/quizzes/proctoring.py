@@ -146,7 +146,9 @@ async def start_sitting(session: Session, quiz: QuizRow, students: Sequence[int]
     Raises:
         CannotDecryptError: The user is not an instructor of the course.
     """
-    key = await load_record(session, ExamKey, course=quiz.course, assignment=quiz.assignment)
+    key = await load_record(
+        session, ExamKey, course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot
+    )
     if key is None:
         raise CannotDecryptError(
             _("This quiz is not available on this computer."), hint=_("Try again when syncing has finished.")

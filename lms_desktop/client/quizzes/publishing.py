@@ -1,6 +1,7 @@
-"""Publish a quiz, and load its questions or its answer key."""
+"""Publish or schedule a quiz, and load its questions or its answer key."""
 
 import asyncio
+import secrets
 from dataclasses import dataclass
 from typing import Final
 
@@ -9,25 +10,43 @@ from msgspec.structs import replace
 from lms_desktop.assessment.items import BODY_TYPES
 from lms_desktop.assessment.prompts import ItemPrompt
 from lms_desktop.assessment.quiz import MAX_QUIZ_BYTES, QuizContent, QuizKey, QuizSettings
+from lms_desktop.client.courses.drafts import Content, Draft, encrypt_draft, new_payload
 from lms_desktop.client.errors import (
     CannotDecryptError,
+    FeatureUnavailableError,
     InvalidInputError,
     UpdateRequiredError,
     as_update_required,
 )
-from lms_desktop.client.files.blobs import StoredFiles, get_manifest, hash_mismatch_error, upload_files
-from lms_desktop.client.records import load_record, prepare_save, read_blob, save_record, upload_blob
+from lms_desktop.client.files.blobs import (
+    StoredFiles,
+    get_manifest,
+    hash_mismatch_error,
+    plaintext_manifest_hash,
+    upload_files,
+)
+from lms_desktop.client.records import (
+    delete_records,
+    load_record,
+    prepare_save,
+    read_blob,
+    save_record,
+    upload_blob,
+)
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
-from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, GradingType, QuizDefinition
+from lms_desktop.school import limits
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, GradingType
+from lms_desktop.school.courses.drafts import DraftContent, DraftReference, DraftSave
+from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.quizzes.quiz_records import ExamKey, QuizAnswerKey
 from lms_desktop.school.quizzes.quizzes import QuizRow, QuizSettingsEdit, get_quiz
-from lms_desktop.school.records import RecordAddress, RecordContent
-from lms_desktop.trust.envelope import Envelope
+from lms_desktop.school.records import RecordAddress, RecordContent, RecordRow, list_records
+from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.trust.item_encryption import generate_item_key, pad, unpad
 from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
-from lms_desktop.wire import InvalidDataError, at_version, decode, encode
+from lms_desktop.wire import InvalidDataError, added_fields, at_version, decode, encode
 
 _CONTENT_TAG: Final = domain_tag("quiz-content")
 _SEED_TAG: Final = domain_tag("attempt-seed")
@@ -46,50 +65,141 @@ class QuizPaper:
         return self.content.draw(keyed_hash(self.content_key, _SEED_TAG, encode((student, number))))
 
 
+@dataclass(frozen=True, slots=True, repr=False)
+class _EncryptedQuiz:
+    """What a publication or a schedule consists of. `questions` is the ciphertext that `definition` names."""
+
+    content: Assignment
+    definition: QuizDefinition
+    questions: bytes
+    answer_key: QuizAnswerKey
+
+
+def supports_quiz_drafts(session: Session) -> bool:
+    """Return whether the school's rules let quizzes be scheduled and unpublished."""
+    return session.rules_version >= added_fields(DraftContent)["quiz"].version
+
+
+async def require_quiz_drafts(session: Session) -> None:
+    """Raise `FeatureUnavailableError` unless the school `supports_quiz_drafts`."""
+    if not supports_quiz_drafts(session):
+        await session.refresh_settings()
+    if not supports_quiz_drafts(session):
+        raise FeatureUnavailableError
+
+
 async def publish_quiz(
-    session: Session, course: int, content: Assignment, key: QuizKey, plan_id: int | None = None
+    session: Session,
+    course: int,
+    content: Assignment,
+    key: QuizKey,
+    plan_id: int | None = None,
+    draft: Draft[Content] | None = None,
 ) -> int:
     """Publish a quiz and return its assignment ID. Its points are `key`'s, scaled, or 0 for practice.
 
     Every computer downloads the encrypted questions. An exam stays locked until `start_sitting`; any other
-    quiz is open at once. Without a quorum, the quiz is published when the cluster can commit again.
+    quiz can be read at once. Without a quorum, the quiz is published when the cluster can commit again.
+
+    Args:
+        draft: The draft that it replaces, if it has been scheduled or unpublished.
 
     Raises:
         InvalidInputError: A field of `content` is invalid.
-        CommandRejectedError: The user may not publish in this course.
+        CommandRejectedError: The user may not publish in this course, or `draft` no longer exists.
     """
-    await session.require_supported((content, key))
-    questions = at_version(key.content(), session.rules_version)  # loses only hints, as the key is supported
-    settings, content_key = key.settings, generate_item_key()
-    ciphertext = await asyncio.to_thread(
-        lambda: encrypt(content_key, pad(encode(key if settings.practice else questions)), _CONTENT_TAG)
-    )
-    manifest = await upload_files(session.link, (), trailer=ciphertext)
-    answer_key = QuizAnswerKey(
-        await upload_blob(session, data=await asyncio.to_thread(encode, key)), content_key
-    )
-    command = AssignmentPublish(
-        course,
-        replace(
-            content,
-            files=None,
-            points=0 if settings.practice else content.scale.apply(key.points),
-            grading=GradingType.UNGRADED if settings.practice else GradingType.POINTS,
-        ),
-        quiz=QuizDefinition(settings, manifest, len(ciphertext), None if settings.exam_mode else content_key),
-        plan_id=plan_id,
-    )
+    quiz = await _encrypt_quiz(session, content, key, draft)
+    await upload_files(session.link, (), trailer=quiz.questions)
+    origin = None if draft is None else DraftReference(draft.number, draft.payload.nonce)
+    command = AssignmentPublish(course, quiz.content, origin, quiz.definition, plan_id)
+    command_id = session.new_command_id()
+    await _send_with_keys(session, command_id, command, quiz, draft)
+    return command_id.reference
 
-    records: list[tuple[RecordContent, bytes | None]] = [(answer_key, answer_key.blob.manifest)]
-    if settings.exam_mode:
-        records.insert(0, (ExamKey(content_key), None))
-    # One client session, so that the keys cannot overtake their quiz.
-    first, label = session.new_command_id(), _("Publish “{title}”").format(title=content.title)
-    envelopes: list[tuple[Envelope, bytes | None]] = [(session.sign(session.keys, first, command), None)]
+
+async def schedule_quiz(
+    session: Session,
+    course: int,
+    content: Assignment,
+    key: QuizKey,
+    *,
+    plan_id: int,
+    draft: Draft[Content] | None,
+    publish_at: int,
+) -> int:
+    """Like `publish_quiz`, but leave it to the storage nodes at `publish_at` (Unix ms).
+
+    They get only what the publication discloses to every computer, so neither the answer key of a graded quiz
+    nor the key of an exam's questions.
+
+    Returns:
+        The ID of the draft, which the assignment keeps.
+
+    Raises:
+        FeatureUnavailableError: See `require_quiz_drafts`.
+    """
+    await require_quiz_drafts(session)
+    quiz = await _encrypt_quiz(session, content, key, draft)
+    payload = replace(new_payload(content), quiz=quiz.definition)
+    manifest = await upload_files(session.link, (), key=payload.file_key(course), trailer=quiz.questions)
+    command_id = session.new_command_id()
+    ciphertext, schedule = await encrypt_draft(session, course, quiz.content, payload, publish_at, command_id)
+    replaces = None if draft is None else draft.number
+    files = AttachedBlob(manifest, len(quiz.questions))
+    command = DraftSave(course, replaces, ciphertext, schedule, files, plan_id)
+    await _send_with_keys(session, command_id, command, quiz, draft)
+    return command_id.reference
+
+
+async def _encrypt_quiz(
+    session: Session, content: Assignment, key: QuizKey, draft: Draft[Content] | None
+) -> _EncryptedQuiz:
+    await session.require_supported((content, key))
+    prompts = at_version(key.content(), session.rules_version)  # loses only hints, as the key is supported
+    settings = key.settings
+    content_key = generate_item_key()
+    questions = await asyncio.to_thread(
+        lambda: encrypt(content_key, pad(encode(key if settings.practice else prompts)), _CONTENT_TAG)
+    )
+    definition = QuizDefinition(
+        settings,
+        await asyncio.to_thread(plaintext_manifest_hash, (), questions),
+        len(questions),
+        None if settings.exam_mode else content_key,
+        key_slot=0 if draft is None else 1 + secrets.randbelow(limits.MAX_NUMBER),
+    )
+    content = replace(
+        content,
+        files=None,
+        points=0 if settings.practice else content.scale.apply(key.points),
+        grading=GradingType.UNGRADED if settings.practice else GradingType.POINTS,
+    )
+    blob = await upload_blob(session, data=await asyncio.to_thread(encode, key))
+    return _EncryptedQuiz(content, definition, questions, QuizAnswerKey(blob, content_key))
+
+
+async def _send_with_keys(
+    session: Session,
+    first: CommandRef,
+    command: AssignmentPublish | DraftSave,
+    quiz: _EncryptedQuiz,
+    replaced: Draft[Content] | None,
+) -> None:
+    """Send a quiz and its keys in one client session, so that the keys cannot overtake it."""
+    records: list[tuple[RecordContent, bytes | None]] = [(quiz.answer_key, quiz.answer_key.blob.manifest)]
+    if quiz.definition.settings.exam_mode:
+        records.insert(0, (ExamKey(quiz.answer_key.content_key), None))
+    if isinstance(command, DraftSave):
+        label = _("Draft")  # no title: the outbox is not encrypted
+        questions = command.files.manifest if command.files else None
+    else:
+        label = _("Publish “{title}”").format(title=quiz.content.title)
+        questions = None
+    stable_id = first.reference if replaced is None else replaced.row.stable_id
+    address = RecordAddress(command.course, stable_id, 0, quiz.definition.key_slot)
+    envelopes = [(session.sign(session.keys, first, command), questions)]
     for seq, (record, blob) in enumerate(records, 1):
-        build = await prepare_save(
-            session, record, RecordAddress(course, first.reference, 0, 0), None, release=False
-        )
+        build = await prepare_save(session, record, address, None, release=False)
         command_id = CommandRef(first.author, first.client_session, seq)
         envelopes.append((session.sign(session.keys, command_id, build(command_id)), blob))
 
@@ -98,8 +208,20 @@ async def publish_quiz(
 
     for item in await asyncio.shield(enqueue()):  # Closing the editor must not leave a quiz without its keys.
         if not (await session.wait_for_outcome(item, label)).state.is_settled:
-            break
-    return first.reference
+            return
+    if replaced is not None:
+        await delete_records(session, await list_key_records(session, replaced))
+
+
+async def list_key_records(session: Session, draft: Draft[Content]) -> list[RecordRow]:
+    """Return the keys of the questions that a quiz's draft holds. They are useless once it is gone."""
+    assert draft.payload.quiz is not None
+    address = RecordAddress(draft.row.course, draft.row.stable_id, 0, draft.payload.quiz.key_slot)
+    return [
+        row
+        for kind in (QuizAnswerKey, ExamKey)
+        for row in await session.query(list_records, kind.TYPE, session.person.number, *address)
+    ]
 
 
 async def load_quiz(session: Session, assignment: int) -> QuizRow:
@@ -146,7 +268,9 @@ async def load_staff_paper(session: Session, quiz: QuizRow) -> QuizPaper:
         CannotDecryptError: The user is not on the course staff.
         NodeRequestError: No computer that has the answer key is reachable.
     """
-    record = await load_record(session, QuizAnswerKey, course=quiz.course, assignment=quiz.assignment)
+    record = await load_record(
+        session, QuizAnswerKey, course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot
+    )
     if record is None:
         raise CannotDecryptError(
             _("The answer key is not available."), hint=_("Try again when syncing has finished.")
@@ -160,7 +284,9 @@ async def replace_answer_key(session: Session, quiz: QuizRow, paper: QuizPaper, 
     await session.require_supported(key)
     blob = await upload_blob(session, data=await asyncio.to_thread(encode, key))
     record = QuizAnswerKey(blob, paper.content_key)
-    return await save_record(session, record, course=quiz.course, assignment=quiz.assignment)
+    return await save_record(
+        session, record, course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot
+    )
 
 
 async def edit_quiz_settings(session: Session, quiz: QuizRow, settings: QuizSettings) -> WriteResult:
@@ -170,7 +296,9 @@ async def edit_quiz_settings(session: Session, quiz: QuizRow, settings: QuizSett
 
 
 async def _released_key(session: Session, quiz: QuizRow) -> bytes:
-    record = await load_record(session, ExamKey, course=quiz.course, assignment=quiz.assignment)
+    record = await load_record(
+        session, ExamKey, course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot
+    )
     if record is None:
         raise CannotDecryptError(
             _("This exam is not open for you."), hint=_("Ask your instructor to start it.")

@@ -189,13 +189,13 @@ class _Exporter:
             return item.skipped(_("It is archived."))
         if not entry.record:
             item = replace(item, published=False, draft_reason=_("Draft: it was hidden from students."))
+        if entry.scheduled_at:
+            item = item.with_notes(_("Not exported: {name}.").format(name=_("publication date")))
         if kind is Kind.QUIZ and entry.plan_id in self._quizzes:
             return self._convert_quiz(item, self._quizzes[entry.plan_id])
         if (content := draft.content if draft else self._published.get(entry.record)) is None:
             return item.skipped(_("Its draft was deleted or cannot be read."))
         item = replace(item, text=content.text)
-        if draft and draft.row.scheduled_at:
-            item = item.with_notes(_("Not exported: {name}.").format(name=_("publication date")))
         if solved := get_solved_assignment(content):
             solves = next((plan_id for plan_id, key in self._stable_ids.items() if key == solved), solved)
             item = replace(item, solves=solves, published=False, draft_reason=_("Draft: it holds solutions."))

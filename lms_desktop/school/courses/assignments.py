@@ -19,6 +19,7 @@ from lms_desktop.school.courses.courses import (
 )
 from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publish_to_course
 from lms_desktop.school.courses.materials import Files
+from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote
@@ -27,6 +28,7 @@ from lms_desktop.school.rules import (
     CommandContext,
     Effects,
     RuleResult,
+    active_rules_version,
     column_eraser,
     insert,
     register_tables,
@@ -38,10 +40,8 @@ from lms_desktop.school.schema import (
     ERASED_HASH,
     AttachedBlob,
     Command,
-    ContentHash,
     Database,
     Erasable,
-    FileSize,
     Number,
     Points,
     Text,
@@ -122,20 +122,6 @@ class Assignment(Record):
     closes: Annotated[Timestamp | None, Since(2)] = None
 
 
-class QuizDefinition(Record):
-    """Makes an assignment a quiz.
-
-    Attributes:
-        manifest: Of the encrypted questions, ``size`` bytes that computers download like course files.
-        key: Their key, or None for an exam, whose key is released to each sitting.
-    """
-
-    settings: QuizSettings
-    manifest: ContentHash
-    size: FileSize
-    key: ContentHash | None
-
-
 class AssignmentPublish(Command):
     """Publish an assignment (course staff)."""
 
@@ -208,6 +194,7 @@ CREATE TABLE IF NOT EXISTS school_assignments (
     quiz BLOB,
     quiz_manifest BLOB,
     quiz_key BLOB,
+    quiz_key_slot INTEGER,
     stable_id INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_assignments_course ON school_assignments (course);
@@ -335,9 +322,9 @@ def _erase_publication(db: Database, positions: Sequence[int]) -> None:
 def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: CommandContext) -> RuleResult:
     _require_ordered_dates(command.content)
     quiz = command.quiz
-    require(quiz is None or command.draft is None, Outcome.INVALID)  # A schedule does not commit to a quiz.
+    require(quiz is None or command.draft is None or active_rules_version(db) >= 2, Outcome.INVALID)
     assignment, scheduled_by, stable_id = publish_to_course(
-        db, command, command.course, ctx, command.plan_id or ctx.record_id
+        db, command, command.course, ctx, command.plan_id or ctx.record_id, quiz=quiz
     )
     insert(
         db,
@@ -349,6 +336,7 @@ def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: Com
         quiz=None if quiz is None else encode(quiz.settings),
         quiz_manifest=None if quiz is None else quiz.manifest,
         quiz_key=None if quiz is None else quiz.key,
+        quiz_key_slot=None if quiz is None else quiz.key_slot,
         archived=False,
         closed=False,
         timestamp=ctx.timestamp,

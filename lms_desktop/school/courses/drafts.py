@@ -5,6 +5,9 @@ carries a commitment to its content, and its key is also wrapped for the storage
 reaches the scheduled time, one of them decrypts it and publishes it on the author's behalf. The rules check
 the commitment and the time, so a storage node can read a scheduled draft early but cannot alter it or publish
 it early.
+
+A quiz's draft holds its `QuizDefinition`, and its encrypted questions in place of attachments. Its answer key
+and an exam's key are separate records, which are never wrapped for storage nodes.
 """
 
 from typing import Annotated, ClassVar, NamedTuple, Protocol
@@ -15,6 +18,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import require_active_course, require_instructor
 from lms_desktop.school.courses.plan import clear_plan_record, require_plan_id, set_plan_record
+from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.encrypted_items import (
     ITEM_COLUMNS,
     EncryptedItem,
@@ -37,6 +41,7 @@ from lms_desktop.school.rules import (
     PrincipalKind,
     RuleResult,
     RuleViolationError,
+    active_rules_version,
     get_principal,
     insert,
     register_tables,
@@ -62,7 +67,7 @@ from lms_desktop.school.schema import (
 )
 from lms_desktop.trust.item_encryption import EncryptionContext, FileKey
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
-from lms_desktop.wire import Record, encode
+from lms_desktop.wire import Record, Since, encode
 
 _COMMITMENT_TAG = domain_tag("planned")
 
@@ -79,6 +84,7 @@ class DraftContent(ItemPlaintext):
         content: The encoded content for that command.
         nonce: Blinds the commitment, so that a guess at the content cannot be confirmed.
         key: The item key of its attachments.
+        quiz: For a quiz, the questions as they were last scheduled or published.
     """
 
     TYPE = "draft"
@@ -87,15 +93,21 @@ class DraftContent(ItemPlaintext):
     content: bytes
     nonce: Hash
     key: Hash
+    quiz: Annotated[QuizDefinition | None, Since(2)] = None
 
     def file_key(self, course: int) -> FileKey:
         """Return the key for the attachments. It survives edits, so they need not be encrypted again."""
         return FileKey(self.key, EncryptionContext("draftfile", course, 0, 0, b"", 0))
 
 
-def schedule_commitment(kind: int, content: Record, nonce: bytes) -> bytes:
+def schedule_commitment(
+    kind: int, content: Record, nonce: bytes, quiz: QuizDefinition | None = None
+) -> bytes:
     """Return the 32-byte commitment to the content that is scheduled for publication."""
-    return tagged_hash(_COMMITMENT_TAG, nonce, kind.to_bytes(8, "big"), encode_compact(content))
+    encoded = encode_compact(content)
+    if quiz is not None:
+        encoded += encode(quiz)  # MessagePack delimits itself.
+    return tagged_hash(_COMMITMENT_TAG, nonce, kind.to_bytes(8, "big"), encoded)
 
 
 class PublishSchedule(Record):
@@ -169,15 +181,17 @@ CREATE INDEX IF NOT EXISTS school_drafts_scheduled ON school_drafts (scheduled_a
     WHERE scheduled_at IS NOT NULL;
 """)
 
+_WORK_ACTIVITY = """
+    SELECT 1 FROM school_submissions WHERE assignment = :id
+    UNION ALL SELECT 1 FROM school_grades WHERE assignment = :id
+    UNION ALL SELECT 1 FROM school_records WHERE course = :course AND assignment = :id AND student
+    UNION ALL SELECT 1 FROM school_claims WHERE assignment = :id
+    UNION ALL SELECT 1 FROM school_exchanges WHERE course = :course AND assignment = :id
+    UNION ALL SELECT 1 FROM school_threads WHERE course = :course AND assignment = :id"""
+_QUIZ_ACTIVITY = f"{_WORK_ACTIVITY} UNION ALL SELECT 1 FROM school_attempts WHERE assignment = :id"
 _ACTIVITY_QUERIES = {
-    "assignment": """
-        SELECT 1 FROM school_submissions WHERE assignment = :id
-        UNION ALL SELECT 1 FROM school_grades WHERE assignment = :id
-        UNION ALL SELECT 1 FROM school_overrides WHERE assignment = :id AND addressed = :id
-        UNION ALL SELECT 1 FROM school_records WHERE course = :course AND assignment = :id AND student
-        UNION ALL SELECT 1 FROM school_claims WHERE assignment = :id
-        UNION ALL SELECT 1 FROM school_exchanges WHERE course = :course AND assignment = :id
-        UNION ALL SELECT 1 FROM school_threads WHERE course = :course AND assignment = :id""",
+    "assignment": f"""{_WORK_ACTIVITY}
+        UNION ALL SELECT 1 FROM school_overrides WHERE assignment = :id AND addressed = :id""",
     "material": "SELECT 1 FROM school_reads WHERE material = :id",
     "announcement": "SELECT 1 WHERE 0",
     "section": "SELECT 1 WHERE 0",
@@ -251,14 +265,16 @@ def _find_unpublishable(db: Database, item: int | None, course: int) -> tuple[st
         row = db.execute(sql, {"id": item, "course": course}).fetchone()
         if row is not None:
             quiz_sql = "SELECT 1 FROM school_assignments WHERE assignment = ? AND quiz IS NOT NULL"
-            require_no_row(db, Outcome.QUIZ_PUBLISHED, quiz_sql, (item,))
-            require_no_row(db, Outcome.HAS_STUDENT_ACTIVITY, activity_sql, {"id": item, "course": course})
+            is_quiz = db.execute(quiz_sql, (item,)).fetchone() is not None
+            require(not is_quiz or active_rules_version(db) >= 2, Outcome.QUIZ_PUBLISHED)
+            sql = _QUIZ_ACTIVITY if is_quiz else activity_sql
+            require_no_row(db, Outcome.HAS_STUDENT_ACTIVITY, sql, {"id": item, "course": course})
             return item_type, *row
     return "", "", None
 
 
 def _carry_over(db: Database, course: int, old: int | None, new: int) -> int:
-    """Move an item's tutor settings and overrides to its new ID, and return its stable ID.
+    """Move an item's tutor settings, overrides and extra attempts to its new ID, and return its stable ID.
 
     An item gets a new ID each time it is saved as a draft, published or unpublished.
     """
@@ -270,8 +286,11 @@ def _carry_over(db: Database, course: int, old: int | None, new: int) -> int:
     sql = """
         SELECT stable_id FROM school_drafts WHERE draft = :old AND course = :course
         UNION ALL SELECT stable_id FROM school_assignments WHERE assignment = :old AND course = :course"""
-    (stable_id,) = db.execute(sql, params).fetchone() or (new,)
-    return int(stable_id)
+    row = db.execute(sql, params).fetchone()
+    if row is None:
+        return new
+    db.execute("UPDATE school_attempt_grants SET assignment = :new WHERE assignment = :old", params)
+    return int(row[0])
 
 
 def _delete_draft(db: Database, draft: int) -> None:
@@ -281,10 +300,11 @@ def _delete_draft(db: Database, draft: int) -> None:
 
 
 def _unpublish(db: Database, item_type: str, item: int | None) -> None:
-    """Delete a published item with its revisions and read marks."""
+    """Delete a published item with its revisions and read marks, and a quiz's sitting and withdrawals."""
     db.execute(f"DELETE FROM school_{item_type}s WHERE {item_type} = ?", (item,))
     db.execute("DELETE FROM school_revisions WHERE item = ?", (item,))
-    db.execute("DELETE FROM school_assignments_seen WHERE assignment = ?", (item,))
+    for table in ("assignments_seen", "sittings", "withdrawn_items", "quiz_changes"):
+        db.execute(f"DELETE FROM school_{table} WHERE assignment = ?", (item,))
     db.execute("DELETE FROM school_announcements_seen WHERE announcement = ?", (item,))
 
 
@@ -302,6 +322,7 @@ def _apply_draft_delete(db: Database, command: DraftDelete, ctx: CommandContext)
     sql = "DELETE FROM school_overrides WHERE assignment = ? RETURNING override"
     for (override,) in db.execute(sql, (command.draft,)).fetchall():
         discard_item(db, override)
+    db.execute("DELETE FROM school_attempt_grants WHERE assignment = ?", (command.draft,))
     db.execute(
         "DELETE FROM school_current_tutor_settings WHERE course = ? AND assignment = ?",
         (course, command.draft),
@@ -340,6 +361,7 @@ def publish_to_course(
     plan_id: int | None = None,
     *,
     is_section: bool = False,
+    quiz: QuizDefinition | None = None,
 ) -> Publication:
     """Authorise a publish command, store the item's first revision and delete its draft.
 
@@ -348,6 +370,7 @@ def publish_to_course(
 
     Args:
         plan_id: Its entry in the plan, unless its draft has one. None keeps it out of the plan.
+        quiz: The command's, to which a schedule commits as well.
     """
     signer = ctx.signer or get_principal(db, ctx.author)
     scheduled_by, draft = None, command.draft
@@ -355,7 +378,8 @@ def publish_to_course(
         if draft is None:
             raise RuleViolationError(Outcome.WRONG_AUTHOR)
         require_active_course(db, course)
-        scheduled_by, client_session, seq = _require_due(db, command, draft, course, ctx)
+        commitment = schedule_commitment(command.KIND, command.content, draft.nonce, quiz)
+        scheduled_by, client_session, seq = _require_due(db, draft.draft, commitment, course, ctx)
         ctx = replace(ctx, author=scheduled_by, client_session=client_session, seq=seq, signer=None)
     else:
         require_instructor(db, course, ctx)
@@ -374,9 +398,9 @@ def publish_to_course(
 
 
 def _require_due(
-    db: Database, command: PublishCommand, draft: DraftReference, course: int, ctx: CommandContext
+    db: Database, draft: int, commitment: bytes, course: int, ctx: CommandContext
 ) -> tuple[int, bytes, int]:
-    """Return (author, client session, seq) of the command that scheduled this content.
+    """Return (author, client session, seq) of the command that scheduled the content with this commitment.
 
     Reject content that is not scheduled or not yet due. An erased command's commitment was checked before
     erasure.
@@ -384,13 +408,10 @@ def _require_due(
     sql = """
         SELECT scheduled_at, schedule_commitment, author, client_session, seq
         FROM school_drafts WHERE draft = ? AND course = ?"""
-    scheduled_at, commitment, *origin = require_row(db, Outcome.UNKNOWN_DRAFT, sql, (draft.draft, course))
+    scheduled_at, scheduled, *origin = require_row(db, Outcome.UNKNOWN_DRAFT, sql, (draft, course))
     require(scheduled_at is not None, Outcome.NOT_SCHEDULED)
     require(scheduled_at <= ctx.timestamp, Outcome.TOO_EARLY)
-    require(
-        ctx.erased or commitment == schedule_commitment(command.KIND, command.content, draft.nonce),
-        Outcome.NOT_SCHEDULED,
-    )
+    require(ctx.erased or commitment == scheduled, Outcome.NOT_SCHEDULED)
     author, client_session, seq = origin
     return author, client_session, seq
 

@@ -53,10 +53,11 @@ class BankBatch(RecordContent):
 class QuizDraft(RecordContent):
     """A quiz as its author edits it. It is kept after publishing, for retakes and course copies.
 
-    Its slot is its plan ID.
+    Its slot is its plan ID. A quiz that has been scheduled or unpublished also has an ordinary draft in that
+    entry of the plan. That one holds its stable ID, its overrides and its schedule, and is built from this.
 
     Attributes:
-        published_as: The assignment that it last became, or 0.
+        published_as: The assignment that it last became, or 0. Publishing on a schedule does not set it.
         points: The points possible to which scores are scaled, or 0 for the sum of the questions.
         students: Whom it will be assigned to, if `selected_only`.
     """

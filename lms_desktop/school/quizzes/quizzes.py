@@ -48,7 +48,7 @@ from lms_desktop.school.rules import (
     select_int,
 )
 from lms_desktop.school.schema import Command, Database, Hash, Number, Trait, length_range
-from lms_desktop.wire import decode, encode
+from lms_desktop.wire import Since, decode, encode
 
 LOST_START_WINDOW_MS: Final = 14 * deadlines.DAY
 FIXED_SETTINGS: Final = ("practice", "exam_mode", "shuffle_options")
@@ -570,7 +570,7 @@ def list_attempt_secrets(db: Database, assignment: int, student: int = 0) -> lis
 
 
 class QuizRow(Row):
-    """A published quiz. `QuizDefinition` describes ``manifest`` and ``key``.
+    """A published quiz. `QuizDefinition` describes ``manifest``, ``key`` and ``key_slot``.
 
     Attributes:
         sitting: The students who may start it now, if it is an exam.
@@ -591,6 +591,7 @@ class QuizRow(Row):
     grants: tuple[tuple[int, int], ...] = ()
     retaking: tuple[int, ...] = ()
     scale: PointScale = UNSCALED
+    key_slot: Annotated[int, Since(2)] = 0
 
     def allowed_attempts(self, student: int) -> int:
         """Return how many attempts a student may make in all."""
@@ -614,7 +615,7 @@ UNION SELECT student FROM school_attempt_grants g WHERE assignment = :quiz AND n
 def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
     """Return a quiz, or no rows if the assignment is unknown or of another kind."""
     sql = """
-        SELECT a.course, r.title, r.max_bytes, a.quiz, a.quiz_manifest, a.quiz_key, r.scale
+        SELECT a.course, r.title, r.max_bytes, a.quiz, a.quiz_manifest, a.quiz_key, r.scale, a.quiz_key_slot
         FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
         WHERE a.assignment = ? AND a.quiz IS NOT NULL"""
 
@@ -639,8 +640,11 @@ def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
             tuple(map(tuple, grants)),
             tuple(student for (student,) in db.execute(_RETAKING, {"quiz": assignment})),
             decode(PointScale, scale),
+            key_slot=key_slot,
         )
-        for course, title, max_bytes, settings, manifest, key, scale in db.execute(sql, (assignment,))
+        for course, title, max_bytes, settings, manifest, key, scale, key_slot in db.execute(
+            sql, (assignment,)
+        )
     ]
 
 

@@ -15,6 +15,7 @@ from lms_desktop.client.courses.course import (
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
@@ -51,7 +52,7 @@ class _CourseChoice(QWidget):
     changed = Signal()
 
     def __init__(
-        self, name: str, row: CourseRow, zone: str, due: Callable[[], int] | None, *, is_quiz: bool
+        self, name: str, row: CourseRow, zone: str, due: Callable[[], int] | None, *, can_schedule: bool
     ) -> None:
         super().__init__()
         self.course, self.title, self._default_due = (
@@ -72,7 +73,7 @@ class _CourseChoice(QWidget):
         dates = wrap_layout(vbox(due_row, self.publish, self.as_draft, gap=4, margins=(28, 0, 0, 0)))
         self.setLayout(vbox(self.box, dates, self.outcome, gap=2))
         due_row.setVisible(due is not None)
-        self.publish.setVisible(not is_quiz)
+        self.publish.setVisible(can_schedule)
         dates.hide()
         self.box.toggled.connect(dates.setVisible)
         self.box.clicked.connect(self._suggest_due_date)
@@ -150,7 +151,8 @@ class OtherCoursesField(QWidget):
     ) -> None:
         super().__init__()
         self.setObjectName(f"{prefix}.courses")
-        self._context, self._course, self._due, self._is_quiz = context, course, due, is_quiz
+        self._context, self._course, self._due = context, course, due
+        self._can_schedule = not is_quiz or supports_quiz_drafts(context.session)
         self.choices: dict[int, _CourseChoice] = {}
         self._rows = vbox(gap=2)
         hint = label(
@@ -171,7 +173,7 @@ class OtherCoursesField(QWidget):
             if row.is_staff and row.course != self._course:
                 name = f"{self.objectName()}.{row.course}"
                 self.choices[row.course] = choice = _CourseChoice(
-                    name, row, self._context.zone, self._due, is_quiz=self._is_quiz
+                    name, row, self._context.zone, self._due, can_schedule=self._can_schedule
                 )
                 choice.changed.connect(self.draft_changed)
                 self._rows.addWidget(choice)

@@ -8,6 +8,7 @@ from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.courses.plan import PlanItem, load_plan
 from lms_desktop.client.coursework.coursework import Coursework
 from lms_desktop.client.coursework.posting import duplicate
+from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.views.plan.actions import PlanActions
@@ -39,13 +40,13 @@ class ManageCard(Card):
                 partial(self._run, PlanActions.delete),
             )
             return
-        if not (work.is_quiz or row.archived):
-            self._add(
-                "unpublish",
-                _("Unpublish"),
-                _("Turns it back into a draft, unless students have started."),
-                partial(self._run, PlanActions.unpublish),
+        if not row.archived and (not work.is_quiz or supports_quiz_drafts(self._session)):
+            hint = (
+                _("Turns it back into a draft whose questions you can edit, until the first attempt starts.")
+                if work.is_quiz
+                else _("Turns it back into a draft, unless students have started.")
             )
+            self._add("unpublish", _("Unpublish"), hint, partial(self._run, PlanActions.unpublish))
         self._add(
             "archive",
             _("Unarchive") if row.archived else _("Archive"),

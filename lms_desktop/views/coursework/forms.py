@@ -12,6 +12,7 @@ from lms_desktop.client.courses.dates import require_ordered_dates
 from lms_desktop.client.coursework.coursework import DEFAULT_POINTS, Coursework
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -173,7 +174,7 @@ class QuizSettingsForm(SettingsFields):
             self._notice.set_message(
                 _(
                     "Attempts in progress get a longer time limit, but never a shorter one. "
-                    "To use other questions or change a disabled setting, duplicate the quiz."
+                    "To change the questions or a disabled setting, unpublish the quiz or duplicate it."
                 )
             )
         else:
@@ -227,7 +228,7 @@ class AudienceForm(QWidget):
         )
         timing = wrap_layout(vbox(12, label(_("Publication"), "strong"), self.schedule, gap=4))
         self.setLayout(vbox(label(_("Assign to"), "strong"), everyone, self._selected, picker, timing, gap=4))
-        timing.setVisible(work.row is None and not work.is_quiz)
+        timing.setVisible(work.row is None and (not work.is_quiz or supports_quiz_drafts(context.session)))
         picker.hide()
         self._selected.toggled.connect(picker.setVisible)
         (self._selected if audience.selected_only else everyone).setChecked(True)

@@ -181,12 +181,19 @@ class CourseworkPage(Page):
             facts.append(format_due(content.due, zone, now_ms()))
         if content.closes is not None:
             facts.append(_("closes {time}").format(time=format_datetime(content.closes, zone, now_ms())))
-        if work.record:
+        # A quiz draft's points and audience are settled when it is published.
+        is_final = bool(work.record) and work.quiz_draft is None
+        if is_final:
             facts.append(format_grading(content))
         if content.selected_only:
             facts.append(_("for selected students"))
-            if data and work.record and not data.audience.assigned:
+            if data and is_final and not data.audience.assigned:
                 notice = _("This is assigned to nobody. Select students on the Assign tab.")
+        if work.is_quiz and work.scheduled_at is not None:
+            notice = _(
+                "The questions were copied when this quiz was scheduled. After changing them, here or in the "
+                "bank, choose Schedule again."
+            )
         self._summary.setText("  ·  ".join(facts))
         self._notice.set_message(
             _("The course is archived, so this cannot be edited.") if course.archived else notice, "warning"
@@ -208,6 +215,14 @@ class CourseworkPage(Page):
         self.tabs.fill(Tab.SUBMISSIONS, self.roster)
         self.tabs.fill(Tab.HISTORY, None)
         self._history = None
+        if self.results is not None:
+            self.results.stop()
+            self.results.status.hide()
+            self.results.kept_scores.hide()
+            self.results.release.hide()
+            self.results = None
+            for tab in (Tab.ATTEMPTS, Tab.ANALYSIS, Tab.SCORES):
+                self.tabs.fill(tab, None)
         if self.roster is None:
             return
         self.roster.setFocusPolicy(Qt.FocusPolicy.NoFocus)
@@ -219,7 +234,7 @@ class CourseworkPage(Page):
             self.tabs.fill(Tab.ATTEMPTS, results.students)
             self.tabs.fill(Tab.ANALYSIS, results.questions)
             self.tabs.fill_scrolling(Tab.SCORES, results.scores, None)
-            self._heading.addLayout(hbox(results.counts, results.progress, stretch=0))
+            self._heading.addWidget(results.status)
             self._heading.addWidget(results.kept_scores)
             self._actions.addWidget(results.release)
             results.release.stackUnder(self.tabs)  # `tab_order` follows the order of children

@@ -6,6 +6,7 @@ from lms_desktop.assessment.grading_scheme import GradeItemRule
 from lms_desktop.assessment.quiz import MAX_QUESTIONS, QuizKey, QuizPlan
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import (
@@ -81,10 +82,11 @@ class QuizEditor(CourseworkEditor):
             selected_only=content.selected_only,
             students=self.audience.selection or (),
         )
+        publish_at = self.audience.schedule.value()
         if not as_draft:
             published = as_assignment(draft, await self._build_key(), self.context.zone)
             await confirm_publication(
-                self, self.context, self.work.course, published, rule, None, draft.students
+                self, self.context, self.work.course, published, rule, publish_at, draft.students
             )
         await self.save_rule(rule)
         if as_draft:
@@ -93,6 +95,10 @@ class QuizEditor(CourseworkEditor):
                 await save_quiz_draft(self._bank, self.work.plan_id, draft, self.place),
                 _("Draft saved"),
             )
-        else:
-            await publish_quiz_draft(self._bank, self.work.plan_id, draft, self.place)
+            return
+        await publish_quiz_draft(self._bank, self.work.plan_id, draft, self.place, publish_at)
+        if publish_at is None:
             self.messages.success(_("“{title}” published").format(title=draft.title))
+        else:
+            time = format_datetime(publish_at, self.context.zone, now_ms())
+            self.messages.success(_("“{title}” scheduled for {time}").format(title=draft.title, time=time))

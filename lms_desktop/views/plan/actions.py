@@ -21,6 +21,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.changes import set_archived
+from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.plan_items import ItemKind
@@ -133,20 +134,23 @@ class PlanActions:
         if self._plan.can_edit and isinstance(item.draft, Draft):
             if item.solves:
                 actions[_("&Release solutions ...")] = self._start(self._release, item.draft)
-            if item.draft.row.scheduled_at is not None:
+            if item.scheduled_at is not None:
                 actions[_("Ca&ncel schedule")] = self._start(cancel_schedule, page, item.draft)
         return actions
 
     def for_items(self, items: Sequence[PlanItem]) -> MenuActions:
         """Return the commands that apply to at least one of `items`."""
         published = [item for item in items if item.record and not item.archived]
+        scheduled = [item for item in items if item.scheduled_at is not None]
+        supports_quizzes = supports_quiz_drafts(self._session)
+        changeable = [item for item in items if supports_quizzes or item.kind is not ItemKind.QUIZ]
         commands = (
             (_("&Publish now"), self.publish, [item for item in items if item.draft and not item.solves]),
             (
                 _("&Schedule ..."),
                 self._schedule,
                 [item for item in items if item.draft]
-                if any(isinstance(item.draft, Draft) and not item.solves for item in items)
+                if any(item.draft and not item.solves for item in changeable)
                 else [],
             ),
             (
@@ -157,7 +161,7 @@ class PlanActions:
             (
                 _("&Unpublish"),
                 self.unpublish,
-                published if len(items) > 1 or items[0].kind is not ItemKind.QUIZ else [],
+                [*published, *scheduled] if any(item in published for item in changeable) else [],
             ),
             (_("&Archive"), self.archive, [item for item in published if not item.is_heading]),
             (_("Un&archive"), self.archive, [item for item in items if item.archived]),
@@ -185,9 +189,9 @@ class PlanActions:
         has_quiz = any(item.kind is ItemKind.QUIZ for item in todo)
         if len(todo) > 1 or has_quiz:
             note = _("Students will see them at once.")
-            if any(isinstance(item.draft, Draft) and item.draft.row.scheduled_at for item in todo):
+            if any(item.scheduled_at for item in todo):
                 note += " " + _("This includes items that are scheduled for later.")
-            if has_quiz:
+            if has_quiz and not supports_quiz_drafts(session):
                 note += " " + _("Quizzes cannot be unpublished.")
             self._confirm(
                 todo,
@@ -245,7 +249,7 @@ class PlanActions:
             self._notify(format_unpublished_message(items[0].title))
             return
         title = ngettext("Unpublish {n} item?", "Unpublish {n} items?", len(items))
-        note = _("They become drafts. Quizzes, and items that students have already used, stay published.")
+        note = _("They become unscheduled drafts. Items that students have already used stay published.")
         self._confirm(
             items,
             title,

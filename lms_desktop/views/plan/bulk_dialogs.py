@@ -107,7 +107,10 @@ class BulkPostDialog(BulkDialog):
         for row in courses:
             self._target.addItem(f"{row.content.title} ({row.content.code})", row.course)
         self._days = named(QSpinBox(minimum=-999, maximum=999), "bulk_dialog.days", _("Days to add to dates"))
-        hint = _("Published items are published there too, and drafts stay drafts.")
+        hint = _(
+            "Published items are published there too, and drafts stay drafts. Quizzes and scheduled items "
+            "appear as many days later as you add."
+        )
         self.add(
             form_field(_("C&ourse"), self._target, hint), form_field(_("Days to add to dates"), self._days)
         )

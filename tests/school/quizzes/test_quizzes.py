@@ -5,10 +5,17 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.audit.audit import Purge
-from lms_desktop.school.courses.assignments import AssignmentArchive, AssignmentClose
+from lms_desktop.school.courses.assignments import (
+    Assignment,
+    AssignmentArchive,
+    AssignmentClose,
+    AssignmentPublish,
+)
 from lms_desktop.school.courses.courses import CourseUnenrol
-from lms_desktop.school.courses.drafts import DraftSave
+from lms_desktop.school.courses.drafts import DraftReference, DraftSave, PublishSchedule, schedule_commitment
 from lms_desktop.school.courses.materials import material_manifests
+from lms_desktop.school.courses.overrides import OverrideIdRow, list_override_ids
+from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role
@@ -33,7 +40,20 @@ from lms_desktop.school.submissions.submissions import (
     SubmissionWithdraw,
     list_submission_versions,
 )
-from tests.school.world import ADMIN, MACHINE_A, Classroom, fake_encrypted_item, seed
+from tests.school.world import (
+    ADMIN,
+    MACHINE_A,
+    START,
+    ZONE,
+    Classroom,
+    fake_encrypted_item,
+    make_override,
+    seed,
+)
+
+QUIZ = Assignment("Quiz", "", None, START + 3 * DAY, ZONE, 1_000)
+DEFINITION = QuizDefinition(QuizSettings(), seed("new questions"), 4_136, seed("new key"), key_slot=5)
+NONCE = seed("nonce")
 
 
 @pytest.fixture
@@ -167,10 +187,61 @@ def test_submission_survives_a_recovery_that_lost_its_start(classroom: Classroom
     assert world.reject(ann, finish(classroom, exam, 103)) is Outcome.NO_ATTEMPTS_LEFT
 
 
+def test_quiz_can_be_unpublished_until_an_attempt_starts(classroom: Classroom, exam: int) -> None:
+    unpublish = DraftSave(classroom.course, exam, fake_encrypted_item())
+    started = classroom.copy().world
+    started.accept(classroom.ann, start(exam))
+    assert started.reject(classroom.instructor, unpublish) is Outcome.HAS_STUDENT_ACTIVITY
+    classroom.world.accept(classroom.instructor, unpublish)
+    assert classroom.world.reject(classroom.ann, start(exam)) is Outcome.UNKNOWN_ASSIGNMENT
+
+
+def test_republished_quiz_keeps_extensions_and_extra_attempts_only(classroom: Classroom, exam: int) -> None:
+    world, staff = classroom.world, classroom.instructor
+    override = world.accept(staff, make_override(exam, classroom.ann, world.now + 9 * DAY))
+    world.accept(staff, AttemptGrant(exam, classroom.ann, 3))
+    world.accept(staff, QuizItemWithdraw(exam, 0, True))
+    draft = world.accept(staff, DraftSave(classroom.course, exam, fake_encrypted_item()))
+    assert material_manifests(world.db) == []
+    quiz = world.accept(
+        staff, AssignmentPublish(classroom.course, QUIZ, DraftReference(draft, NONCE), DEFINITION)
+    )
+    (row,) = get_quiz(world.db, quiz)
+    assert (row.grants, row.sitting, row.withdrawn, row.key_slot) == (((classroom.ann, 3),), (), (), 5)
+    assert list_override_ids(world.db, classroom.ann) == [OverrideIdRow(override, quiz)]
+
+
+def test_machine_can_publish_only_the_scheduled_questions(classroom: Classroom) -> None:
+    world = classroom.world
+    commitment = schedule_commitment(AssignmentPublish.KIND, QUIZ, NONCE, DEFINITION)
+    save = DraftSave(
+        classroom.course, None, fake_encrypted_item(), PublishSchedule(world.now, commitment, ())
+    )
+    draft = world.accept(classroom.instructor, save)
+    publish = AssignmentPublish(classroom.course, QUIZ, DraftReference(draft, NONCE), DEFINITION)
+    for other in (
+        None,
+        replace(DEFINITION, manifest=seed("other questions")),
+        replace(DEFINITION, settings=QuizSettings(attempts=9)),
+        replace(DEFINITION, key_slot=6),
+    ):
+        assert world.reject(MACHINE_A, replace(publish, quiz=other)) is Outcome.NOT_SCHEDULED
+    world.accept(MACHINE_A, publish)
+    assert get_quiz(world.db, draft)[0].manifest == DEFINITION.manifest
+
+
+def test_first_rules_neither_unpublish_nor_schedule_a_quiz(classroom: Classroom, exam: int) -> None:
+    world, staff = classroom.world, classroom.instructor
+    world.db.execute("UPDATE school_settings SET rules_version = 1")
+    unpublish = DraftSave(classroom.course, exam, fake_encrypted_item())
+    assert world.reject(staff, unpublish) is Outcome.QUIZ_PUBLISHED
+    origin = DraftReference(world.accept(staff, replace(unpublish, replaces=None)), NONCE)
+    publish = AssignmentPublish(classroom.course, QUIZ, origin, replace(DEFINITION, key_slot=0))
+    assert world.reject(staff, publish) is Outcome.INVALID
+
+
 def test_questions_are_distributed_and_backed_up_until_erased(classroom: Classroom, exam: int) -> None:
     world, published_at = classroom.world, classroom.world.index - 1
-    unpublish = DraftSave(classroom.course, exam, fake_encrypted_item())
-    assert world.reject(classroom.instructor, unpublish) is Outcome.QUIZ_PUBLISHED
     assert material_manifests(world.db) == current_quiz_manifests(world.db, world.now) == [seed("questions")]
     world.accept(ADMIN, Purge((published_at,), "Wrong course"))
     assert material_manifests(world.db) == current_quiz_manifests(world.db, world.now) == []

@@ -12,9 +12,9 @@ from lms_desktop.school.courses.assignments import (
     AssignmentClose,
     AssignmentEdit,
     AssignmentPublish,
-    QuizDefinition,
 )
 from lms_desktop.school.courses.overrides import Accommodation, ExtensionPermit
+from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.deadlines import MINUTE, NO_DUE_DATE, end_of_minute
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome

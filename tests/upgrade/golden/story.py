@@ -22,6 +22,8 @@ from lms_desktop.client.audit import erasure
 from lms_desktop.client.cohorts import cohorts, year_end
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
 from lms_desktop.client.courses.staff import save_group, set_staff
+from lms_desktop.client.coursework.coursework import find_coursework
+from lms_desktop.client.coursework.unpublishing import unpublish_quiz
 from lms_desktop.client.discussions import discussions
 from lms_desktop.client.drafts import TextDraft
 from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, encrypt_item
@@ -36,7 +38,7 @@ from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring, publishing, timing
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
-from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
 from lms_desktop.client.quizzes.submitting import upload_response_file
 from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.submissions import claims, receipts, student_assignment, submit, working_copies
@@ -106,6 +108,7 @@ class Story:
 
     async def second_term(self) -> None:
         await self._sit_exam()
+        await self._reschedule_quiz()
         await self._take_random_quiz()
         await self._leave_work_unfinished()
         await self._reset_keys()
@@ -371,6 +374,18 @@ class Story:
                     await scorer.save_mark(scored, response.response, ResponseMark(150, "Good"))
         await scorer.score()
         await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=exam))
+
+    async def _reschedule_quiz(self) -> None:
+        """Unpublish a quiz and schedule it for a time that no test reaches."""
+        bank = ItemBank(self.staff, self.course)
+        (question,), _sent = await bank.add([ITEMS["true_false"]])
+        draft = QuizDraft("Scheduled quiz", due=NO_DUE_DATE, plan=QuizPlan((FixedQuestion(question),), EXAM))
+        slot = random_id()
+        await publish_quiz_draft(bank, slot, draft)
+        work = await find_coursework(self.staff, self.course, slot)
+        assert work is not None
+        await unpublish_quiz(self.staff, work)
+        await publish_quiz_draft(bank, slot, draft, publish_at=NO_DUE_DATE - 1)
 
     async def _take_random_quiz(self) -> None:
         """Mia answers every question that she draws, so any other draw would lose points."""

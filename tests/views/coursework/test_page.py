@@ -29,7 +29,7 @@ from lms_desktop.views.courses.announcements import AnnouncementDialog
 from lms_desktop.views.courses.posting import PostedItem, post_to_courses
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
-from tests.e2e.lab import DAY_MS
+from tests.e2e.lab import DAY_MS, HOUR_MS
 from tests.support.exams import open_exam
 from tests.support.quiz_items import sample_quiz
 from tests.support.rubrics import RUBRIC
@@ -192,6 +192,34 @@ def test_quiz_draft_does_not_overwrite_a_newer_one(omar: Actor) -> None:
     for _try in range(2):
         omar.press("coursework.save_draft")
     assert omar.page.work.quiz_draft.content == replace(draft, title="Mine", text="Theirs")
+
+
+def test_quiz_is_unpublished_edited_and_scheduled_on_its_page(omar: Actor) -> None:
+    staff = omar.window.session
+    quiz = omar.run(open_exam(staff, first_course(omar), key=sample_quiz("numeric", "essay")))
+    open_coursework(omar, quiz.assignment, Tab.SETTINGS)
+    omar.press("coursework.unpublish")
+    omar.wait_until(lambda: omar.page.work.quiz_draft)
+    editor = switch_to(omar, Tab.QUESTIONS)
+    assert len(editor.questions.entries) == 2
+    assert not omar.page.tabs.isTabVisible(Tab.ATTEMPTS)
+    assert "to release" not in omar.visible_text()
+
+    switch_to(omar, Tab.ASSIGN)
+    omar.press("coursework.schedule")
+    publish_at = omar.run(staff.now_ms()) // HOUR_MS * HOUR_MS + 2 * HOUR_MS
+    editor.audience.schedule.at.set_timestamp(publish_at)
+    omar.press("coursework.ok")
+    omar.wait_for_text("copied when this quiz was scheduled")
+    switch_to(omar, Tab.ASSIGN)
+    assert omar.page.work.scheduled_at == publish_at
+
+    switch_to(omar, Tab.ASSIGN)
+    omar.press("coursework.schedule")
+    omar.press("coursework.ok")
+    omar.wait_until(lambda: omar.page.work.row)
+    switch_to(omar, Tab.ATTEMPTS)
+    assert omar.page.work.stable_id == quiz.assignment
 
 
 def test_saved_edit_can_be_changed_back_before_it_syncs(omar: Actor) -> None:

@@ -1,26 +1,40 @@
-"""Saves and publishes quiz drafts."""
+"""Saves, schedules and publishes quiz drafts.
+
+The author edits a `QuizDraft` record. Once a quiz has been scheduled or unpublished, its entry in the plan
+also holds an ordinary `Draft`, its plan draft, which the functions below keep in step.
+"""
 
 import asyncio
 import secrets
+from collections.abc import Collection
 from contextlib import suppress
 
 from msgspec.structs import replace
 
+from lms_desktop.assessment.grading_scheme import GradeItemRule
 from lms_desktop.assessment.quiz import QuizKey, QuizPlan, build_quiz
 from lms_desktop.assessment.scaling import UNSCALED
-from lms_desktop.client.batch import require_online
-from lms_desktop.client.courses.audience import assign_to
+from lms_desktop.client.batch import require_committed, require_online
+from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses.audience import assign_to, load_audience, save_selection
 from lms_desktop.client.courses.dates import require_ordered_dates
+from lms_desktop.client.courses.drafts import Content, Draft
 from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
-from lms_desktop.client.errors import ClientError, InvalidInputError, as_input_error
+from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidInputError, as_input_error
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.quizzes.publishing import publish_quiz
-from lms_desktop.client.records import save_record
-from lms_desktop.client.session import WriteResult, encode_command
+from lms_desktop.client.quizzes.publishing import (
+    list_key_records,
+    publish_quiz,
+    require_quiz_drafts,
+    schedule_quiz,
+)
+from lms_desktop.client.records import LoadedRecord, delete_records, save_record
+from lms_desktop.client.session import Session, WriteResult, encode_command
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
+from lms_desktop.school.courses.drafts import list_drafts
 from lms_desktop.school.courses.plan import list_plan_entries
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
@@ -36,7 +50,35 @@ async def build_key(bank: ItemBank, plan: QuizPlan) -> QuizKey:
 async def save_quiz_draft(
     bank: ItemBank, slot: int, draft: QuizDraft, place: Placement | None = None
 ) -> WriteResult:
-    """Store a draft, which need not be complete. `slot` is its plan ID, and `place` positions a new one."""
+    """Store a draft, which need not be complete, and cancel any schedule.
+
+    Args:
+        slot: Its plan ID.
+        place: Positions a new one.
+    """
+    session = bank.session
+    plan_draft = await _find_plan_draft(bank, slot)
+    sent = await _save_record(bank, slot, draft, place)
+    if plan_draft is None:
+        return sent
+    content = outline(draft, session.zone)
+    return await drafts.save_draft(session, course=bank.course, content=content, draft=plan_draft)
+
+
+async def _find_plan_draft(bank: ItemBank, slot: int) -> Draft[Content] | None:
+    session = bank.session
+    records = {entry.plan_id: entry.record for entry in await session.query(list_plan_entries, bank.course)}
+    if all(row.draft != records.get(slot) for row in await session.query(list_drafts, bank.course)):
+        return None
+    for draft in await drafts.list_drafts(session, course=bank.course):
+        if draft.number == records[slot] and draft.is_quiz:
+            return draft
+    raise CannotDecryptError(_("Draft not available"), hint=_("Try again when syncing has finished."))
+
+
+async def _save_record(
+    bank: ItemBank, slot: int, draft: QuizDraft, place: Placement | None = None
+) -> WriteResult:
     if len(draft.text) > limits.MAX_TEXT_LENGTH:
         raise InvalidInputError(
             _("The instructions are too long."), hint=_("Move part of them to a text-only question.")
@@ -50,34 +92,74 @@ async def save_quiz_draft(
     return await save_record(bank.session, draft, course=bank.course, slot=slot)
 
 
-def as_assignment(draft: QuizDraft, key: QuizKey, zone: str) -> Assignment:
-    """Return the assignment that a draft becomes."""
-    scale = UNSCALED.rescaled(key.points, draft.points)
-    points = 0 if key.settings.practice else scale.apply(key.points)
+async def delete_quiz_draft(
+    session: Session, record: LoadedRecord[QuizDraft], plan_draft: Draft[Content] | None
+) -> None:
+    """Delete an unpublished quiz, which cancels its schedule. Its questions stay in the bank."""
+    rows = [record.row]
+    if plan_draft is not None:
+        await require_online(session)
+        rows += await list_key_records(session, plan_draft)
+        require_committed(await drafts.delete_draft(session, draft=plan_draft))
+    await delete_records(session, rows)
+
+
+def outline(draft: QuizDraft, zone: str) -> Assignment:
+    """Return a draft without its questions. `points` 0 stands for their sum."""
     return Assignment(
         draft.title,
         draft.text,
         None,
-        draft.due or NO_DUE_DATE,
+        draft.due,
         zone,
-        points,
-        scale=scale,
+        draft.points,
         selected_only=draft.selected_only,
         opens=draft.opens,
         closes=draft.closes,
     )
 
 
+def as_quiz_draft(content: Assignment, plan: QuizPlan) -> QuizDraft:
+    """Return the draft that has this `outline` and these questions."""
+    return QuizDraft(
+        content.title,
+        content.text,
+        content.due,
+        plan,
+        points=content.points,
+        selected_only=content.selected_only,
+        opens=content.opens,
+        closes=content.closes,
+    )
+
+
+def as_assignment(draft: QuizDraft, key: QuizKey, zone: str) -> Assignment:
+    """Return the assignment that a draft becomes."""
+    scale = UNSCALED.rescaled(key.points, draft.points)
+    points = 0 if key.settings.practice else scale.apply(key.points)
+    return replace(outline(draft, zone), due=draft.due or NO_DUE_DATE, points=points, scale=scale)
+
+
 async def publish_quiz_draft(
-    bank: ItemBank, slot: int, draft: QuizDraft, place: Placement | None = None
+    bank: ItemBank, slot: int, draft: QuizDraft, place: Placement | None = None, publish_at: int | None = None
 ) -> int:
     """Save a draft, publish it as a new assignment and return that assignment's ID.
 
+    Args:
+        publish_at: When the storage nodes should publish it, as Unix time in ms. The questions are copied
+            from the bank now.
+
     Raises:
-        InvalidInputError: It is invalid or already published, or has a selection and there is no quorum.
+        InvalidInputError: It is invalid or already published. Or there is no quorum, and it has a selection
+            or a plan draft.
+        FeatureUnavailableError: The school's rules cannot schedule quizzes yet.
     """
+    if publish_at is not None:
+        await require_quiz_drafts(bank.session)
+    plan_draft = await _find_plan_draft(bank, slot)
     entries = await bank.session.query(list_plan_entries, bank.course)
-    if not draft.published_as and any(entry.plan_id == slot and entry.record for entry in entries):
+    is_taken = plan_draft is None and any(entry.plan_id == slot and entry.record for entry in entries)
+    if is_taken and (publish_at is not None or not draft.published_as):
         raise InvalidInputError(_("This quiz has already been published."))
     key = await build_key(bank, draft.plan)
     if not 0 < key.points <= limits.MAX_POINTS:
@@ -87,25 +169,65 @@ async def publish_quiz_draft(
             ),
             hint=_("Change the points of its questions."),
         )
-    if draft.students:
+    if draft.students or plan_draft is not None:
         await require_online(bank.session)
-    await save_quiz_draft(bank, slot, draft, place)
+    await _save_record(bank, slot, draft, place)
+    if plan_draft is not None:
+        assert isinstance(plan_draft.content, Assignment)
+        selection = draft.students if draft.selected_only else None
+        await _select(bank, plan_draft.number, selection, selected_only=plan_draft.content.selected_only)
     # Leaving the page must not leave a published quiz without its category or its students.
-    return await asyncio.shield(_publish(bank, slot, draft, key))
+    if publish_at is None:
+        return await asyncio.shield(_publish(bank, slot, draft, key, plan_draft))
+    return await asyncio.shield(_schedule(bank, slot, draft, key, plan_draft, publish_at))
 
 
-async def _publish(bank: ItemBank, slot: int, draft: QuizDraft, key: QuizKey) -> int:
+async def _publish(
+    bank: ItemBank, slot: int, draft: QuizDraft, key: QuizKey, plan_draft: Draft[Content] | None
+) -> int:
     content = as_assignment(draft, key, bank.session.zone)
     scheme = await load_scheme(bank.session, bank.course)
     # Publishing a draft again makes a second quiz, which needs its own entry in the plan.
-    assignment = await publish_quiz(
-        bank.session, bank.course, content, key, None if draft.published_as else slot
-    )
+    plan_id = None if draft.published_as else slot
+    assignment = await publish_quiz(bank.session, bank.course, content, key, plan_id, plan_draft)
     with suppress(ClientError):  # reporting a failure now would invite publishing twice
-        rule = replace(scheme.rule_for(slot, draft.published_as), item=assignment)
-        if rule != scheme.rule_for(assignment):
-            await save_item_rule(bank.session, bank.course, rule)
-        await save_quiz_draft(bank, slot, replace(draft, published_as=assignment, students=()))
-    if draft.students:
+        if plan_draft is None:
+            await _keep_category(bank, scheme.rule_for(slot, draft.published_as), assignment)
+        await _save_record(bank, slot, replace(draft, published_as=assignment, students=()))
+    if draft.students and plan_draft is None:
         await assign_to(bank.session, assignment=assignment, students=draft.students)
     return assignment
+
+
+async def _schedule(
+    bank: ItemBank,
+    slot: int,
+    draft: QuizDraft,
+    key: QuizKey,
+    plan_draft: Draft[Content] | None,
+    publish_at: int,
+) -> int:
+    content = as_assignment(draft, key, bank.session.zone)
+    scheme = await load_scheme(bank.session, bank.course)
+    number = await schedule_quiz(
+        bank.session, bank.course, content, key, plan_id=slot, draft=plan_draft, publish_at=publish_at
+    )
+    if plan_draft is None:
+        await _keep_category(bank, scheme.rule_for(slot, draft.published_as), number)
+        if draft.students:
+            await _select(bank, number, draft.students, selected_only=True)
+    return number
+
+
+async def _keep_category(bank: ItemBank, rule: GradeItemRule, stable_id: int) -> None:
+    """Give a quiz's first stable ID the rule that it had under its plan ID."""
+    rule = replace(rule, item=stable_id)
+    if rule != GradeItemRule(stable_id):
+        await save_item_rule(bank.session, bank.course, rule)
+
+
+async def _select(
+    bank: ItemBank, draft: int, selection: Collection[int] | None, *, selected_only: bool
+) -> None:
+    audience = await load_audience(bank.session, bank.course, draft, selected_only=selected_only)
+    await save_selection(bank.session, audience, selection)

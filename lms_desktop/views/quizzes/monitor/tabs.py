@@ -18,7 +18,7 @@ from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
 from lms_desktop.views.quizzes.monitor.students import StudentMonitor
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.bar_chart import BarChart, percent_histogram
-from lms_desktop.views.widgets.common import Banner, Card, button, label
+from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label, wrap_layout
 
 POLL_MS = 3_000
 
@@ -30,7 +30,8 @@ class QuizResultTabs:
         self._page, self._assignment = page, assignment
         self.session, self.tasks = page.session, page.tasks
         self._scoring = BackgroundScoring(page, assignment)
-        self.progress, self.counts = self._scoring.progress, label("", "muted", wrap=True)
+        self.counts = label("", "muted", wrap=True)
+        self.status = wrap_layout(hbox(self.counts, self._scoring.progress, stretch=0))
         self.release = button(
             _("&Release ..."),
             "monitor.release",
@@ -50,6 +51,7 @@ class QuizResultTabs:
         )
         self._scores.setMinimumHeight(260)
         self.scores = Card(label(_("Scores (%)"), "section"), self._summary, self._scores)
+        self._polling: asyncio.Task[None] | None = None
         self._timer = QTimer(page, interval=POLL_MS)
         self._timer.timeout.connect(self._poll)
 
@@ -113,7 +115,7 @@ class QuizResultTabs:
 
     def _poll(self) -> None:
         if not self.tasks.is_running("poll"):
-            self.tasks.start(self.students.poll(), key="poll")
+            self._polling = self.tasks.start(self.students.poll(), key="poll")
 
     async def _prepare_release(self) -> None:
         await self._scoring.finish()
@@ -127,6 +129,8 @@ class QuizResultTabs:
     def stop(self) -> None:
         """Stop polling."""
         self._timer.stop()
+        if self._polling is not None:
+            self._polling.cancel()
 
 
 def _totals(results: QuizResults) -> dict[int, int | None]:

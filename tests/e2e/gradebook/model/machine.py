@@ -16,6 +16,7 @@ from fractions import Fraction
 from pathlib import Path
 from typing import Any
 
+import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 from msgspec.structs import replace
@@ -40,13 +41,14 @@ from lms_desktop.assessment.rubrics import (
     set_score,
 )
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
-from lms_desktop.client.bulk_publishing import publish_items
+from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import copy, extensions
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses.audience import assign_to, load_audience
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.errors import ClientError
 from lms_desktop.client.gradebook import changes, editing, settings, transfers
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
@@ -60,11 +62,11 @@ from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.timing import set_extra_time
-from lms_desktop.client.records import load_records
+from lms_desktop.client.records import load_record, load_records
 from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.demo.school import ZONE
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.assignments import Assignment, get_assignment
 from lms_desktop.school.deadlines import from_local
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.machines.lifecycle import Void
@@ -133,6 +135,8 @@ class Course:
     cohort: int
     model: oracle.Course
     items: dict[str, int]
+    stable_ids: dict[str, int]
+    bank_key: str
 
 
 class SchoolYear(RuleBasedStateMachine):
@@ -494,6 +498,36 @@ class SchoolYear(RuleBasedStateMachine):
         item.key = key
         await self._rescore_as_previewed(course, preview)
 
+    @rule(student=STUDENTS, key=st.sampled_from(["ab", "bb", "aa"]), scheduled=st.booleans())
+    @blocking
+    async def replace_questions(self, student: str, key: str, scheduled: bool) -> None:
+        """Unpublish the quiz, edit it and publish it again. That is refused once anyone has work in it."""
+        course, item = self._find(student, "quiz")
+        if item.due < self.today or course.model.former:
+            return
+        plan = await load_plan(self.staff, course.id)
+        entry = next(entry for entry in plan.items if entry.title == "quiz")
+        if any(work.answers or work.draft for work in item.work.values()):
+            with pytest.raises(ClientError, match="cannot be unpublished"):
+                await unpublish_item(self.staff, plan, entry)
+            return
+        await unpublish_item(self.staff, plan, entry)
+        record = await load_record(self.staff, QuizDraft, course=course.id, slot=entry.plan_id)
+        assert record is not None
+        bank = ItemBank(self.staff, course.id)
+        await bank.load()
+        questions, _sent = await bank.add(_questions(key))
+        edited = replace(record.content.plan, entries=tuple(map(FixedQuestion, questions)))
+        publish_at = await self.staff.now_ms() if scheduled else None
+        number = await publish_quiz_draft(
+            bank, entry.plan_id, replace(record.content, plan=edited), publish_at=publish_at
+        )
+        await eventually(lambda: self.staff.query(get_assignment, number))
+        course.items["quiz"] = number
+        course.bank_key = item.key = key
+        item.withdrawn = False
+        item.factor = Fraction(item.points, sum(oracle.QUESTION_POINTS))
+
     @rule(student=STUDENTS)
     @blocking
     async def toggle_withdrawal(self, student: str) -> None:
@@ -524,7 +558,7 @@ class SchoolYear(RuleBasedStateMachine):
         course = self._course_of(student)
         model = deepcopy(course.model)
         model.scheme, model.items[title].category = scheme, category
-        new = _grading_scheme(model, course.items)
+        new = _grading_scheme(model, course.stable_ids)
         async with self._previewed(course, changes.set_scheme(new)):
             await settings.save_scheme(self.staff, course=course.id, scheme=new, replaces=None)
             course.model = model
@@ -543,7 +577,7 @@ class SchoolYear(RuleBasedStateMachine):
         assert not result.rejected
         copied = await load_plan(self.staff, number)
         assert not (await publish_items(self.staff, copied, copied.items)).failed
-        model = original.model.copy(days, bank_key=ITEMS["quiz"].key)
+        model = original.model.copy(days, bank_key=original.bank_key)
         await self._move(student, await self._add_course(number, model))
 
     @rule(student=STUDENTS, to=st.integers(0, MAX_COURSES - 1))
@@ -724,7 +758,8 @@ class SchoolYear(RuleBasedStateMachine):
         cohort = await cohorts.save_cohort(self.room.admin, title=str(number), added=members)
         await cohorts.link_cohort(self.staff, course=number, cohort=cohort)
         book = await load_gradebook(self.staff, course=number)
-        self.courses.append(Course(number, cohort, model, {item.title: item.id for item in book.items}))
+        ids = {item.title: item.id for item in book.items}
+        self.courses.append(Course(number, cohort, model, ids, dict(ids), model.items["quiz"].key))
         return self.courses[-1]
 
     async def _move(self, student: str, new: Course) -> None:

@@ -92,6 +92,24 @@ def play_second_term(state: SchoolYear) -> None:
     state.check()
 
 
+@pytest.mark.parametrize("scheduled", [False, True])
+def test_quiz_with_new_questions_counts_as_before(state: SchoolYear, scheduled: bool) -> None:
+    state.start(Scheme())
+    state.assign("mia", "quiz", {"mia"})
+    state.extend("mia", "quiz", 2)
+    state.edit_points("mia", "quiz", 50, rescale=True)
+    state.toggle_withdrawal("mia")
+    state.replace_questions("mia", "bb", scheduled)
+    state.wait(2)
+    state.take_quiz("mia", "ab", release=True)
+    state.check()
+    state.copy_course("yusuf", shift=True)
+    state.assign("yusuf", "quiz", None)
+    state.take_quiz("yusuf", "ba", release=True)
+    state.replace_questions("yusuf", "aa", scheduled)
+    state.check()
+
+
 def test_grades_survive_passphrase_resets(state: SchoolYear) -> None:
     async def reset_students() -> None:
         school, admin = state.room.school, state.room.admin

@@ -1,0 +1,77 @@
+"""Turns a published quiz back into a draft."""
+
+from msgspec.structs import replace
+
+from lms_desktop.client.batch import require_committed, require_online
+from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses.audience import load_audience
+from lms_desktop.client.coursework.coursework import Coursework
+from lms_desktop.client.coursework.questions import copy_questions, duplicate_questions
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.blobs import get_manifest
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import as_quiz_draft, save_quiz_draft
+from lms_desktop.client.quizzes.lost_starts import read_start_copies
+from lms_desktop.client.quizzes.publishing import (
+    load_quiz,
+    load_staff_paper,
+    require_quiz_drafts,
+)
+from lms_desktop.client.records import load_records
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.quiz_definition import QuizDefinition
+from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey
+from lms_desktop.school.quizzes.quizzes import QuizRow, list_attempts
+
+
+async def unpublish_quiz(session: Session, work: Coursework) -> None:
+    """Make a published quiz editable again. It keeps its place, category, audience and extensions.
+
+    The draft uses the bank's questions as they are now, or the published ones if their key was corrected.
+
+    Raises:
+        InvalidInputError: A student has started it, or there is no quorum.
+        CommandRejectedError: It has other student activity, or an attempt started meanwhile.
+        FeatureUnavailableError: See `require_quiz_drafts`.
+    """
+    await require_quiz_drafts(session)
+    await require_online(session)
+    quiz = await load_quiz(session, work.record)
+    if await _has_started(session, quiz):
+        raise InvalidInputError(
+            _("A student has started this quiz, so it cannot be unpublished."),
+            hint=_("Correct its key, withdraw a question, or archive it and publish a duplicate."),
+        )
+    bank = ItemBank(session, work.course)
+    load_plan = copy_questions if await _is_corrected(session, quiz) else duplicate_questions
+    draft = as_quiz_draft(work.content, await load_plan(session, work, bank))
+    key = (await load_staff_paper(session, quiz)).answer_key
+    assert key is not None
+    if draft.points == key.points:
+        draft = replace(draft, points=0)
+    if draft.selected_only:
+        audience = await load_audience(session, work.course, work.record, selected_only=True)
+        draft = replace(draft, students=tuple(sorted(audience.assigned)))
+    require_committed(await save_quiz_draft(bank, work.plan_id, draft))
+    size = (await get_manifest(session.link, quiz.manifest)).total_size
+    definition = QuizDefinition(quiz.settings, quiz.manifest, size, quiz.key, key_slot=quiz.key_slot)
+    content = replace(work.content, files=None)
+    await drafts.unpublish(session, course=work.course, item_id=work.record, content=content, quiz=definition)
+
+
+async def _has_started(session: Session, quiz: QuizRow) -> bool:
+    """The rule decides, but it cannot know of an attempt whose start a disaster recovery lost."""
+    return bool(await session.query(list_attempts, quiz.assignment) or await read_start_copies(session, quiz))
+
+
+async def _is_corrected(session: Session, quiz: QuizRow) -> bool:
+    versions = await load_records(
+        session,
+        QuizAnswerKey,
+        course=quiz.course,
+        assignment=quiz.assignment,
+        slot=quiz.key_slot,
+        history=True,
+    )
+    return len(versions) > 1

@@ -1,0 +1,27 @@
+"""The part of a publication or a draft that makes an assignment a quiz."""
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.school import limits
+from lms_desktop.school.schema import ContentHash, FileSize
+from lms_desktop.wire import Record, Since
+
+
+class QuizDefinition(Record):
+    """Makes an assignment a quiz.
+
+    Attributes:
+        manifest: Of the encrypted questions, ``size`` bytes that computers download like course files.
+        key: Their key, or None for an exam, whose key is released to each sitting.
+        key_slot: The slot of the `QuizAnswerKey` and `ExamKey` of these questions. Each definition that
+            replaces another has a random one, so concurrent edits cannot pair questions with another key.
+    """
+
+    settings: QuizSettings
+    manifest: ContentHash
+    size: FileSize
+    key: ContentHash | None
+    key_slot: Annotated[int, Meta(ge=0, le=limits.MAX_NUMBER), Since(2)] = 0
