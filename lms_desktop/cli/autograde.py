@@ -17,6 +17,7 @@ from lms_desktop.i18n import _
 from lms_desktop.sandbox.autograder import (
     Autograder,
     CaseResult,
+    CaseStatus,
     calibrate,
     describe_model_failures,
     score_range,
@@ -144,6 +145,13 @@ def _summarize(results: list[CaseResult], suite: CodeTestSuite) -> str:
     )
 
 
+def _note_reviews(student: str, results: list[CaseResult]) -> None:
+    for result in results:
+        if result.status is CaseStatus.UNSUPPORTED:
+            text = _("{student}: {test} needs review. {reason}")
+            _note(text.format(student=student, test=result.name, reason=result.message.partition("\n")[0]))
+
+
 def _grade(options: argparse.Namespace) -> None:
     options.tests.stat()
     imported = read_tests([options.tests], options.script)
@@ -181,6 +189,7 @@ def _grade(options: argparse.Namespace) -> None:
                     )
                     _note(text.format(student=name, name=module))
                 results = autograder.grade(files)
+                _note_reviews(name, results)
             except (ProgramFilesError, OSError) as error:
                 _note(f"{name}: {error}")
                 results = autograder.skip(str(error))

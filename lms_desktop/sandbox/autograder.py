@@ -23,13 +23,13 @@ from lms_desktop.assessment.code_tests import (
     is_program,
     is_query,
 )
-from lms_desktop.assessment.output_comparison import normalize_output, sort_printed_sets
-from lms_desktop.documents.text.encoding import decode_text
+from lms_desktop.assessment.output_comparison import sort_printed_sets
 from lms_desktop.i18n import _
 from lms_desktop.sandbox import layout
 from lms_desktop.sandbox.folders import ProgramFilesError
-from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunOutcome
+from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunMode, RunOutcome
 from lms_desktop.sandbox.process import TEST_LIMITS, ProgramFiles, RunResult, Sandbox, describe_outcome
+from lms_desktop.sandbox.ties import TieGroup, could_print, has_other_ties
 
 MODEL_TIME_FACTOR = 5
 """A submission may take this many times as long as the model solution's slowest test."""
@@ -37,11 +37,13 @@ _MODEL_TIME_S = 20
 _MODEL_MEMORY = 96 << 20
 _SQL_TOLERANCE = 1e-13
 """The sqlite3 shell prints 15 digits, and 2 equals 2.0."""
+_TIES_FUEL_FACTOR = 3
+"""The search for ties runs a query twice, and without its LIMIT."""
 _Weights = dict[str, Annotated[float, msgspec.Meta(ge=-1e6, le=1e6)] | None]
 
 
 class CaseStatus(StrEnum):
-    """The result of one test."""
+    """The result of one test. `UNSUPPORTED` is neither a pass nor a failure: staff must review the test."""
 
     PASSED = "passed"
     FAILED = "failed"
@@ -183,6 +185,7 @@ class Autograder:
         self._sandbox, self._suite = sandbox, suite
         self._limits = limits or run_limits(suite)
         self._discovered: dict[CodeTest, _Weights] = {}
+        self._model_ties: dict[CodeTest, list[TieGroup] | None] = {}
 
     def grade(self, files: ProgramFiles) -> list[CaseResult]:
         """Return a result for every test, whatever the submission does."""
@@ -229,31 +232,94 @@ class Autograder:
         taken = {layout.find_script(files, name) for name in others}
         return layout.entry_points({name: data for name, data in files.items() if name not in taken})
 
+    def _find_script(self, case: CodeTest, files: ProgramFiles) -> str | None:
+        """Return the file that an input/output case runs, unless there is none or a choice."""
+        scripts = self._candidate_scripts(case, files)
+        needs_query = is_query(case.script or self._suite.script)
+        return scripts[0] if len(scripts) == 1 and (is_query(scripts[0]) or not needs_query) else None
+
     def _check_output(self, case: CodeTest, submitted: ProgramFiles) -> CaseResult:
-        scripts, wanted = self._candidate_scripts(case, submitted), case.script or self._suite.script
-        if len(scripts) != 1 or (is_query(wanted) and not is_query(scripts[0])):
-            status = CaseStatus.UNSUPPORTED if scripts else CaseStatus.ERROR
-            return CaseResult(
-                case, case.name, status, _("There is no file named {name}.").format(name=wanted)
-            )
-        script, provided = posixpath.basename(scripts[0]), self._provided(case)
-        folder = scripts[0].removesuffix(script)
+        path = self._find_script(case, submitted)
+        if path is None:
+            status = CaseStatus.UNSUPPORTED if self._candidate_scripts(case, submitted) else CaseStatus.ERROR
+            message = _("There is no file named {name}.").format(name=case.script or self._suite.script)
+            return CaseResult(case, case.name, status, message)
+        run = self._run_script(case, submitted, path, "script", self._limits)
+        self.peak_fuel = max(self.peak_fuel, run.fuel_used)
+        result = self._compare(case, run, has_rows=is_query(path))
+        if is_query(path) and case.expected and self._depends_on_ties(result, run, submitted, path):
+            message = _("The result may depend on the order of rows that tie, which SQL leaves open.")
+            return replace(result, status=CaseStatus.UNSUPPORTED, message=message)
+        return result
+
+    def _run_script(
+        self, case: CodeTest, submitted: ProgramFiles, path: str, mode: RunMode, limits: RunLimits
+    ) -> RunResult:
+        script, provided = posixpath.basename(path), self._provided(case)
+        folder = path.removesuffix(script)
         files, package = layout.move_to_top(submitted, folder), posixpath.basename(folder[:-1])
-        imported = layout.imported_modules(submitted[scripts[0]].decode(errors="replace"))
+        imported = layout.imported_modules(submitted[path].decode(errors="replace"))
         if any(module.partition(".")[0] == package for module in imported) and f"{package}.py" not in files:
             files |= layout.move_to_top(submitted, folder.removesuffix(f"{package}/")) | files
         provided.pop(script, None)
-        limits = replace(self._limits, output=self._limits.output + 2 * len(case.expected.encode()))
-        run = self._sandbox.run(
-            layout.overlay(files, provided), script, stdin=case.text, provided=tuple(provided), limits=limits
+        return self._sandbox.run(
+            layout.overlay(files, provided),
+            script,
+            mode=mode,
+            stdin=case.text,
+            provided=tuple(provided),
+            limits=replace(limits, output=limits.output + 2 * len(case.expected.encode())),
         )
-        self.peak_fuel = max(self.peak_fuel, run.fuel_used)
-        query = (decode_text(submitted[scripts[0]]) or "") if is_query(script) else None
-        return self._compare(case, run, query)
 
-    def _compare(self, case: CodeTest, run: RunResult, query: str | None) -> CaseResult:
-        has_rows = query is not None
-        comparison, answers = self._suite.comparison, [case.expected]
+    def _find_ties(
+        self, case: CodeTest, files: ProgramFiles, path: str, mode: RunMode
+    ) -> list[TieGroup] | None:
+        """Return a query's output in groups of tied rows, or None if they could not be found."""
+        limits = replace(self._limits, fuel=_TIES_FUEL_FACTOR * self._limits.fuel)
+        run = self._run_script(case, files, path, mode, limits)
+        try:
+            return msgspec.json.decode(run.text("ties"), type=list[TieGroup])
+        except msgspec.MsgspecError:
+            return None
+
+    def _find_model_ties(self, case: CodeTest) -> list[TieGroup] | None:
+        """Like `_find_ties` for the model solution. Without one, there are no groups."""
+        if case not in self._model_ties:
+            files = self._suite.files(CaseKind.SOLUTION)
+            path = self._find_script(case, files)
+            if path is None or not is_query(path):
+                return []
+            self._model_ties[case] = self._find_ties(case, files, path, "ties")
+        return self._model_ties[case]
+
+    def _depends_on_ties(self, result: CaseResult, run: RunResult, files: ProgramFiles, path: str) -> bool:
+        """Return whether a query may have passed or failed only because of how ties were broken."""
+        case, comparison = result.case, self._suite.comparison
+        if result.status not in (CaseStatus.PASSED, CaseStatus.FAILED):
+            return False
+        model = self._find_model_ties(case)
+        if result.passed:
+            groups = self._find_ties(case, files, path, "ties")
+            if groups is None:
+                return model is not None
+            # Typed rows do not say how much of their order is required.
+            return has_other_ties(groups, model or [], comparison, any_order=case.any_order or not model)
+        is_possible = partial(could_print, comparison=comparison, any_order=case.any_order)
+        if model is None or (model and is_possible(model, run.text("stdout"))):
+            return True
+        # The query's later sort terms may break a tie that the task leaves open.
+        groups = self._find_ties(case, files, path, "first_key_ties")
+        if groups is None:
+            return True
+        if not any(group.is_sorted or group.is_cut for group in groups):
+            return False
+        answers = _spellings(case.expected)
+        answers += [answer.partition("\n")[2] for answer in answers if _has_header(answer, run)]
+        return any(is_possible(groups, answer) for answer in answers)
+
+    def _compare(self, case: CodeTest, run: RunResult, *, has_rows: bool) -> CaseResult:
+        comparison = self._suite.comparison
+        answers = _spellings(case.expected) if has_rows else [case.expected]
         with_prompts = run.text("stdout", "prompt")  # a query's column names are as optional as prompts
         output = run.text("stdout") if self._suite.ignore_prompts or has_rows else with_prompts
         if run.outcome is not RunOutcome.OK or run.text("unavailable"):
@@ -261,10 +327,6 @@ class Autograder:
         if has_rows:
             tolerance = max(comparison.relative_tolerance, _SQL_TOLERANCE)
             comparison = replace(comparison, relative_tolerance=tolerance)
-            with suppress(csv.Error):
-                for delimiter in ",\t" if "|" not in case.expected else "":
-                    rows = csv.reader(case.expected.splitlines(), delimiter=delimiter)
-                    answers.append("\n".join(map("|".join, rows)))
         prompts = [event.text.strip() for event in run.events if event.kind == "prompt"]
         expects_prompts = any(prompts) and all(prompt in case.expected for prompt in prompts)
         # Otherwise the prompt "Odd or even?" would contain either answer.
@@ -276,14 +338,8 @@ class Autograder:
             output = with_prompts  # otherwise the diff would blame the prompts
         if run.text("different"):
             return CaseResult(case, case.name, *_explain(run), output)
-        has_hidden_key = _has_unselected_sort_key(query or "", "|".join(prompts))
-        has_ties = has_rows and any(
-            _may_differ_in_ties(answer, text, has_hidden_key) for answer in answers for text in outputs
-        )
-        if (
-            comparison.review_differences
-            or has_ties
-            or ("{" in output and matches(sort_printed_sets(case.expected), sort_printed_sets(output)))
+        if comparison.review_differences or (
+            "{" in output and matches(sort_printed_sets(case.expected), sort_printed_sets(output))
         ):
             message = _("The output differs, but it may be correct too.")
             return CaseResult(case, case.name, CaseStatus.UNSUPPORTED, message, output)
@@ -338,22 +394,19 @@ class Autograder:
         return marked
 
 
-def _has_unselected_sort_key(query: str, header: str) -> bool:
-    """Return whether an ORDER BY term may be none of the columns in `header`, which "|" separates."""
-    code = " ".join(re.sub(r"(?s)--[^\n]*|/\*.*?(\*/|\Z)", " ", query.lower()).split())
-    clauses = re.findall(r"\border by\b(.*?)(?:\blimit\b|;|$)", code)
-    terms = (term for clause in clauses for term in clause.split(","))
-    keys = {re.sub(r"\b(\w+\.|(asc|desc)\b)", "", term).strip() for term in terms}
-    return not all(map(str.isdecimal, keys - set(header.lower().split("|"))))
+def _spellings(expected: str) -> list[str]:
+    """Return expected rows as they were typed, and as they read if commas or tabs separate the columns."""
+    answers = [expected]
+    with suppress(csv.Error):
+        for delimiter in ",\t" if "|" not in expected else "":
+            rows = csv.reader(expected.splitlines(), delimiter=delimiter)
+            answers.append("\n".join(map("|".join, rows)))
+    return answers
 
 
-def _may_differ_in_ties(expected: str, actual: str, has_hidden_key: bool) -> bool:
-    """Return whether the rows are the same, and the sort key could be in the same order."""
-    wanted, rows = ([line.split("|") for line in normalize_output(text)] for text in (expected, actual))
-    columns = zip(zip(*wanted, strict=False), zip(*rows, strict=False), strict=False)
-    return sorted(wanted) == sorted(rows) and (
-        has_hidden_key or any(left == right and len(set(left)) > 1 for left, right in columns)
-    )
+def _has_header(rows: str, run: RunResult) -> bool:
+    """Return whether rows start with the names of a query's columns."""
+    return rows.casefold().splitlines()[:1] == run.text("prompt").casefold().splitlines()[:1]
 
 
 def _replaced_subject(files: ProgramFiles, wanted: set[str], support: ProgramFiles) -> str | None:

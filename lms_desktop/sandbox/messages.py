@@ -5,7 +5,8 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, Struct
 
-RunMode = Literal["interactive", "script", "discover", "pytest", "child"]
+RunMode = Literal["interactive", "script", "discover", "pytest", "child", "ties", "first_key_ties"]
+"""The last two report a SQL file's `TieGroup`s, by all of its sort terms or by only the first."""
 Coordinate = Annotated[float, Meta(ge=-1e7, le=1e7)]
 
 
@@ -28,6 +29,7 @@ class RunLimits(Struct, frozen=True):
 
     Attributes:
         fuel: WebAssembly instructions. Unlike a clock, they give the same result on a slow computer.
+            Programs that the run starts use the same fuel.
         wall_s: A backstop for waiting and I/O, which use no fuel. Waiting for the user does not count.
         disk: How much the program's folder may grow. Likewise `files`.
     """

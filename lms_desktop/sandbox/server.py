@@ -39,9 +39,14 @@ class _RunStoppedError(Exception):
 
 
 class _GuestRun:
-    """Collects the events of one run, within its limits."""
+    """Collects the events of one run, within its limits.
+
+    Attributes:
+        store: Holds the interpreter and its remaining fuel, while it runs.
+    """
 
     stdin_name = "stdin"
+    store: Store
 
     def __init__(self, request: StartRun) -> None:
         self.request = request
@@ -88,7 +93,7 @@ class _GuestRun:
                 self.outcome = self.outcome or RunOutcome(text)
             case "drawing" if is_interactive and len(text) <= _MAX_REPORT_CHARS:
                 self.events.put(RunEvent(kind, text))
-            case "collected" | "started" | "result" | "unavailable" | "different":
+            case "collected" | "started" | "result" | "ties" | "unavailable" | "different":
                 self._reports_left -= len(text) + _EVENT_OVERHEAD
                 if self._reports_left < 0:
                     self.outcome = RunOutcome.OUTPUT_LIMIT
@@ -100,12 +105,13 @@ class _GuestRun:
 
 
 class _ChildRun(_GuestRun):
-    """A program that another one started. It shares the folder, and its output goes to the parent."""
+    """A program that another one started. It shares the parent's folder and fuel, and sends it its output."""
 
     stdin_name = "child-stdin"
 
     def __init__(self, parent: _GuestRun, spawn: SpawnChild) -> None:
-        super().__init__(replace(parent.request, mode="child"))
+        limits = replace(parent.request.limits, fuel=parent.store.get_fuel())
+        super().__init__(replace(parent.request, mode="child", limits=limits))
         self.arguments |= {"child": replace(spawn, stdin=""), "seed": parent.children}
         self.stdout, self.stderr, self.status = bytearray(), bytearray(), 1
         self._parent, self._merge_stderr = parent, spawn.merge_stderr
@@ -192,7 +198,7 @@ class SandboxServer:
             self._execute(child)
         finally:
             self._child = None
-        parent.fuel_used += child.fuel_used
+        parent.store.set_fuel(parent.store.get_fuel() - child.fuel_used)
         outputs = (output.decode("latin-1") for output in (child.stdout, child.stderr))
         return msgspec.json.encode([child.outcome, child.status, *outputs]).decode()
 
@@ -206,6 +212,7 @@ class SandboxServer:
     def _execute(self, run: _GuestRun) -> None:
         request, outcome = run.request, RunOutcome.ERROR
         with Store(self._engine) as store:
+            run.store = store
             wasi = WasiConfig()  # grants no network, environment or other folders
             wasi.stdin_file = Path(request.folder, run.stdin_name)
             wasi.stdout_custom, wasi.stderr_custom = run.stream("stdout"), run.stream("stderr")
@@ -223,7 +230,7 @@ class SandboxServer:
                     outcome = RunOutcome.TIMEOUT
                 elif "stack exhausted" in str(trap):
                     outcome = run.overflow_outcome
-            run.fuel_used += request.limits.fuel - store.get_fuel()
+            run.fuel_used = request.limits.fuel - store.get_fuel()
         run.outcome = run.outcome or outcome
         run.done.set()
 

@@ -311,7 +311,7 @@ def run_child(child):
 def main(text):
     request = json.loads(text)
     mode, script = request["mode"], Path("/work", request["script"])
-    is_script = mode in ("interactive", "script")
+    is_script = mode not in ("discover", "pytest", "child")
     set_up(script, script.parent if is_script else "/work", mode == "interactive", request.get("seed", 0))
     convert_notebooks()
     differences.install(request["provided"])
@@ -320,6 +320,8 @@ def main(text):
             return run_child(request["child"])
         if not is_script:
             return load("pytest_reporter").run(types.SimpleNamespace(**globals()), script, request)
+        if mode in ("ties", "first_key_ties"):
+            return load("ties").run(load("queries"), script, differences.provided, mode == "first_key_ties")
         if script.suffix.lower() == ".sql":
             setup = sys.stdin.read() if mode == "script" else ""
             return load("queries").run(script, differences.provided, setup)

@@ -133,3 +133,26 @@ def test_an_unwritable_installation_is_explained(tmp_path: Path, monkeypatch: py
 def test_the_image_version_follows_the_pinned_toolchain() -> None:
     project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text("utf-8"))["project"]
     assert set(image.TOOLCHAIN) <= set(project["dependencies"])
+
+
+def test_children_share_the_instruction_limit(sandbox: Sandbox, subtests: pytest.Subtests) -> None:
+    work = "for n in range(200_000): pass"
+    child = f"subprocess.run(['python', '-c', {work!r}])"
+    endless = "['python', '-c', 'while True: pass']"
+    nested = f"import subprocess\n{work}\n{child}"
+    one_child = execute(sandbox, f"import subprocess\n{child}")
+    limits = RunLimits(fuel=one_child.fuel_used * 3 // 2)
+    for source, outcome in {
+        child: RunOutcome.OK,
+        f"{child}\n{child}": RunOutcome.TIMEOUT,
+        f"{work}\n{child}": RunOutcome.TIMEOUT,
+        f"{child}\n{work}": RunOutcome.TIMEOUT,
+        f"subprocess.Popen({endless})": RunOutcome.TIMEOUT,
+        f"try: subprocess.run({endless}, timeout=1)\nexcept Exception: pass": RunOutcome.TIMEOUT,
+        f"subprocess.run(['python', '-c', {nested!r}])": RunOutcome.UNSUPPORTED,
+        f"for n in 1, 2: subprocess.Popen(['python', '-c', {nested!r}])": RunOutcome.TIMEOUT,
+    }.items():
+        with subtests.test(source):
+            result = execute(sandbox, f"import subprocess\n{source}", limits=limits)
+            assert result.outcome is outcome
+            assert limits.fuel // 2 < result.fuel_used <= limits.fuel

@@ -27,7 +27,7 @@ _LABELS = {
     CaseStatus.TIMEOUT: N_("Time limit"),
     CaseStatus.MEMORY: N_("Memory limit"),
     CaseStatus.OUTPUT_LIMIT: N_("Output limit"),
-    CaseStatus.UNSUPPORTED: N_("Unsupported"),
+    CaseStatus.UNSUPPORTED: N_("Needs review"),
 }
 _TONES = {CaseStatus.PASSED: "success", CaseStatus.UNSUPPORTED: "warning"}
 _DIFF_LINES = 300

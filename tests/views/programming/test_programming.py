@@ -183,6 +183,27 @@ def test_autograding_fills_drafts_and_keeps_manual_scores(grader: Actor, assignm
     assert not any(row.released for row in roster().rows)
 
 
+def test_a_tie_at_a_limit_is_left_to_staff_without_a_score(
+    grader: Actor, scenario, assignment, tmp_path
+) -> None:
+    room = scenario.classroom
+    best = "SELECT name FROM pupil ORDER BY score DESC"
+    schema = "CREATE TABLE pupil(name, score); INSERT INTO pupil VALUES ('Bo', 80), ('Cy', 80)"
+    cases = (
+        CodeTest(CaseKind.OUTPUT, "best", expected="Bo", script="best.sql"),
+        CodeTest(CaseKind.SUPPORT, "schema.sql", schema),
+        CodeTest(CaseKind.SOLUTION, "best.sql", f"{best} LIMIT 1"),
+    )
+    where = {"course": room.course, "assignment": assignment}
+    grader.run(save_suite(grader.page.session, CodeTestSuite(cases), TEN_POINTS, **where))
+    for student, order in zip(room.students, (", name DESC", ""), strict=False):
+        write_files(tmp_path, {"best.sql": f"{best}{order} LIMIT 1"})
+        grader.run(submit_file(student, assignment, tmp_path / "best.sql"))
+    tied, passed, *_others = autograde(grader, assignment)
+    assert (tied, passed) == (None, 1_000)
+    assert "rows that tie" in grader.find("autograde.message").toPlainText()
+
+
 def test_replacing_earlier_scores_keeps_those_edited_by_hand(grader: Actor, assignment: int) -> None:
     session = grader.page.session
     roster = grader.run(load_grading_roster(session, assignment=assignment))
