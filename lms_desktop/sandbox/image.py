@@ -41,8 +41,12 @@ def host_target() -> str:
 
 
 def image_path() -> Path:
-    """Return where the image belongs. Its folder also holds the portable snapshot."""
-    sources = [resource("sandbox", name).read_text("utf-8") for name in ("snapshot.py", "world.wit")]
+    """Return where the image belongs. Its folder also holds the portable snapshot.
+
+    The folder is named after the toolchain and the sources in `resources/sandbox`, which the image contains.
+    """
+    files = {path.name: path for pattern in ("*.py", "*.wit") for path in resource("sandbox").glob(pattern)}
+    sources = [f"{name}\0{files[name].read_text('utf-8')}\0" for name in sorted(files)]
     version = hashlib.sha256("".join((*TOOLCHAIN, *sources)).encode()).hexdigest()[:12]
     return IMAGE_FOLDER / version / f"{host_target()}.cwasm"
 

@@ -19,7 +19,6 @@ from wasmtime import Store, WasiConfig
 from wasmtime.component import Component, Linker
 
 from lms_desktop.assessment.output_comparison import Comparison, sort_printed_sets
-from lms_desktop.resources import resource
 from lms_desktop.sandbox.engine import create_engine
 from lms_desktop.sandbox.messages import PollRun, RunEvent, RunOutcome, RunUpdate, SpawnChild, StartRun
 from lms_desktop.system.pipe_server import serve_requests
@@ -152,9 +151,6 @@ class SandboxServer:
         with self._linker.root() as root:
             root.add_func("call", lambda _store, kind, text: self._on_call(kind, text))
         self._child: _ChildRun | None = None
-        self._sources = {path.stem: path for path in resource("sandbox").glob("*.py")}
-        self._bytecode: dict[str, str] = {}
-        self._runner = self._compile("runner")
 
     def handle(self, message: bytes) -> bytes:
         """Answer a `StartRun` or `PollRun` with a `RunUpdate`. An empty message checks for readiness."""
@@ -172,19 +168,10 @@ class SandboxServer:
         return msgspec.msgpack.encode(RunUpdate(events, outcome, self._run.fuel_used))
 
     def _on_call(self, kind: str, text: str) -> str:
-        if kind == "module" and text in self._bytecode:
-            return self._bytecode[text]
-        if kind in ("module", "spawn"):
+        if kind == "spawn":
             with ThreadPoolExecutor(1) as thread:  # a second interpreter needs its own stack
-                return thread.submit(self._compile if kind == "module" else self._spawn, text).result()
+                return thread.submit(self._spawn, text).result()
         return (self._child or self._run).call(kind, text)
-
-    def _compile(self, module: str) -> str:
-        source = self._sources[module].read_text("utf-8")
-        with Store(self._engine) as store:
-            store.set_wasi(WasiConfig())
-            self._bytecode[module] = self._call(store, "compile", _STARTUP_FUEL, source)
-        return self._bytecode[module]
 
     def _spawn(self, request: str) -> str:
         if self._child is not None:
@@ -202,12 +189,12 @@ class SandboxServer:
         outputs = (output.decode("latin-1") for output in (child.stdout, child.stderr))
         return msgspec.json.encode([child.outcome, child.status, *outputs]).decode()
 
-    def _call(self, store: Store, name: str, fuel: int, *arguments: str) -> str:
+    def _call_runner(self, store: Store, fuel: int, arguments: str) -> str:
         store.set_fuel(_STARTUP_FUEL)  # the cost of instantiating depends on the operating system
-        function = self._linker.instantiate(store, self._python).get_func(store, name)
+        function = self._linker.instantiate(store, self._python).get_func(store, "run")
         assert function is not None
         store.set_fuel(fuel)
-        return str(function(store, *arguments))
+        return str(function(store, arguments))
 
     def _execute(self, run: _GuestRun) -> None:
         request, outcome = run.request, RunOutcome.ERROR
@@ -222,7 +209,7 @@ class SandboxServer:
             store.set_limits(memory_size=request.limits.memory)
             arguments = msgspec.json.encode(run.arguments).decode()
             try:
-                answer = self._call(store, "run", request.limits.fuel, self._runner, arguments)
+                answer = self._call_runner(store, request.limits.fuel, arguments)
                 with suppress(ValueError):
                     outcome = RunOutcome(answer)
             except Exception as trap:

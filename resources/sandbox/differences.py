@@ -120,11 +120,16 @@ def has_native_size(_caller, layout="", *_values):
     return re.match(r"(?![<>=!]).*[lLnNP]", str(layout))
 
 
-def install(provided_names):
+def start(provided_names):
+    """Start to watch the exceptions of a run."""
     provided.update(f"/work/{name}" for name in provided_names)
     sys.monitoring.use_tool_id(MONITOR_ID, "sandbox")
     sys.monitoring.register_callback(MONITOR_ID, sys.monitoring.events.RAISE, on_raise)
     sys.monitoring.set_events(MONITOR_ID, sys.monitoring.events.RAISE)
+
+
+def install():
+    """Wrap the functions that behave differently here."""
     # WASI has no file modes, and Windows lets few users create links.
     os.chmod = Path.symlink_to = lambda *args, **kwargs: None
     for owner, name in ((os, "chmod"), (Path, "chmod"), (os, "symlink"), (shutil, "which")):

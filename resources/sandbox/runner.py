@@ -4,7 +4,6 @@ The program shares this interpreter, so nothing here is a security boundary.
 """
 
 import atexit
-import binascii
 import builtins
 import contextlib
 import dis
@@ -13,7 +12,6 @@ import getpass
 import importlib.util
 import io
 import json
-import marshal
 import os
 import random
 import runpy
@@ -25,21 +23,15 @@ import types
 import weakref
 from pathlib import Path
 
+from snapshot import load
 from wit_world import call
 
 DEVICES = ("/dev/stdin", "/dev/stdout", "/dev/stderr")
+ENVIRONMENT = {"HOME": "/work", "TMPDIR": "/tmp", "USER": "student", "NO_COLOR": "1"}
 MAX_SKIPPED_SLEEP_S = 600
 open_files = weakref.WeakSet()
 refresh_hooks = []
-
-
-def load(name):
-    """Fetch another file of this folder from the host, and return it as a module."""
-    module = types.ModuleType(name)
-    exec(marshal.loads(binascii.a2b_base64(call("module", name))), vars(module))
-    return module
-
-
+untracked_open = open
 differences = load("differences")
 
 
@@ -115,25 +107,43 @@ def patch_input():
     getpass.getpass = lambda prompt="Password: ", stream=None: input(prompt)
 
 
-def patch_time(interactive):
-    real_sleep, clock, started, skipped = time.sleep, time.monotonic, time.monotonic(), 0
+class Clock:
+    """Replaces the functions of `time`, so that a test does not wait for a program that sleeps."""
 
-    def sleep(seconds):
-        nonlocal skipped
-        if interactive or seconds < 0:
-            sys.stdout.flush()
-            refresh()
-            real_sleep(seconds)
-        elif (skipped := skipped + seconds) > MAX_SKIPPED_SLEEP_S:
-            call("stop", "timeout")
+    def __init__(self):
+        self.real_sleep = time.sleep
+        self.real_monotonic = time.monotonic
+        self.interactive = False
+        self.started = 0
+        self.skipped = 0
 
-    def advanced(real):
-        return staticmethod(lambda: real() + skipped)  # like a built-in, it must not bind as a method
+    def install(self):
+        def sleep(seconds):
+            if self.interactive or seconds < 0:
+                sys.stdout.flush()
+                refresh()
+                self.real_sleep(seconds)
+                return
+            self.skipped += seconds
+            if self.skipped > MAX_SKIPPED_SLEEP_S:
+                call("stop", "timeout")
 
-    time.sleep = sleep
-    time.process_time = lambda: clock() - started
-    for name in ("time", "monotonic", "perf_counter"):
-        setattr(time, name, advanced(getattr(time, name)))
+        def advanced(real):
+            return staticmethod(
+                lambda: real() + self.skipped
+            )  # like a built-in, it must not bind as a method
+
+        time.sleep = sleep
+        time.process_time = lambda: self.real_monotonic() - self.started
+        for name in ("time", "monotonic", "perf_counter"):
+            setattr(time, name, advanced(getattr(time, name)))
+
+    def start(self, interactive):
+        self.interactive = interactive
+        self.started = self.real_monotonic()
+
+
+clock = Clock()
 
 
 def reject_empty_path(function):
@@ -149,7 +159,7 @@ def reject_empty_path(function):
 
 def patch_open():
     """Remember open files. The interpreter never shuts down, so nothing else would flush them."""
-    real_open = reject_empty_path(open)
+    real_open = reject_empty_path(untracked_open)
 
     def tracked_open(*args, **kwargs):
         if args and args[0] in ("/dev/null", os.devnull):
@@ -176,29 +186,41 @@ def flush_files():
             file.flush()
 
 
-def set_up(script, folder, interactive, seed):
-    os.chdir(folder)
-    os.environ.update(HOME="/work", TMPDIR="/tmp", USER="student", NO_COLOR="1")
+def set_up_image():
+    """Make the changes that all runs share. This happens in the build, so it cannot call the host."""
     child_process = load("child_process")
-    os.system, subprocess.Popen, sys.executable = child_process.system, child_process.Popen, "python3"
+    os.system = child_process.system
+    subprocess.Popen = child_process.Popen
+    sys.executable = "python3"
     os.devnull = "/tmp/null"
     sys.maxsize = 2**63 - 1  # programs use it as infinity
     os.stat = reject_empty_path(os.stat)
     os.get_terminal_size = lambda fd=1: os.terminal_size((80, 24))
-    sys.path[:], sys.argv, sys.dont_write_bytecode = [str(folder)], [script.name], True
+    sys.dont_write_bytecode = True
     sys.meta_path.insert(0, ImportHook())
-    keyboard = io.BufferedReader(Keyboard() if interactive else io.FileIO(0, closefd=False))
-    sys.stdin = sys.__stdin__ = io.TextIOWrapper(keyboard, "utf-8")
-    # Line buffering keeps the output of a program that runs out of fuel.
-    sys.stdout = sys.__stdout__ = os.fdopen(1, "w", 1, encoding="utf-8", closefd=False)
-    sys.stderr = sys.__stderr__ = os.fdopen(2, "w", 1, "utf-8", "backslashreplace", closefd=False)
     builtins.exit = builtins.quit = os._exit = sys.exit
-    random.seed(None if interactive else seed)
     sys.setrecursionlimit = set_recursion_limit
     atexit._clear()
     patch_input()
-    patch_time(interactive)
+    clock.install()
     patch_open()
+    differences.install()
+
+
+def set_up_run(script, folder, interactive, seed):
+    os.chdir(folder)
+    # update() would check every subclass of Mapping, and so copy hundreds of pages of the image.
+    for name, value in ENVIRONMENT.items():
+        os.environ[name] = value
+    sys.path[:] = [str(folder)]
+    sys.argv = [script.name]
+    keyboard = io.BufferedReader(Keyboard() if interactive else io.FileIO(0, closefd=False))
+    sys.stdin = sys.__stdin__ = io.TextIOWrapper(keyboard, "utf-8")
+    # Line buffering keeps the output of a program that runs out of fuel.
+    sys.stdout = sys.__stdout__ = untracked_open(1, "w", 1, encoding="utf-8", closefd=False)
+    sys.stderr = sys.__stderr__ = untracked_open(2, "w", 1, "utf-8", "backslashreplace", closefd=False)
+    random.seed(None if interactive else seed)
+    clock.start(interactive)
 
 
 def unload_shadowed_modules():
@@ -312,9 +334,10 @@ def main(text):
     request = json.loads(text)
     mode, script = request["mode"], Path("/work", request["script"])
     is_script = mode not in ("discover", "pytest", "child")
-    set_up(script, script.parent if is_script else "/work", mode == "interactive", request.get("seed", 0))
+    folder = script.parent if is_script else "/work"
+    set_up_run(script, folder, mode == "interactive", request.get("seed", 0))
     convert_notebooks()
-    differences.install(request["provided"])
+    differences.start(request["provided"])
     try:
         if mode == "child":
             return run_child(request["child"])

@@ -1,15 +1,16 @@
 """The sandbox's Python image. componentize-py imports this module once and saves the interpreter's memory.
 
-Changing it rebuilds the image, so behaviour belongs in `runner.py`, which is loaded at run time.
+The other files of this folder are the driver. They are compiled into the image too, but cannot be imported,
+so that a program may have modules of the same names.
 """
 
-import binascii
 import importlib
 import importlib.util
 import marshal
 import pathlib
 import random
 import sys
+import types
 import zlib
 
 import wit_world
@@ -18,7 +19,11 @@ PRELOADED = (
     "atexit collections csv dataclasses datetime decimal difflib doctest encodings.utf_8_sig fractions gc "
     "getpass json locale math pdb pytest re shutil string tempfile traceback typing unittest weakref"
 )
-OMITTED = {"test", "idlelib", "tkinter", "turtledemo", "ensurepip", "pydoc_data", "snapshot"}
+OMITTED = {"test", "idlelib", "tkinter", "turtledemo", "ensurepip", "pydoc_data", "snapshot", "driver"}
+DRIVER = {
+    file.stem: compile(file.read_bytes(), "<sandbox>", "exec")
+    for file in pathlib.Path(__file__).with_name("driver").glob("*.py")
+}
 
 
 class Library:
@@ -47,21 +52,25 @@ class Library:
         exec(code, vars(module))
 
 
+def load(name):
+    """Run a file of the driver, and return it as a module."""
+    module = types.ModuleType(name)
+    exec(DRIVER[name], vars(module))
+    return module
+
+
 for name in PRELOADED.split():
     importlib.import_module(name)
 for name in sys.modules["_pytest.config"].default_plugins:
     importlib.import_module(f"_pytest.{name}")
 LIBRARY = Library(pathlib.Path(random.__file__).parent, pathlib.Path(__file__).parent)
 sys.meta_path.append(LIBRARY)
+RUNNER = load("runner")
+RUNNER.set_up_image()
 sys.modules["gc"].collect()
 sys.modules["gc"].freeze()  # a collection would otherwise copy every page of the image
 
 
 class WitWorld(wit_world.WitWorld):
-    def compile(self, source):
-        return binascii.b2a_base64(marshal.dumps(compile(source, "<sandbox>", "exec"))).decode()
-
-    def run(self, code, request):
-        namespace = {"__name__": "runner"}
-        exec(marshal.loads(binascii.a2b_base64(code)), namespace)
-        return namespace["main"](request)
+    def run(self, request):
+        return RUNNER.main(request)

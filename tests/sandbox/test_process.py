@@ -1,5 +1,7 @@
 """Programs behave as in a desktop Python, within limits and without access to the computer."""
 
+import random
+import shutil
 import socket
 import tempfile
 import tomllib
@@ -9,6 +11,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from lms_desktop.resources import resource
 from lms_desktop.sandbox import image
 from lms_desktop.sandbox.messages import RunEvent, RunLimits, RunOutcome, TurtleDrawing
 from lms_desktop.sandbox.process import RunResult, Sandbox
@@ -156,3 +159,36 @@ def test_children_share_the_instruction_limit(sandbox: Sandbox, subtests: pytest
             result = execute(sandbox, f"import subprocess\n{source}", limits=limits)
             assert result.outcome is outcome
             assert limits.fuel // 2 < result.fuel_used <= limits.fuel
+
+
+def test_the_image_version_follows_every_source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    sources = shutil.copytree(resource("sandbox"), tmp_path / "sandbox", ignore=shutil.ignore_patterns("__*"))
+    paths = [image.image_path()]
+    monkeypatch.setattr(image, "resource", tmp_path.joinpath)
+    assert image.image_path() == paths[0]
+    for file in sources.iterdir():
+        file.write_bytes(file.read_bytes() + b"\n")
+        paths.append(image.image_path())
+    assert len(set(paths)) == len(paths) > 1
+
+
+def test_runs_start_alike_and_leave_nothing_behind(sandbox: Sandbox) -> None:
+    source = (
+        "import builtins, os, random, sys, time\n"
+        "print(random.random(), hash('a'), os.environ['HOME'], hasattr(builtins, 'left'))\n"
+        "print(0 <= time.process_time() < 500, os.listdir('/tmp'))\n"
+        "builtins.left = os.environ['HOME'] = 'behind'; open('/tmp/left', 'w'); time.sleep(500)"
+    )
+    first, second = (execute(sandbox, source) for _run in range(2))
+    assert (first.outcome, first.text("stdout")) == (second.outcome, second.text("stdout"))
+    number, _hash, *rest = first.text("stdout").split()
+    assert (float(number), rest) == (random.Random(0).random(), ["/work", "False", "True", "[]"])
+    source = "import random; print(random.random())"
+    assert len({execute(sandbox, source, mode="interactive").text("stdout") for _run in range(2)}) == 2
+
+
+def test_a_program_may_have_modules_named_like_those_of_the_driver(sandbox: Sandbox) -> None:
+    files = {"main.py": b"import lib.use", "lib/use.py": b"import runner, ties", "runner.py": b"print(1)"}
+    result = sandbox.run(files, "main.py")
+    assert result.text("stdout") == "1\n"
+    assert "No module named 'ties'" in result.text("stderr")
