@@ -30,6 +30,7 @@ from lms_desktop.system.limited_process import (
     ProcessCancelledError,
     ResourceLimitError,
     ResourceLimits,
+    find_process,
 )
 
 ProgramFiles = Mapping[str, bytes]
@@ -231,7 +232,7 @@ def _folder_usage(root: str) -> tuple[int, int]:
 
 def _bytes_written(pid: int) -> int:
     try:
-        counters = psutil.Process(pid).io_counters()
+        counters = find_process(pid).io_counters()
     except (psutil.Error, OSError, AttributeError, ValueError):  # not every system counts them
         return 0
     return int(getattr(counters, "write_chars", counters.write_bytes))

@@ -4,11 +4,11 @@ Windows cannot rename, delete or open a file while a virus scanner or backup pro
 functions retry for up to `RETRY_TIMEOUT_S`, then raise the OSError. On other platforms they never retry.
 """
 
-import asyncio
 import errno
 import os
 import shutil
 import stat
+import sys
 import time
 import zlib
 from collections.abc import Callable
@@ -131,6 +131,10 @@ def retry_if_locked(operation: Callable[P, T], *args: P.args, **kwargs: P.kwargs
 
 
 def _is_event_loop_running() -> bool:
+    if "asyncio" not in sys.modules:  # importing it would slow the start of every subprocess
+        return False
+    import asyncio
+
     try:
         asyncio.get_running_loop()
     except RuntimeError:

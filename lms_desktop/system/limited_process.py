@@ -10,6 +10,7 @@ import time
 import weakref
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import lru_cache
 from queue import Empty, SimpleQueue
 from typing import IO, Literal
 
@@ -63,7 +64,7 @@ class ResourceMonitor:
             ):
                 return "time"
             with suppress(psutil.Error):
-                if psutil.Process(pid).memory_info().rss > self._limits.memory:
+                if find_process(pid).memory_info().rss > self._limits.memory:
                     return "memory"
         return ""
 
@@ -216,9 +217,19 @@ def _read_responses(process: subprocess.Popen[bytes], responses: SimpleQueue[byt
     responses.put(b"")
 
 
+@lru_cache(maxsize=32)
+def find_process(pid: int) -> psutil.Process:
+    """Return a reusable object for reading a process's counters. Creating it costs more than a reading.
+
+    Raises:
+        psutil.Error: There is no such process.
+    """
+    return psutil.Process(pid)
+
+
 def _cpu_seconds(pid: int) -> float:
     try:
-        times = psutil.Process(pid).cpu_times()
+        times = find_process(pid).cpu_times()
     except psutil.Error:
         return 0.0
     return float(times.user + times.system)
