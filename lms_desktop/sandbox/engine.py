@@ -48,7 +48,7 @@ def build_main() -> int:
 def _take_snapshot(output: Path) -> None:
     sources = output.with_name("sources")
     shutil.copytree(resource("sandbox"), sources / "driver", ignore=_unneeded)
-    (sources / "driver" / "snapshot.py").rename(sources / "snapshot.py")
+    filesystem.replace(sources / "driver" / "snapshot.py", sources / "snapshot.py")
     for name in GUEST_PACKAGES:
         spec = importlib.util.find_spec(name)
         if spec is None or spec.origin is None:
