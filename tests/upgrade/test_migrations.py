@@ -33,7 +33,7 @@ from lms_desktop.school.courses.assignments import AssignmentPublish
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonRename
-from tests.node.in_process import SeededSchool
+from tests.node.in_process import VOTERS, SeededSchool, in_process_cluster
 from tests.node.log_builder import dump_tables
 
 PREVIOUS = "0.0.9"
@@ -266,3 +266,19 @@ def test_progress_is_reported_only_while_the_node_lives(
             asyncio.run(link.hello(timeout_s=0.01))
     monkeypatch.setattr("psutil.pid_exists", lambda _: False)
     assert read_startup_status(folder) is None
+
+
+def test_the_update_covers_every_versioned_database_that_a_node_creates(tmp_path: Path) -> None:
+    async def run_node() -> None:
+        async with in_process_cluster(tmp_path) as nodes:
+            await nodes.follower()
+
+    def is_versioned(path: Path) -> bool:
+        with migrations.connect_read_only(path) as db:
+            return db.execute("SELECT 1 FROM sqlite_master WHERE name = 'written_by'").fetchone() is not None
+
+    asyncio.run(run_node())
+    data = tmp_path / str(VOTERS[0])
+    listed = {path for pattern in upgrade.STORES for path in data.glob(pattern)}
+    assert set(filter(is_versioned, data.rglob("*.db"))) == listed
+    assert len(listed) == len(upgrade.STORES)

@@ -432,8 +432,9 @@ def shift_timestamps_back(db: Database, first: int, last: int, offset_ms: int) -
         " AND t.name GLOB 'school_*'"
         " AND t.name NOT IN ('school_submission_status', 'school_clock_corrections')"
     ).fetchall()
+    clock_columns = _CLOCK_COLUMNS | {"archived_at"} if active_rules_version(db) >= 2 else _CLOCK_COLUMNS
     for table, column in columns:
-        if column in _CLOCK_COLUMNS:
+        if column in clock_columns:
             db.execute(f"UPDATE {table} SET {column} = {column} - ? WHERE {column} BETWEEN ? AND ?", span)
 
 

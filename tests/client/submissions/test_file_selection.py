@@ -144,3 +144,21 @@ def test_a_file_included_before_is_updated_whichever_folder_is_chosen(tmp_path: 
         [path], selected=(), submitted=submitted.split(), required=(), placements=answers, include=()
     )
     assert {name.rpartition("/")[2] for name in names(selection)} == {"main.py", "Given.class"}
+
+
+def test_a_rescan_adds_new_files_but_none_from_a_folder_that_was_excluded(tmp_path: Path) -> None:
+    project = write_tree(tmp_path / "p", "main.py myenv/pyvenv.cfg myenv/Lib/x.py")
+    first = choose(project)
+    assert names(first) == {"main.py"}
+    (project / "myenv" / "pyvenv.cfg").unlink()  # Nothing marks the folder as generated now.
+    write_tree(project, "new.py")
+    second = select_files(
+        (),
+        selected=[entry for entry in first.files if isinstance(entry, CheckedFile)],
+        submitted=(),
+        required=(),
+        placements={},
+        include=(),
+        folders=tuple(first.folders.values()),
+    )
+    assert names(second) == {"main.py", "new.py"}

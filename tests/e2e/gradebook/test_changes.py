@@ -240,3 +240,37 @@ def test_exemption_in_a_past_course_survives_a_passphrase_reset(
             assert line.percent == 9000
 
     asyncio.run(scenario())
+
+
+def test_a_correction_after_a_rescale_is_not_scaled_again(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff, work = classroom.instructor, classroom.assignment
+        await paste(classroom, "18")
+        await release(classroom, work)
+        await edit(classroom, work, points=1000)
+        row = (await grades.load_grading_roster(staff, assignment=work)).rows[0]
+        await grades.regrade(staff, assignment=work, row=row, points=800, feedback="")
+        assert await seen(classroom, work) == (800, 1000)
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize("was_missing", [False, True])
+def test_clearing_points_does_not_move_the_feedback_to_a_newer_version(
+    classroom: Classroom, tmp_path: Path, was_missing: bool
+) -> None:
+    async def scenario() -> None:
+        staff, mia, work = classroom.instructor, classroom.students[0], classroom.assignment
+        if not was_missing:
+            await submit_file(mia, work, pdfs.sample(tmp_path))
+        first = (await grades.load_grading_roster(staff, assignment=work)).rows[0]
+        await grades.save_grade_draft(staff, assignment=work, row=first, points=0, feedback="See me")
+        await submit_file(mia, work, pdfs.unique(tmp_path, "second.pdf", 3))
+        book = await load(classroom)
+        cleared = editing.parse_edit(book, book.lines[0], 0, "")
+        assert await editing.save_edits(staff, course=classroom.course, edits=[cleared]) == []
+        row = (await grades.load_grading_roster(staff, assignment=work)).rows[0]
+        assert row.saved_grade is not None
+        assert (row.saved_grade.points, row.graded_submission) == (None, first.submission)
+
+    asyncio.run(scenario())

@@ -308,3 +308,25 @@ def test_grade_saved_while_the_roster_loads_is_never_shown_as_blank(
         assert (await rows(classroom))[0].saved_grade is not None
 
     asyncio.run(scenario())
+
+
+@pytest.mark.parametrize("was_missing", [False, True])
+def test_a_rubric_edit_does_not_move_a_grade_to_a_newer_version(
+    classroom: Classroom, was_missing: bool
+) -> None:
+    async def scenario() -> None:
+        if was_missing:  # An unfinished assessment has no points, so the form offers the new work.
+            await rubrics.save_rubric(classroom.instructor, rubric=RUBRIC, **key(classroom))
+            await apply_items(classroom.instructor, (await rows(classroom))[0], SPELLING)
+        else:
+            await submit_file(classroom.students[0], classroom.assignment, WORK)
+            await grade_everyone(classroom)
+        before = (await rows(classroom))[0]
+        await submit_file(classroom.students[0], classroom.assignment, WORK)
+        await rubrics.save_rubric(classroom.instructor, rubric=LENIENT, **key(classroom))
+        await grades.save_rescored_drafts(classroom.instructor, assignment=classroom.assignment)
+        after = (await rows(classroom))[0]
+        assert after.grade != before.grade
+        assert after.graded_submission == before.submission
+
+    asyncio.run(scenario())

@@ -8,13 +8,14 @@ import pytest
 from msgspec.structs import astuple, replace
 
 from lms_desktop.cli import verify
-from lms_desktop.client.courses.course import archive_assignment
+from lms_desktop.client.courses.course import add_assignment, archive_assignment
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.machines import disaster_recovery
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import receipts
 from lms_desktop.protocol.local import GetCommandResult, ItemState, OutboxItem, PutManifest, Submit
-from lms_desktop.school.courses.assignments import AssignmentClose
+from lms_desktop.school.courses.assignments import Assignment, AssignmentClose
+from lms_desktop.school.deadlines import HOUR
 from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.schema import derive_record_id
@@ -246,5 +247,35 @@ def test_outdated_computer_calls_no_receipt_forged(classroom: Classroom, tmp_pat
         ):
             raw = unsigned.sign(receipt.cluster_id, signer.keys.signing).raw
             assert await run_verify(classroom, replace(receipt, envelope=raw), essay) == status
+
+    asyncio.run(run())
+
+
+def test_the_gateway_judges_dates_by_its_clock_while_nothing_commits(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async def run() -> None:
+        staff, student, essay = classroom.instructor, classroom.students[0], pdfs.sample(tmp_path)
+        await designate_gateway(classroom.admin, student)
+
+        async def publish(due: int, **dates: int) -> int:
+            content = Assignment("Report", "", None, due, staff.zone, 1_000)
+            return (
+                await add_assignment(staff, course=classroom.course, content=replace(content, **dates))
+            ).record_id
+
+        now = await staff.now_ms()
+        closed = await publish(now - HOUR, closes=now - HOUR)
+        with pytest.raises(NodeRequestError, match="closed"):
+            await submit_from_home(student, closed, essay)
+
+        opens = await staff.now_ms() + 1_000
+        opening = await publish(now + HOUR, opens=opens)
+
+        async def has_opened() -> bool:
+            return await student.now_ms() > opens
+
+        await eventually(has_opened)
+        assert (await submit_from_home(student, opening, essay)).arrival is not None
 
     asyncio.run(run())

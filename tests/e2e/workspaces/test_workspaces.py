@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from contextlib import closing
 from pathlib import Path
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -35,7 +35,7 @@ from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.protocol.latest_values import ValueAck
 from lms_desktop.school.people.people import list_accounts
 from lms_desktop.trust.manifest import manifest_hash
-from tests.e2e.lab import Classroom, has_blob, new_assignment
+from tests.e2e.lab import DAY_MS, Classroom, has_blob, new_assignment
 from tests.e2e.quizzes.test_exams import wait_for_quorum
 from tests.support.exams import SkippingClock
 from tests.support.orphans import abandoned_history
@@ -580,5 +580,21 @@ def test_checkpoints_survive_a_recovery_that_lost_their_entries(computers: Compu
         await recovered.open()
         assert contents(recovered) == STARTER | {"main.py": "new"}
         assert b"old" in await restorable_versions(recovered, "main.py")
+
+    asyncio.run(run())
+
+
+def test_collecting_after_the_due_date_keeps_an_on_time_submission(computers: Computers) -> None:
+    async def run() -> None:
+        staff, workspace = computers.room.instructor, await computers.open("1")
+        await save(workspace, {"main.py": "on time"})
+        prepared = await transfer.prepare_workspace_submission(workspace)
+        item = await submit_files(workspace.session, assignment=computers.assignment, prepared=prepared)
+        await workspace.session.wait_for_outcome(item, "")
+        await save(workspace, {"main.py": "changed since"})
+        work = await computers.preview()
+        assert work.skip_reason == ""
+        with patch.object(staff, "now_ms", return_value=work.row.due + DAY_MS):
+            assert (await computers.preview()).skip_reason == "Already submitted"
 
     asyncio.run(run())

@@ -1,5 +1,7 @@
 """Saving, scheduling, publishing and unpublishing drafts."""
 
+from collections.abc import Callable
+
 import pytest
 from msgspec.structs import replace
 
@@ -19,12 +21,16 @@ from lms_desktop.school.courses.drafts import (
     schedule_commitment,
 )
 from lms_desktop.school.courses.materials import Material, MaterialPublish, MaterialRead
+from lms_desktop.school.discussions.discussions import ThreadCreate
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetActive
+from lms_desktop.school.records import RecordSave
+from lms_desktop.school.schema import Command
 from lms_desktop.school.submissions.submissions import SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode
 from tests.school.audit.test_purge import replay_with_tombstones
+from tests.school.sample_records import Mark, sample_types
 from tests.school.world import (
     ADMIN,
     DAY,
@@ -36,6 +42,7 @@ from tests.school.world import (
     fake_encrypted_item,
     make_file_set,
     make_generation,
+    make_override,
     seed,
 )
 
@@ -230,3 +237,24 @@ def test_purged_draft_is_never_published(classroom: Classroom) -> None:
     schedule_assignment(classroom)
     world.accept(ADMIN, Purge((world.index,), "Asked for"))
     assert list_due_drafts(world.db, START + DAY) == []
+
+
+ACTIVITIES: dict[str, Callable[[Classroom], tuple[int, Command]]] = {
+    "record": lambda room: (
+        room.instructor,
+        RecordSave(Mark.TYPE, room.course, room.assignment, room.ann, 0, None, fake_encrypted_item()),
+    ),
+    "extension": lambda room: (room.instructor, make_override(room.assignment, room.ann, START + 9 * DAY)),
+    "question": lambda room: (
+        room.ann,
+        ThreadCreate(room.course, room.assignment, None, fake_encrypted_item(student=1)),
+    ),
+}
+
+
+@pytest.mark.parametrize("activity", ACTIVITIES)
+def test_unpublishing_never_orphans_data_about_a_student(classroom: Classroom, activity: str) -> None:
+    with sample_types():
+        classroom.world.accept(*ACTIVITIES[activity](classroom))
+    unpublish = DraftSave(classroom.course, classroom.assignment, fake_encrypted_item())
+    assert classroom.world.reject(classroom.instructor, unpublish) is Outcome.HAS_STUDENT_ACTIVITY

@@ -193,6 +193,7 @@ def test_stale_correction_is_stored_but_not_released(classroom: Classroom) -> No
     ]
     row = grades.list_grade_history(world.db, number, classroom.ann)[0]
     assert (row.grade, row.conflicting, row.released) == (stale, True, None)
+    assert row.student_wrapped_key is None
 
 
 def test_invalid_correction_is_rejected(classroom: Classroom) -> None:

@@ -3,9 +3,11 @@
 from msgspec.structs import replace
 
 from lms_desktop.school.courses.assignments import AssignmentArchive
+from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.grading.offline import grading_file_sizes
 from lms_desktop.school.machines.machines import list_machines
-from tests.school.world import ADMIN, Classroom, World, seed
+from lms_desktop.school.schema import AttachedBlob
+from tests.school.world import ADMIN, Classroom, World, fake_encrypted_item, seed
 
 
 def test_current_versions_of_the_graders_active_assignments_come_first(classroom: Classroom) -> None:
@@ -29,3 +31,11 @@ def test_laptops_leave_the_storage_role_to_later_machines(world: World) -> None:
     for name in "BCDEF":
         world.accept(token, replace(world.make_join(token, name), laptop=name in "BC"))
     assert [row.name for row in list_machines(world.db)[1:] if row.storage_node] == ["D", "E"]
+
+
+def test_files_that_belong_to_no_assignment_are_prefetched(classroom: Classroom) -> None:
+    blob = AttachedBlob(seed("a draft's files"), 2_000)
+    classroom.world.accept(
+        classroom.instructor, DraftSave(classroom.course, None, fake_encrypted_item(), None, blob)
+    )
+    assert grading_file_sizes(classroom.world.db, classroom.instructor) == {seed("a draft's files"): 2_000}

@@ -5,6 +5,8 @@ from msgspec.structs import replace
 
 from lms_desktop.school import deadlines, limits, rules
 from lms_desktop.school.courses import assignments
+from lms_desktop.school.courses.courses import CourseEnrol, CourseUnenrol
+from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.deadlines import Timing
 from lms_desktop.school.machines import machines
 from lms_desktop.school.machines.lifecycle import (
@@ -16,6 +18,7 @@ from lms_desktop.school.machines.lifecycle import (
     list_epochs,
     next_rules_version,
     recovery_message,
+    shift_timestamps_back,
 )
 from lms_desktop.school.machines.machines import MachineAddress, MachineUpdate
 from lms_desktop.school.outcomes import Changes, Outcome
@@ -257,3 +260,25 @@ def test_removed_or_long_offline_machine_does_not_block_upgrade(world: World) ->
     world.accept(ADMIN, MachineUpdate(removed, None, None, None, True))
     world.now += 600_000
     assert next_rules_version(world.db, world.now) == NEXT_RULES_VERSION
+
+
+def test_a_clock_correction_moves_every_recorded_time() -> None:
+    school = FirstWeek()
+    world = school.world
+    world.accept(school.instructor, CourseUnenrol(school.course, (school.bo,)))
+    world.accept(school.instructor, CourseEnrol(school.course, (school.bo,)))
+    world.accept(school.ann, world.make_exchange(school.course))
+    world.add_thread(school.ann, school.course)
+    world.accept(ADMIN, YearEnd((school.course,), False))
+    shift_timestamps_back(world.db, START, world.now, 365 * DAY)
+    columns = world.db.execute(
+        "SELECT t.name, c.name FROM sqlite_master t JOIN pragma_table_info(t.name) c WHERE t.type = 'table'"
+    ).fetchall()
+    unmoved = [
+        f"{table}.{column}"
+        for table, column in columns
+        if world.db.execute(
+            f'SELECT 1 FROM {table} WHERE "{column}" BETWEEN ? AND ?', (START, world.now)
+        ).fetchone()
+    ]
+    assert unmoved == []

@@ -1,7 +1,7 @@
 """The rules of sittings, attempts and collected submissions."""
 
 import pytest
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.audit.audit import Purge
@@ -301,3 +301,19 @@ def test_new_settings_never_shorten_an_attempt_or_unlock_an_exam(classroom: Clas
         world.accept(staff, QuizSettingsEdit(exam, replace(settings, minutes=minutes)))
         assert [row.quiz.minutes for row in list_attempts(world.db, exam)] == [30, running]
     assert world.reject(staff, QuizSettingsEdit(exam, replace(settings, exam_mode=False))) is Outcome.INVALID
+
+
+def test_each_switch_of_a_published_quiz_is_fixed_unless_it_is_known_to_be_safe(
+    classroom: Classroom, exam: int
+) -> None:
+    world = classroom.world
+    settings = get_quiz(world.db, exam)[0].settings
+    switches = {name: value for name, value in asdict(settings).items() if isinstance(value, bool)}
+    editable = {
+        name
+        for name, value in switches.items()
+        if not world.dry_run(
+            classroom.instructor, QuizSettingsEdit(exam, replace(settings, **{name: not value}))
+        )
+    }
+    assert editable == {"show_answers", "shuffle_questions"}

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from PySide6.QtCore import Qt
@@ -33,7 +34,7 @@ from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Route
 from tests.client import pdfs
 from tests.e2e.gradebook.test_gradebook import release
-from tests.e2e.lab import Classroom, create_classroom, submit_file
+from tests.e2e.lab import HOUR_MS, Classroom, create_classroom, new_assignment, submit_file
 from tests.support.polling import eventually
 from tests.support.templates import Template, Templates
 from tests.views.accessibility import find_label_problems
@@ -765,3 +766,15 @@ def trigger_with_file(actor: Actor, name: str, path: Path) -> None:
     actor.press_keys("M")
     trigger(actor, name)
     actor.choose_file(path)
+
+
+def test_a_lab_computers_earlier_time_is_shown_as_a_claim(grader: Actor, scenario: GradingScenario) -> None:
+    classroom = scenario.classroom
+    student = classroom.students[0]
+    overdue = grader.run(new_assignment(classroom, due_in_ms=-HOUR_MS))
+    with patch.object(student, "now_ms", return_value=grader.run(student.now_ms()) - 2 * HOUR_MS):
+        grader.run(submit_file(student, overdue, scenario.submitted_files[0]))
+    grader.window.shell.navigate(Route("grading", overdue))
+    grader.wait_for_text("1 hour late: ")
+    assert "The device claims that it was submitted" in grader.visible_text()
+    assert "on time" not in grader.visible_text()
