@@ -4,6 +4,7 @@ import asyncio
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -206,9 +207,17 @@ def test_offer_from_before_an_update_can_be_opened_and_replaced(classroom: Class
     async def scenario() -> None:
         new, mia = await move_mia(classroom), classroom.students[0].person.number
         offered = await transfers.list_offerable(classroom.instructor, course=classroom.course, student=mia)
-        old = GradeOffer(offered[:1])
-        await save_record(classroom.instructor, old, course=classroom.course, student=mia, slot=new.course)
-        assert (await opened(new.instructor)).grades == offered[:1]
+        with patch.object(classroom.instructor, "rules_version", 1):
+            await transfers.offer_grades(
+                classroom.instructor,
+                course=classroom.course,
+                student=mia,
+                target=new.course,
+                items=[offered[0].item],
+            )
+        transfer = await opened(new.instructor)
+        (record,) = await new.instructor.query(get_records, (transfer.row.offer,), new.course)
+        assert (record.type, transfer.grades) == (GradeOffer.TYPE, offered[:1])
         await offer(classroom, new)
         assert (await opened(new.instructor)).grades == offered
 

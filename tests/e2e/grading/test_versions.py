@@ -5,6 +5,7 @@ import csv
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -179,6 +180,21 @@ def test_staff_choose_the_version_that_counts(room: Classroom, tmp_path: Path) -
         assert details.deadline.status.is_graded
         assert "which version counts" in await import_csv(room, tmp_path, points="20", version="2")
         assert await released_total(room) == 5000
+
+    asyncio.run(scenario())
+
+
+def test_version_can_be_chosen_before_every_computer_is_updated(room: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        await submit(room, tmp_path)
+        await submit_late(room, tmp_path)
+        row = await load_row(room)
+        with patch.object(room.instructor, "rules_version", 1):
+            await save(
+                room.instructor, grades.choose_version(room.instructor, row, row.versions[1].submission), 1800
+            )
+        assert await released_total(room) == 9000
+        assert (await load_row(room)).saved_choice.declined is None
 
     asyncio.run(scenario())
 

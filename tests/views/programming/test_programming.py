@@ -326,7 +326,7 @@ def test_an_assistant_autogrades_with_a_rubric_that_no_longer_adds_up(scenario, 
     run(set_staff(omar, course=course, people=[omar.person.number]))
     run(save_group(omar, course=course, group=None, title="Monday", **members))
     rubric = fit_rubric(Rubric(), SAMPLE_SUITE, replace(TEN_POINTS, points=500))
-    run(save_rubric(omar, course=course, assignment=assignment, rubric=rubric))
+    run(save_rubric(omar, course=course, assignment=assignment, rubric=rubric, keep_shares=False))
     roster = run(load_grading_roster(assistant, assignment=assignment))
     assert run(prepare_rubric(assistant, SAMPLE_SUITE, roster)) == rubric
 

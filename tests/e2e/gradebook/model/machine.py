@@ -57,7 +57,7 @@ from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.resubmission import return_for_resubmission
 from lms_desktop.client.grading.rubric_scores import load_rubric, rescore_grade
-from lms_desktop.client.quizzes import proctoring, publishing
+from lms_desktop.client.quizzes import proctoring, publishing, timing
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
@@ -594,7 +594,7 @@ class SchoolYear(RuleBasedStateMachine):
             if not (offered := source.model.transferable(student, course.model, zeros=zeros)):
                 continue
             await transfers.offer_grades(
-                self.staff, course=source.id, student=self.ids[student], target=course.id
+                self.staff, course=source.id, student=self.ids[student], target=course.id, extra_time=False
             )
             self._touched.add(source.id)
             (offer,) = await transfers.list_offers(self.staff)
@@ -604,6 +604,22 @@ class SchoolYear(RuleBasedStateMachine):
                 await transfers.accept_offer(self.staff, transfer, mapping)
                 for title, share in offered.items():
                     course.model.items[title].accept(student, share)
+
+    @rule(student=STUDENTS, to=st.integers(0, MAX_COURSES - 1), percent=st.sampled_from([50, 25]))
+    @blocking
+    async def change_class_with_extra_time(self, student: str, to: int, percent: int) -> None:
+        """The extra time follows the student and changes no grade. It is then removed again."""
+        old, new, number = self._course_of(student), self.courses[to % len(self.courses)], self.ids[student]
+        if old is new:
+            return
+        await timing.set_extra_time(self.staff, old.id, {number: percent})
+        await self._move(student, new)
+        await timing.set_extra_time(self.staff, new.id, {number: 0})
+        await transfers.offer_grades(self.staff, course=old.id, student=number, target=new.id, items=())
+        (offer,) = await transfers.list_offers(self.staff)
+        await transfers.accept_offer(self.staff, await transfers.open_offer(self.staff, offer), {})
+        assert await timing.load_own_extra_time(self.students[student], new.id) == percent
+        await timing.set_extra_time(self.staff, new.id, {number: 0})
 
     # Helpers
 

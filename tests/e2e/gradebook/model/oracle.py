@@ -96,7 +96,7 @@ class Work:
         """Whether the draft is a zero for missing work that has since arrived."""
         return bool(self.days) and self.draft == (Score(0, None),)
 
-    def graded_day(self, points: int | None = None) -> int | None:
+    def graded_day(self, points: int | None = None) -> Fraction | int | None:
         """Return the day of the version that a new grade is for. A rubric gives it if `points` is None."""
         if not self.draft or (self.has_stale_zero and points != 0):
             return self.last_day

@@ -199,6 +199,7 @@ def test_only_staff_change_which_work_counts(state: SchoolYear) -> None:
         lambda: state.transfer_grades("yusuf", zeros=True),
         lambda: state.submit("yusuf", "essay"),
         lambda: state.grade("yusuf", "essay", 90, release=True),
+        lambda: state.change_class_with_extra_time("yusuf", 0, percent=50),
     )
     for step in steps:
         step()
