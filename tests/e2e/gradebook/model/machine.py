@@ -67,18 +67,19 @@ from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.demo.school import ZONE
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses.assignments import Assignment, get_assignment
-from lms_desktop.school.deadlines import from_local
+from lms_desktop.school.deadlines import HOUR, from_local
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.gradebook.model import checks, oracle
-from tests.e2e.lab import COURSE, ONE_NODE, copy_classroom, submit_file
+from tests.e2e.lab import COURSE, ONE_NODE, copy_classroom, submit_claiming, submit_file
 from tests.e2e.remote import designate_gateway, submit_from_home
 from tests.node.launcher import TRIGGER_FILE, node_command, set_clock
 from tests.support.polling import eventually
 from tests.support.templates import Templates
 
 MAX_COURSES = 3
+NOT_OPEN = "is closed|not open yet"
 KILL_SIGNAL = "SIGTERM" if sys.platform == "win32" else "SIGKILL"
 _END_OF_OCTOBER = datetime(datetime.now().year + 1, 10, 31)
 FIRST_DAY = _END_OF_OCTOBER - timedelta(days=_END_OF_OCTOBER.isoweekday() % 7 + oracle.CLOCK_CHANGE_DAY)
@@ -208,21 +209,52 @@ class SchoolYear(RuleBasedStateMachine):
     async def submit(self, student: str, title: str) -> None:
         course, item = self._find(student, title)
         (path := self.folder / "work.txt").write_text(f"Version {len(item.work[student].days)}")
-        await submit_file(self.students[student], course.items[title], path)
-        item.work[student].days.append(self.today)
+        submitting = submit_file(self.students[student], course.items[title], path)
+        if item.is_open(student, self.today):
+            await submitting
+            item.work[student].submit(self.today)
+        else:
+            with pytest.raises(ClientError, match=NOT_OPEN):
+                await submitting
+
+    @rule(student=STUDENTS, title=titles("essay", "report"))
+    @blocking
+    async def submit_after_closing(self, student: str, title: str) -> None:
+        """The student's computer claims to have queued the work in time."""
+        course, item = self._find(student, title)
+        if item.closes is None or not item.has_closed(student, self.today):
+            return
+        path = self.folder / "work.txt"
+        path.write_text(f"Held on day {self.today}")
+        await submit_claiming(self.students[student], course.items[title], path, self._evening(item.closes))
+        item.work[student].held = self.today
+
+    @rule(student=STUDENTS, title=titles("essay", "report"))
+    @blocking
+    async def accept_held_work(self, student: str, title: str) -> None:
+        course, item = self._find(student, title)
+        work = item.work[student]
+        row = await self._row(course, title, student)
+        assert (row.held is None) == (work.held is None)
+        if work.held is not None:
+            async with self._previewed(course, changes.set_submitted(row.assignment, [row.student], True)):
+                await extensions.accept_held_submission(self.staff, row)
+                work.submit(work.held)
 
     @rule(student=STUDENTS, title=titles("essay", "report"))
     @blocking
     async def submit_overnight(self, student: str, title: str) -> None:
         """The work reaches the gateway today, but the node loses power and commits it tomorrow."""
         (course, item), session = self._find(student, title), self.students[student]
+        if not item.is_open(student, self.today):
+            return
         node = self.room.school.nodes[0]
         await designate_gateway(self.room.admin, session)
         (path := self.folder / "work.txt").write_text(f"Version {len(item.work[student].days)}")
         (node.folder / TRIGGER_FILE).write_text(f"outbox-after-fsync 0 {node.pid} {KILL_SIGNAL}")
         sending = asyncio.create_task(submit_from_home(session, course.items[title], path))
         await eventually(lambda: not node.is_alive)
-        item.work[student].days.append(self.today)
+        item.work[student].submit(self.today)
         self._advance(1)
         await node.restart()
         await wait_for_submission(session, item=await sending, until=ItemState.ACCEPTED)
@@ -233,6 +265,10 @@ class SchoolYear(RuleBasedStateMachine):
         course, item = self._find(student, "quiz")
         work = item.work[student]
         if len(work.answers) >= max(item.attempts, work.granted):
+            return
+        if not item.is_open(student, self.today):
+            with pytest.raises(ClientError, match=NOT_OPEN):
+                await self._answer(course, student, answers)
             return
         await self._answer(course, student, answers)
         work.days.append(self.today)
@@ -247,7 +283,7 @@ class SchoolYear(RuleBasedStateMachine):
         """Extra time and added minutes come to 25. The attempt ends the day."""
         course, item = self._find(student, "quiz")
         work, number = item.work[student], self.ids[student]
-        if len(work.answers) >= max(item.attempts, work.granted):
+        if len(work.answers) >= max(item.attempts, work.granted) or not item.is_open(student, self.today):
             return
         await set_extra_time(self.staff, course.id, {number: percent})
 
@@ -347,7 +383,8 @@ class SchoolYear(RuleBasedStateMachine):
             return
         index %= len(work.days)
         row = await self._row(course, title, student)
-        row = grades.choose_version(self.staff, row, row.versions[::-1][index].submission)
+        versions = [version for version in reversed(row.versions) if not version.held]
+        row = grades.choose_version(self.staff, row, versions[index].submission)
         grade = row.latest_grade
         assert grade is not None
         work.draft = (oracle.Score(oracle.round_half_up(work.draft[0].points), work.days[index]),)
@@ -364,7 +401,7 @@ class SchoolYear(RuleBasedStateMachine):
     def enter_zero_as_work_arrives(self, student: str, title: str, release: bool = False) -> None:
         """The grader's computer has not seen the submission, as if it were offline."""
         course, item = self._find(student, title)
-        if item.work[student].days or item.work[student].exempt:
+        if item.work[student].days or item.work[student].exempt or not item.is_open(student, self.today):
             return
         row = self.run(self._row(course, title, student))
         self.submit(student, title)
@@ -465,8 +502,17 @@ class SchoolYear(RuleBasedStateMachine):
     async def edit_due_date(self, student: str, title: str, days: int) -> None:
         course, item = self._find(student, title)
         day = max(0, self.today + days)
-        async with self._edit_assignment(course, title, rescale=True, due=self._evening(day)):
-            item.due = day
+        opens = None if item.opens is None else min(item.opens, day)
+        closes = None if item.closes is None else max(item.closes, day)
+        await self._edit_dates(course, title, opens, day, closes)
+
+    @rule(student=STUDENTS, title=ASSIGNMENTS, opens=st.booleans(), grace=st.sampled_from([0, 1, None]))
+    @blocking
+    async def edit_availability(self, student: str, title: str, opens: bool, grace: int | None) -> None:
+        """Open it on the morning of its due date, and close it `grace` days after that date."""
+        course, item = self._find(student, title)
+        closes = None if grace is None else item.due + grace
+        await self._edit_dates(course, title, item.due if opens else None, item.due, closes)
 
     @rule(student=STUDENTS, points=st.sampled_from([800, 300, 600]))
     @blocking
@@ -654,7 +700,7 @@ class SchoolYear(RuleBasedStateMachine):
 
     @asynccontextmanager
     async def _edit_assignment(
-        self, course: Course, title: str, *, rescale: bool, **fields: int
+        self, course: Course, title: str, *, rescale: bool, **fields: int | None
     ) -> AsyncIterator[None]:
         row = await courses.get_assignment(self.staff, course.items[title])
         content = replace(row.content, **fields)
@@ -666,6 +712,20 @@ class SchoolYear(RuleBasedStateMachine):
                 self.staff, assignment=row.assignment, replaces=row.revision, content=content, rescale=rescale
             )
             yield
+
+    async def _edit_dates(
+        self, course: Course, title: str, opens: int | None, due: int, closes: int | None
+    ) -> None:
+        dates = {
+            "opens": None if opens is None else self._evening(opens) - 12 * HOUR,
+            "due": self._evening(due),
+            "closes": None if closes is None else self._evening(closes),
+        }
+        async with self._edit_assignment(course, title, rescale=True, **dates):
+            item = course.model.items[title]
+            item.opens = opens
+            item.due = due
+            item.closes = closes
 
     async def _release(self, course: Course, title: str) -> None:
         number, students, preview = (

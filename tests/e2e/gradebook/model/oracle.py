@@ -84,6 +84,8 @@ class Work:
     adjustment: Fraction | int = 0
     granted: int = 0
     """The number of the attempt that returning the quiz allows."""
+    held: int | None = None
+    """The day of the version that arrived after closing, until it is accepted or superseded."""
     draft: Grade = ()
     released: Grade = ()
 
@@ -95,6 +97,10 @@ class Work:
     def has_stale_zero(self) -> bool:
         """Whether the draft is a zero for missing work that has since arrived."""
         return bool(self.days) and self.draft == (Score(0, None),)
+
+    def submit(self, day: int) -> None:
+        self.days.append(day)
+        self.held = None
 
     def graded_day(self, points: int | None = None) -> Fraction | int | None:
         """Return the day of the version that a new grade is for. A rubric gives it if `points` is None."""
@@ -110,6 +116,8 @@ class Item:
     points: int
     due: int
     category: int | None
+    opens: int | None = None
+    closes: int | None = None
     levels: tuple[int, ...] = ()
     style_points: int = 200
     key: str = ""
@@ -120,6 +128,12 @@ class Item:
     factor: Fraction = Fraction(1)
     """What a point of its rubric or questions is worth."""
     work: defaultdict[str, Work] = field(default_factory=lambda: defaultdict(Work))
+
+    def has_closed(self, student: str, today: int) -> bool:
+        return self.closes is not None and today > max(self.closes, self.work[student].extension)
+
+    def is_open(self, student: str, today: int) -> bool:
+        return today >= (self.opens or 0) and not self.has_closed(student, today)
 
     def enter(self, student: str, points: int, day: Fraction | int | None) -> None:
         """Type a draft. Over a rubric's total, the difference is kept as an adjustment."""
@@ -220,6 +234,8 @@ class Course:
             for title, item in self.items.items()
         }
         for item in items.values():
+            item.opens = None if item.opens is None else item.opens + days
+            item.closes = None if item.closes is None else item.closes + days
             if item.key:
                 item.key, item.factor = bank_key, Fraction(item.points, sum(QUESTION_POINTS))
         scheme = self.scheme._replace(school_clock=True, excuses_granted_time=True)

@@ -61,6 +61,29 @@ def test_an_answer_that_needs_review_counts_once_it_is_marked(state: SchoolYear)
     state.check(everything=True)
 
 
+def test_only_work_that_arrives_in_time_or_is_accepted_counts(state: SchoolYear) -> None:
+    state.start(Scheme())
+    for title in ("quiz", "essay", "report"):
+        state.edit_availability("mia", title, opens=True, grace=0)
+    state.submit("mia", "report")
+    state.take_quiz_with_extra_time("mia", "aa", 50)
+    state.take_quiz("yusuf", "aa")
+    state.release("mia", "quiz")
+    state.submit("mia", "essay")
+    state.submit_after_closing("mia", "essay")
+    state.check()
+    state.extend("yusuf", "essay", 1)
+    state.submit_overnight("yusuf", "essay")
+    state.accept_held_work("mia", "essay")
+    for student in ("mia", "yusuf"):
+        state.grade(student, "essay", 90, release=True)
+    state.check()
+    state.copy_course("yusuf", shift=True)
+    state.submit("yusuf", "essay")
+    state.submit("yusuf", "report")
+    state.check(everything=True)
+
+
 def play_first_term(state: SchoolYear) -> None:
     state.start(Scheme(), answers="ba", percent=90)
     state.grade("yusuf", "oral", 33, release=True)
@@ -76,12 +99,15 @@ def play_first_term(state: SchoolYear) -> None:
     state.edit_points("mia", "essay", 50, rescale=True)
     state.edit_points("mia", "quiz", 1000, rescale=True)
     state.copy_course("yusuf", shift=False)
+    state.edit_availability("mia", "essay", opens=True, grace=0)
+    state.submit_after_closing("mia", "essay")
     state.transfer_grades("yusuf")
     state.check()
 
 
 def play_second_term(state: SchoolYear) -> None:
     state.check(everything=True)
+    state.accept_held_work("mia", "essay")
     state.correct_key("mia", "bb")
     state.edit_quiz_settings("mia", attempts=1, counted="highest")
     state.return_work("mia", "quiz")
