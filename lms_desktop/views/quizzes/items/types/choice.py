@@ -21,7 +21,7 @@ from lms_desktop.views.quizzes.items.body_editor import (
 from lms_desktop.views.widgets.common import button, hbox, label, named, vbox
 
 
-class ChoiceInput(QWidget):
+class OptionButtons(QWidget):
     """Radio buttons or check boxes with rich text labels. Arrow keys move and Space selects."""
 
     changed = Signal()
@@ -80,7 +80,7 @@ class ChoiceInput(QWidget):
 class ChoiceWidget(AnswerWidget):
     def build(self) -> None:
         super().build()
-        self.body.addWidget(self.register(ChoiceInput(self, self.prompt.fields[0])))
+        self.body.addWidget(self.register(OptionButtons(self, self.prompt.fields[0])))
 
 
 class OptionRows(RowsEditor):
