@@ -2,6 +2,9 @@
 
 Our own layouts show each cell as the grid does, even a draft. The import layouts have the points that count
 towards the total, after late penalties. Headings are the same in every language.
+
+A grade that cannot be decrypted is never a blank. Our layouts mark it. The others have no such marker, and
+are refused.
 """
 
 import asyncio
@@ -12,13 +15,15 @@ from enum import StrEnum
 from pathlib import Path
 
 from lms_desktop.assessment.totals import Treatment
+from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files.csv_export import encode_csv
+from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.printouts import write_file
-from lms_desktop.client.gradebook.book import Gradebook, GradebookLine
+from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeMark
 from lms_desktop.client.gradebook.explanation import category_name
-from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER
+from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.i18n import decimal_separator
+from lms_desktop.i18n import _, decimal_separator
 
 SheetRow = list[str | Decimal]
 
@@ -37,7 +42,16 @@ async def export_gradebook(
 
     Raises:
         FileWriteError: The file cannot be written.
+        CannotDecryptError: The layout is for Canvas or Moodle, and a grade that counts is unreadable.
     """
+    unreadable = [line.name for line in book.lines if line.unreadable]
+    if unreadable and layout in (GradebookFormat.CANVAS, GradebookFormat.MOODLE):
+        raise CannotDecryptError(
+            _("Nothing was exported, because some grades of {names} cannot be opened.").format(
+                names=summarize_names(unreadable)
+            ),
+            hint=_("Wait until a colleague's app has restored your access, or enter and release them again."),
+        )
     return await asyncio.to_thread(lambda: write_file(path, _encode(book, layout)))
 
 
@@ -57,6 +71,12 @@ def _number(hundredths: int | None) -> str | Decimal:
     return "" if hundredths is None else Decimal(hundredths) / 100
 
 
+def _mark(mark: GradeMark) -> str | Decimal:
+    if mark.exempt:
+        return EXEMPT_MARKER
+    return UNREADABLE_MARKER if mark.unreadable else _number(mark.points)
+
+
 def _own_rows(book: Gradebook) -> Iterator[SheetRow]:
     titles = [f"{item.title} ({format_points(item.points)})" for item in book.items]
     titles += [f"{category_name(category)} (%)" for category in book.scheme.categories]
@@ -65,17 +85,16 @@ def _own_rows(book: Gradebook) -> Iterator[SheetRow]:
         total = line.total
         assert total is not None
         sums = (*(category.percent for category in total.categories), total.earned, total.possible)
+        override = line.cells[-1].latest if book.include_drafts else line.cells[-1].released
+        is_unknown = line.unreadable and line.percent is None
         yield [
             line.username,
             line.name,
-            *(
-                EXEMPT_MARKER if cell.latest.exempt else _number(cell.latest.points)
-                for cell in line.cells[:-1]
-            ),
-            *("" if line.unreadable else _number(value) for value in sums),
-            _number(line.override),
-            _number(line.percent),
-            book.scheme.scale_label(line.percent),
+            *(_mark(cell.latest) for cell in line.cells[:-1]),
+            *(UNREADABLE_MARKER if line.unreadable else _number(value) for value in sums),
+            UNREADABLE_MARKER if override.unreadable else _number(line.override),
+            UNREADABLE_MARKER if is_unknown else _number(line.percent),
+            UNREADABLE_MARKER if is_unknown and book.scheme.scale else book.scheme.scale_label(line.percent),
             Decimal(line.read),
         ]
 

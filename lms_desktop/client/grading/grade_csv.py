@@ -1,7 +1,8 @@
 """CSV export and import of an assignment's grades.
 
 Headings and ISO 8601 times are the same in every language; numbers follow the locale. Students are identified
-by username. A blank cell means no grade, never 0, and EX means exempt.
+by username. A blank cell means no grade, never 0. EX means exempt, and UNREADABLE that the user cannot
+decrypt the grade. Importing either changes nothing.
 
 `grade_id` identifies the exported grade, so that an import does not overwrite later changes. It has a text
 prefix because spreadsheets keep only 15 digits. `version` is the submission that counts (blank for none), so
@@ -31,6 +32,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.grading.grades import list_assignment_grades
 
 EXEMPT_MARKER = "EX"
+UNREADABLE_MARKER = "UNREADABLE"
 GRADE_HEADINGS = (
     "username",
     "name",
@@ -76,13 +78,19 @@ def _export_row(student: GradingRow, roster: GradingRoster, zone: str) -> tuple[
         status = "exempt"
     elif version is not None:
         status = "late" if version.is_late else "on time"
+    if student.has_unreleased_changes or student.has_local_draft:
+        state = "draft"
+    points = _format_points(value.points)
+    if student.decryption_error and not student.has_local_draft:
+        points = UNREADABLE_MARKER
+        state = "draft" if student.has_draft_grade else "released"
     return (
         student.username,
         student.name,
-        EXEMPT_MARKER if student.exempt else _format_points(value.points),
+        EXEMPT_MARKER if student.exempt else points,
         _format_points(student.points),
         value.feedback,
-        "draft" if student.has_unreleased_changes or student.has_local_draft else state,
+        state,
         status,
         None if version is None else version.number,
         format_iso_time(None if version is None else version.timestamp, zone),
@@ -268,7 +276,7 @@ def _apply_row(line: dict[str, str], before: GradeContent, maximum: int) -> Grad
     """Apply a row to a grade; blank cells change nothing. Raises InvalidInputError for invalid points."""
     points_cell, feedback = line.get("points", ""), line.get("feedback", "")
     points = before.points
-    if points_cell and points_cell.upper() != EXEMPT_MARKER:
+    if points_cell and points_cell.upper() not in (EXEMPT_MARKER, UNREADABLE_MARKER):
         points = parse_points(points_cell, maximum=maximum)
     return replace(before, points=points, feedback=feedback or before.feedback)
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from operator import attrgetter
 from typing import Any
 
-from PySide6.QtCore import QSize, Qt, Signal
+from PySide6.QtCore import QSignalBlocker, QSize, Qt, Signal
 from PySide6.QtGui import QGuiApplication, QKeyEvent, QKeySequence
 from PySide6.QtWidgets import (
     QAbstractItemDelegate,
@@ -23,6 +23,7 @@ from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, mark_text, parse_edit
 from lms_desktop.client.gradebook.explanation import format_percent, format_total
+from lms_desktop.client.grading.grade_csv import UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import named, plain_tooltip
@@ -93,13 +94,20 @@ class GradebookModel(RowsModel[GradebookLine]):
     book: Gradebook
 
     def __init__(self, parent: QWidget) -> None:
-        super().__init__((), parent)
+        super().__init__((), parent, identity=_STUDENT)
+        self._is_order_in_use = False  # The user has entered a grade since sorting.
         self.unsaved: dict[tuple[int, int], CellEdit] = {}
         self.has_queued_edits = False
         self._undo: deque[CellEdit] = deque(maxlen=MAX_UNDO)
 
     def set_columns(self, book: Gradebook) -> None:
-        """Replace the columns and remove all rows."""
+        """Replace the columns and remove all rows. The students will return in the same order."""
+        if self._sorted_by is not None:
+            places = {line.student: place for place, line in enumerate(self.rows)}
+            column: Column[GradebookLine] = Column(
+                "", str, key=lambda line: places.get(line.student, len(places))
+            )
+            self._sorted_by = column, Qt.SortOrder.AscendingOrder
         self.set_rows(())
         self.beginResetModel()
         self.book = book
@@ -148,7 +156,18 @@ class GradebookModel(RowsModel[GradebookLine]):
                 edit = self.unsaved.get((line.student, item.id))
                 if edit and not edit.error and (cell != edit.before or not edit.is_change):
                     del self.unsaved[line.student, item.id]
-        self.update_rows(lines, _STUDENT)
+        loading = {line.student for line in self.rows if line.total is None} if self._sorted_by else set()
+        self.update_rows(lines)
+        if not self._is_order_in_use and any(line.student in loading for line in lines):
+            self._sort_again()  # These lines were sorted before they had grades.
+
+    def sort(self, column: int, order: Qt.SortOrder = Qt.SortOrder.AscendingOrder) -> None:
+        self._is_order_in_use = False
+        super().sort(column, order)
+
+    def hold_order(self) -> None:
+        """Move no row until the next sort, not even one that has yet to load."""
+        self._is_order_in_use = True
 
     def item_number(self, index: Index) -> int | None:
         """Return the position in `book.columns` of a grade cell, or None for any other or unloaded cell."""
@@ -177,6 +196,12 @@ class GradebookModel(RowsModel[GradebookLine]):
         edit, mark = self.unsaved.get((line.student, item.id)), line.cells[number].latest
         unit = "%" if item.is_override and mark.points is not None else ""  # a scale may use numbers too
         return edit.text if edit else mark_text(mark) + unit
+
+    def copied_text(self, index: Index) -> str:
+        """Return a cell's text for the clipboard. As in an export, an unreadable grade is not a blank."""
+        number = self.item_number(index)
+        is_unreadable = number is not None and self.row_at(index.row()).cells[number].latest.unreadable
+        return self.data(index, _EDIT_ROLE) or (UNREADABLE_MARKER if is_unreadable else "")
 
     def enter(self, index: Index, text: str, before: GradebookCell | None = None) -> None:
         """Enter text in a grade cell. `before` is the cell as the user saw it, if it may have changed."""
@@ -222,6 +247,7 @@ class _GradeDelegate(PillDelegate):
         self._model = model
 
     def createEditor(self, parent: QWidget, option: QStyleOptionViewItem, index: Index) -> QWidget:
+        self._model.hold_order()
         name = _("Grade for {name}").format(name=self._model.row_at(index.row()).name)
         return named(_GradeEditor(parent), "gradebook.cell", name)
 
@@ -294,7 +320,8 @@ class GradeGrid(QTableView):
         selected = self._selected_cell()
         if not self.rows.columns or self.rows.book.columns != book.columns:
             self.commit_editor()
-            self.sortByColumn(-1, Qt.SortOrder.AscendingOrder)
+            with QSignalBlocker(self.horizontalHeader()):  # The column may be gone, but the order stays.
+                self.horizontalHeader().setSortIndicator(-1, Qt.SortOrder.AscendingOrder)
             self.rows.set_columns(book)
         self.rows.book = book
         shown = {(line.student, line.name, line.username, line.former): line for line in self.rows.rows}
@@ -350,7 +377,7 @@ class GradeGrid(QTableView):
         elif event.matches(QKeySequence.StandardKey.Copy):
             rows: dict[int, list[str]] = {}
             for index in sorted(self.selectedIndexes()):
-                rows.setdefault(index.row(), []).append(index.data(_EDIT_ROLE))
+                rows.setdefault(index.row(), []).append(self.rows.copied_text(index))
             QGuiApplication.clipboard().setText("\n".join(map("\t".join, rows.values())))
         else:
             super().keyPressEvent(event)

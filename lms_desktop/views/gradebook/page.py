@@ -359,6 +359,7 @@ class GradebookPage(Page):
         return item
 
     async def _paste(self, text: str) -> None:
+        self.table.rows.hold_order()
         book = await self._complete_book()
         column = book.columns.index(self._require_item())
         edits = await asyncio.to_thread(

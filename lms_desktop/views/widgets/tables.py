@@ -75,14 +75,22 @@ class Column(Generic[Row]):
 
 
 class RowsModel(QAbstractTableModel, Generic[Row]):
-    """A sortable table model over a list of row objects."""
+    """A sortable table model over a list of row objects. `identity` returns a row's stable ID.
 
-    def __init__(self, columns: Sequence[Column[Row]], parent: QWidget | None = None) -> None:
+    A row keeps its place until the next sort, even if its values change. Otherwise the next keystroke or
+    click would land on another row.
+    """
+
+    def __init__(
+        self, columns: Sequence[Column[Row]], parent: QWidget | None = None, *, identity: Callable[[Row], Any]
+    ) -> None:
         super().__init__(parent)
+        self._identity = identity
         self.columns = tuple(columns)
         self._unsorted: list[Row] = []
         self._rows: list[Row] = []
-        self._sorted_by: tuple[int, Qt.SortOrder] | None = None
+        self._sorted_by: tuple[Column[Row], Qt.SortOrder] | None = None
+        self._sort_keys: dict[Any, Any] = {}  # by identity, as they were when sorted
 
     @property
     def rows(self) -> tuple[Row, ...]:
@@ -96,14 +104,14 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
         self._rows = self._sorted(self._unsorted)
         self.endResetModel()
 
-    def replace_rows(self, rows: Sequence[Row], identity: Callable[[Row], Any]) -> bool:
+    def replace_rows(self, rows: Sequence[Row]) -> bool:
         """Like `set_rows`, but signal only the changed rows if none was added, removed or moved.
 
         Returns:
             False if the model had to be reset.
         """
         ordered = self._sorted(rows)
-        if list(map(identity, ordered)) != list(map(identity, self._rows)):
+        if list(map(self._identity, ordered)) != list(map(self._identity, self._rows)):
             self.set_rows(rows)
             return False
         before, self._unsorted, self._rows = self._rows, list(rows), ordered
@@ -112,16 +120,15 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
                 self._emit_row_changed(number)
         return True
 
-    def update_rows(self, rows: Sequence[Row], identity: Callable[[Row], Any]) -> None:
-        """Replace and signal the rows that have the same identities, and restore the sort order."""
+    def update_rows(self, rows: Sequence[Row]) -> None:
+        """Replace and signal the rows that have the same identities."""
+        identity = self._identity
         updated = {identity(row): row for row in rows}
         self._unsorted = [updated.get(identity(row), row) for row in self._unsorted]
         for number, row in enumerate(self._rows):
             if identity(row) in updated:
                 self._rows[number] = updated[identity(row)]
                 self._emit_row_changed(number)
-        if self._sorted_by is not None and self._sorted(self._unsorted) != self._rows:
-            self.sort(*self._sorted_by)
 
     def _emit_row_changed(self, number: int) -> None:
         self.dataChanged.emit(self.index(number, 0), self.index(number, len(self.columns) - 1))
@@ -166,9 +173,13 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
         return None
 
     def sort(self, column: int, order: Qt.SortOrder = Qt.SortOrder.AscendingOrder) -> None:
+        self._sorted_by = (self.columns[column], order) if 0 <= column < len(self.columns) else None
+        self._sort_again()
+
+    def _sort_again(self) -> None:
         self.layoutAboutToBeChanged.emit()
         before = list(self._rows)
-        self._sorted_by = (column, order) if 0 <= column < len(self.columns) else None
+        self._sort_keys = {}
         self._rows = self._sorted(self._unsorted)
         positions = {id(row): position for position, row in enumerate(self._rows)}
         old = self.persistentIndexList()
@@ -180,12 +191,18 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
     def _sorted(self, rows: Sequence[Row]) -> list[Row]:
         if self._sorted_by is None:
             return list(rows)
-        number, order = self._sorted_by
-        column = self.columns[number]
+        column, order = self._sorted_by
         if column.presorted:
             return list(reversed(rows) if order == Qt.SortOrder.DescendingOrder else rows)
         key = column.key or (lambda row: column.text(row).casefold())
-        return sorted(rows, key=key, reverse=order == Qt.SortOrder.DescendingOrder)
+        known = self._sort_keys
+        ids = list(map(self._identity, rows))
+        keys = [known[row_id] if row_id in known else key(row) for row_id, row in zip(ids, rows, strict=True)]
+        self._sort_keys = dict(zip(ids, keys, strict=True))
+        numbers = sorted(
+            range(len(rows)), key=keys.__getitem__, reverse=order == Qt.SortOrder.DescendingOrder
+        )
+        return [rows[number] for number in numbers]
 
 
 def _alignment(column: Column[Any]) -> Qt.AlignmentFlag:
@@ -263,7 +280,7 @@ class Table(QTableView, Generic[Row]):
         self._widths: dict[int, int] = {}
         self._preferred_width = 0  # pixels needed to show all but very long texts
         self._max_rows = 0  # height limit in rows; 0 leaves the height to the layout
-        self.rows = RowsModel(columns, self)
+        self.rows = RowsModel(columns, self, identity=identity)
         self.setModel(self.rows)
         self.setItemDelegate(PillDelegate(self))
         self.setSelectionBehavior(QAbstractItemView.SelectionBehavior.SelectRows)
@@ -300,7 +317,7 @@ class Table(QTableView, Generic[Row]):
     def set_rows(self, rows: Sequence[Row]) -> None:
         """Replace the rows, keeping the selection on those that remain."""
         selected_ids = {self._identity(row) for row in self.selected_rows()}
-        if self.rows.replace_rows(rows, self._identity):
+        if self.rows.replace_rows(rows):
             self.viewport().update()  # cells may depend on more than their row, such as the time
             if selected_ids:
                 self.row_selected.emit(self.selected_row())
@@ -311,7 +328,7 @@ class Table(QTableView, Generic[Row]):
 
     def update_rows(self, rows: Sequence[Row]) -> None:
         """Replace and repaint only these rows, matched by identity. Unknown rows are ignored."""
-        self.rows.update_rows(rows, self._identity)
+        self.rows.update_rows(rows)
 
     def _restore_selection(self, ids: set[Any]) -> None:
         numbers = [number for number, row in enumerate(self.rows.rows) if self._identity(row) in ids]

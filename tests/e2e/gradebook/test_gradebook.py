@@ -14,7 +14,7 @@ from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, 
 from lms_desktop.cli import verify
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, course, extensions, staff
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.gradebook import editing, settings
 from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.explanation import explain_items
@@ -23,6 +23,7 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report
 from lms_desktop.client.gradebook.restoring import preview_restore
 from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_csv import export_grades, preview_import
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home.dashboard import load_student_overview
 from lms_desktop.client.people import people
@@ -299,5 +300,39 @@ def test_work_due_before_a_student_joined_is_optional(classroom: Classroom, tmp_
         await paste(classroom, "\n18")
         await release(classroom, overdue)
         assert await percents(classroom, yusuf) == [9000]
+
+    asyncio.run(scenario())
+
+
+def test_no_export_shows_an_unreadable_grade_as_a_blank(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        await set_scheme(classroom, GradingScheme(scale=settings.parse_scale("A 50\nF 0")))
+        await paste(classroom, "18\t70%")
+        await release(classroom, classroom.assignment)
+        await editing.release_manual_grades(classroom.instructor, course=classroom.course, item=0)
+        (account,) = (row for row in await people.list_accounts(classroom.admin) if row.username == "omar")
+        invitation = await people.reinvite(classroom.admin, person=account)
+        locked = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+        book, path = await load(classroom, locked), tmp_path / "export.csv"
+
+        for layout in (GradebookFormat.CANVAS, GradebookFormat.MOODLE):
+            with pytest.raises(CannotDecryptError, match=book.lines[0].name):
+                await export_gradebook(book, path, layout)
+        assert not path.exists()
+        with pytest.raises(CannotDecryptError):
+            await create_report(locked, book, book.lines[0])
+
+        await export_gradebook(book, path)
+        _headings, graded, ungraded = csv.reader(path.read_text("utf-8-sig").splitlines())
+        assert set(graded[2:-1]) == {"UNREADABLE"}
+        assert "UNREADABLE" not in ungraded
+        workbook = await export_gradebook(book, tmp_path / "export.xlsx", GradebookFormat.XLSX)
+        assert [cell.value for cell in load_workbook(workbook).worksheets[0][2]][2:-1] == graded[2:-1]
+
+        await export_grades(locked, assignment=classroom.assignment, path=path)
+        rows = csv.DictReader(path.read_text("utf-8-sig").splitlines())
+        assert [(row["points"], row["state"]) for row in rows] == [("UNREADABLE", "released"), ("", "none")]
+        plan = await preview_import(locked, assignment=classroom.assignment, path=path)
+        assert {line.state for line in plan.lines} == {"same"}
 
     asyncio.run(scenario())

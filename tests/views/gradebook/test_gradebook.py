@@ -5,6 +5,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
+from PySide6.QtCore import Qt
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QTest
 
@@ -14,10 +15,11 @@ from lms_desktop.client.courses.scheme import store_scheme
 from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.gradebook.book import GradebookLine
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.gradebook.settings import format_holidays
+from lms_desktop.client.gradebook.settings import format_holidays, save_manual_column
 from lms_desktop.client.grading.grades import load_grading_roster, save_grade_draft
 from lms_desktop.client.home.inbox import InboxKind, load_inbox
 from lms_desktop.demo.school import submit_file
+from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.e2e.lab import sign_in
@@ -252,3 +254,28 @@ def test_skipped_days_are_checked_and_saved_in_the_scheme(omar) -> None:
     omar.press("scheme.ok")
     omar.wait_until(lambda: omar.page.table.rows.book.scheme.late.skipped_weekdays == (4,))
     assert format_holidays(omar.page.table.rows.book.scheme.late.holidays) == "2020-05-01"
+
+
+def test_sorted_rows_keep_their_order_while_grades_are_typed(omar) -> None:
+    table = omar.page.table
+
+    def participation() -> list[tuple[str, int | None]]:
+        number = [item.title for item in table.rows.book.columns].index("Participation")
+        return [(line.username, line.cells[number].latest.points) for line in table.rows.rows if line.total]
+
+    column = select(omar, "Participation") + 2
+    table.sortByColumn(column, Qt.SortOrder.DescendingOrder)
+    order = [username for username, _points in participation()]
+    table.setCurrentIndex(table.rows.index(0, column))
+    for row, username in enumerate(order[:2]):
+        enter(omar, str(row + 1))
+        omar.wait_until(lambda entry=(username, 100 * (row + 1)): entry in participation())
+    assert participation()[:2] == [(order[0], 100), (order[1], 200)]
+
+    added = ManualColumn("Oral", 1000)
+    omar.run(save_manual_column(omar.window.session, course=omar.page.course_id, column=added))
+    omar.wait_until(lambda: "Oral" in [item.title for item in table.rows.book.columns])
+    omar.wait_until(lambda: len(participation()) == len(order))
+    assert [username for username, _points in participation()] == order
+    table.sortByColumn(column, Qt.SortOrder.DescendingOrder)
+    assert [username for username, _points in participation()] != order

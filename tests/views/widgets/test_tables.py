@@ -49,7 +49,7 @@ def names(table: Table[Student]) -> list[str]:
 
 
 def test_model_passes_qt_model_tester(themed_app, qtmodeltester) -> None:
-    model: RowsModel[Student] = RowsModel(COLUMNS)
+    model: RowsModel[Student] = RowsModel(COLUMNS, identity=lambda student: student.number)
     qtmodeltester.check(model)
     model.set_rows(STUDENTS)
     qtmodeltester.check(model)
@@ -182,10 +182,15 @@ def test_reload_signals_only_the_changed_rows(table: Table[Student], qtbot) -> N
     assert changed == [1]
 
 
-def test_updated_row_moves_to_its_sorted_position_and_stays_selected(table: Table[Student]) -> None:
+def test_changed_row_keeps_its_place_until_the_next_sort(table: Table[Student]) -> None:
     table.sortByColumn(1, Qt.SortOrder.AscendingOrder)
     table.select(2)
     table.update_rows([Student(2, "ana", 900)])
+    assert names(table) == ["ana", "Ben", "Chiara"]
+    table.set_rows([STUDENTS[0], Student(2, "ana", 900), STUDENTS[2], Student(4, "Dev", 1)])
+    assert names(table) == ["ana", "Dev", "Ben", "Chiara"]
+    table.set_rows([STUDENTS[0], Student(2, "ana", 900), STUDENTS[2]])
+    table.rows.sort(1, Qt.SortOrder.AscendingOrder)
     assert names(table) == ["Ben", "Chiara", "ana"]
     assert table.selected_row() == Student(2, "ana", 900)
 

@@ -32,7 +32,7 @@ def test_tooltip_shows_user_text_literally(themed_app, qtbot, name: str) -> None
     elided.set_full_text(name * 3)
     remove = icon_button("close", "test.remove", name)
     qtbot.addWidget(remove)
-    rows = RowsModel([Column("Name", lambda row: row, tip=lambda row: row)])
+    rows = RowsModel([Column("Name", lambda row: row, tip=lambda row: row)], identity=str)
     rows.set_rows([name])
     tips = {
         elided.toolTip(): name * 3,
