@@ -18,6 +18,8 @@ from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import registry  # noqa: F401  # registers every type of record
 from lms_desktop.school.courses.courses import list_groups, list_key_generations
+from lms_desktop.school.courses.drafts import DraftContent, DraftSave, list_drafts
+from lms_desktop.school.courses.embargo import embargo_id, embargo_secret, mask_key
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.people.people import Role
@@ -41,7 +43,7 @@ from lms_desktop.school.records import (
     list_records,
     record_label,
 )
-from lms_desktop.school.schema import AttachedBlob
+from lms_desktop.school.schema import AttachedBlob, derive_record_id
 from lms_desktop.trust.item_encryption import generate_item_key, wrap_item_key
 
 MAX_CONTENT_BYTES = 60_000
@@ -84,7 +86,7 @@ async def save_record(  # noqa: PLR0913
 
     Raises:
         InvalidInputError: The content is too large.
-        CannotDecryptError: The student should read it but has never signed in.
+        CannotDecryptError: The student should read it but has never signed in, or its draft is unavailable.
         UpdateRequiredError: The current version has an unknown format.
         FeatureUnavailableError: The content is newer than the school's rules version.
         CommandRejectedError: The type's policy does not allow it.
@@ -182,10 +184,13 @@ async def prepare_save(  # noqa: PLR0913
     groups = await group_recipients(session, course) if readers is Readers.ASSISTANTS else {}
     if readers is Readers.OTHER_COURSE:
         groups[slot] = await session.decryptor.staff_recipient(slot)
+    secret = await _draft_secret(session, course, assignment) if readers is Readers.EVERYONE else None
     command = OwnRecordSave if student == session.person.number else RecordSave
 
     def build(command_id: CommandRef) -> RecordSave:
         key, context = generate_item_key(), command_id.context(content.TYPE, course, assignment)
+        item = encrypt_item(content, context, staff=staff, student=reader, item_key=key)
+        disclosed_key = key if secret is None else mask_key(key, secret, item.commitment)
         return command(
             content.TYPE,
             course,
@@ -193,18 +198,40 @@ async def prepare_save(  # noqa: PLR0913
             student or None,
             slot,
             replaces,
-            encrypt_item(content, context, staff=staff, student=reader, item_key=key),
+            item,
             _attached_blob(content),
             tuple(
                 GroupItemKey(group, WrappedKey(recipient.key, wrap_item_key(key, recipient.public, context)))
                 for group, recipient in groups.items()
             ),
-            key if readers is Readers.EVERYONE else None,
+            disclosed_key if readers is Readers.EVERYONE else None,
             linked_blobs,
             linked_bytes,
+            embargo=None if secret is None else embargo_id(secret),
         )
 
     return build
+
+
+async def _draft_secret(session: Session, course: int, stable_id: int) -> bytes | None:
+    """Return the `embargo_secret` of an assignment, or None unless it is a draft and the school has them."""
+    if not stable_id:
+        return None
+    await session.refresh_settings()
+    if session.rules_version < 2:
+        return None
+    queued = {derive_record_id(*item.key) for item in await session.pending() if item.kind == DraftSave.KIND}
+    rows = [row for row in await session.query(list_drafts, course) if row.stable_id == stable_id]
+    if not rows:
+        if stable_id in queued and not await session.query(get_stable_id, course, stable_id):
+            raise CannotDecryptError(
+                _("This draft has not synced yet."), hint=_("Try again when syncing has finished.")
+            )
+        return None
+    (draft,) = await session.decryptor.decrypt_all_as_staff(rows, DraftContent)
+    if isinstance(draft, CannotDecryptError):
+        raise draft
+    return embargo_secret(draft.nonce)
 
 
 def _attached_blob(content: RecordContent) -> AttachedBlob | None:
@@ -231,12 +258,14 @@ async def load_records(  # noqa: PLR0913
     slot: int | None = None,
     history: bool = False,
     skip_locked: bool = False,
+    published_only: bool = False,
 ) -> list[LoadedRecord[C]]:
     """Return the records that `list_records` selects for the user.
 
     Args:
         skip_locked: Log and leave out those that the user has no working key for, as after a passphrase reset
             or a change of group, and malformed ones that a student wrote.
+        published_only: Leave out those of a public type that are still under embargo.
 
     Raises:
         UpdateRequiredError: One has an unknown format, even with `skip_locked`.
@@ -245,6 +274,8 @@ async def load_records(  # noqa: PLR0913
     rows = await session.query(
         list_records, kind.TYPE, session.person.number, course, assignment, student, slot, history
     )
+    if published_only:
+        rows = [row for row in rows if row.student_wrapped_key is not None]
     records = []
     for row, content in zip(rows, await decrypt_records(session, rows, kind), strict=True):
         if not isinstance(content, CannotDecryptError):
@@ -279,10 +310,23 @@ async def decrypt_records(
     await session.wait_for_keys()
     decryptor = session.decryptor
     if kind.POLICY.readers is Readers.EVERYONE:
-        return await asyncio.to_thread(lambda: [_try_public(decryptor, row, kind) for row in rows])
+        return await _decrypt_public_records(decryptor, rows, kind)
     if session.person.role is Role.STUDENT:
         return await asyncio.to_thread(decryptor.decrypt_all_as_student, rows, kind)
     return await decryptor.decrypt_all_as_staff(rows, kind)
+
+
+async def _decrypt_public_records(
+    decryptor: Decryptor, rows: Sequence[RecordRow], kind: type[C]
+) -> list[C | CannotDecryptError]:
+    """Those of drafts need the instructors' key."""
+    contents = await asyncio.to_thread(lambda: [_try_public(decryptor, row, kind) for row in rows])
+    embargoed = {index: row for index, row in enumerate(rows) if row.student_wrapped_key is None}
+    if embargoed:
+        decrypted = await decryptor.decrypt_all_as_staff(list(embargoed.values()), kind)
+        for index, content in zip(embargoed, decrypted, strict=True):
+            contents[index] = content
+    return contents
 
 
 def _try_public(decryptor: Decryptor, row: RecordRow, kind: type[C]) -> C | CannotDecryptError:

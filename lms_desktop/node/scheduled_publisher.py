@@ -19,7 +19,7 @@ from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.school import rules
-from lms_desktop.school.courses.drafts import DraftContent, DraftReference, DraftRow, list_due_drafts
+from lms_desktop.school.courses.drafts import DraftContent, DraftRow, draft_reference, list_due_drafts
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope, encode_payload
 from lms_desktop.trust.item_encryption import EncryptionContext, decrypt_item, unwrap_item_key
@@ -118,7 +118,8 @@ class ScheduledPublisher:
         draft = decode(DraftContent, decrypt_item(key, row.ciphertext, context))
         if row.manifest is not None:
             await self._decrypt_files(row.manifest, draft, row.course)
-        fields: list[object] = [row.course, Raw(draft.content), DraftReference(row.draft, draft.nonce)]
+        reference = draft_reference(row.draft, draft, rules.active_rules_version(self._ledger.db))
+        fields: list[object] = [row.course, Raw(draft.content), reference]
         if draft.quiz is not None:
             fields.append(draft.quiz)
         return decode(rules.COMMAND_SPECS[draft.kind].command, encode(fields))

@@ -94,6 +94,8 @@ class EncryptedItem(Record):
 
 EVERYONE = 0
 """The recipient of a public item. Its item key is stored unwrapped."""
+EMBARGOED = -1
+"""Stands for `EVERYONE` while the item key is masked. See `courses.embargo`."""
 
 register_tables(f"""
 CREATE TABLE IF NOT EXISTS school_items (

@@ -23,7 +23,9 @@ from lms_desktop.school.courses.courses import (
     require_staff,
     require_staff_for_student,
 )
+from lms_desktop.school.courses.embargo import store_embargoed_key
 from lms_desktop.school.encrypted_items import (
+    EMBARGOED,
     EVERYONE,
     ITEM_COLUMNS,
     EncryptedItem,
@@ -71,7 +73,7 @@ from lms_desktop.school.schema import (
     single_line,
 )
 from lms_desktop.trust.item_encryption import EncryptionContext, FileKey
-from lms_desktop.wire import Record
+from lms_desktop.wire import Record, Since
 
 MAX_RECORDS_PER_COMMAND = 300
 MAX_LINKED_BLOBS = 1_800
@@ -99,7 +101,7 @@ class Readers(Enum):
     OTHER_COURSE = auto()
     """The instructors of the course whose ID is the slot. That course must be active, instead of its own."""
     EVERYONE = auto()
-    """It is as public as an assignment's instructions."""
+    """It is as public as an assignment's instructions. For a draft, that is once it is published."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -211,6 +213,7 @@ class RecordSave(Command):
         linked_blobs: The manifests of further blobs that the record refers to. Versions can share them.
         linked_bytes: Their total size, for the quota. Rules cannot use the manifests, which are erasable.
         edited_at: When it was edited. It is dropped if its author's later edit arrived first.
+        embargo: The `embargo_id` of a draft's secret, with which ``disclosed_key`` is masked.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -228,6 +231,7 @@ class RecordSave(Command):
     linked_blobs: Annotated[tuple[Hash, ...], length_range(0, MAX_LINKED_BLOBS), Erasable(())] = ()
     linked_bytes: Annotated[int, Meta(ge=0, le=limits.STUDENT_QUOTA_BYTES)] = 0
     edited_at: Timestamp | None = None
+    embargo: Annotated[Number | None, Since(2)] = None
 
     @property
     def address(self) -> RecordAddress:
@@ -456,7 +460,9 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
     )
     for key in command.groups:
         set_recipient(db, item, key.group, key.wrapped_key)
-    if command.disclosed_key is not None:
+    if command.disclosed_key is not None and command.embargo is not None:
+        store_embargoed_key(db, item, command.embargo, command.disclosed_key)
+    elif command.disclosed_key is not None:
         set_recipient(db, item, EVERYONE, WrappedKey(1, command.disclosed_key))
     is_released = command.content.student is not None
     edited_at, conflicting = min(command.edited_at or ctx.timestamp, ctx.timestamp), False
@@ -632,7 +638,7 @@ def list_records(  # noqa: PLR0913
 ) -> list[RecordRow]:
     """Return the newest version that `reader` may see of each matching record, in log order.
 
-    Erased versions are left out.
+    Erased versions are left out. Only instructors see the public records of a draft.
 
     Args:
         reader: A person, or 0 for what the instructors see.
@@ -655,15 +661,31 @@ def list_records(  # noqa: PLR0913
     where = " AND ".join(f"v.{name} = :{name}" for name, value in filters.items() if value is not None)
     if group:
         where += f" AND (v.student = 0 OR {can_view_student_sql('v.course', 'v.student', ':reader')})"
-    elif group is None and reader:
+    if (group is None and reader) or (group and is_public):
         where += """ AND EXISTS (
-            SELECT 1 FROM school_item_recipients r WHERE r.item = v.item AND r.recipient = :recipient)"""
+            SELECT 1 FROM school_item_recipients r WHERE r.item = v.item AND r.recipient = :recipient)
+            AND v.assignment NOT IN (SELECT stable_id FROM school_drafts WHERE course = :course)"""
     grouping = "v.item" if history else "v.assignment, v.student, v.slot"
     sql = f"""{_RECORDS} WHERE ei.staff_wrapped_key <> x'00' AND d.item IN (SELECT item FROM (
         SELECT v.item, max(v.position) FROM school_records v WHERE {where} GROUP BY {grouping}))
         ORDER BY d.position"""
     params = {**filters, "reader": reader, "recipient": EVERYONE if is_public else reader, "group": group}
     return fetch_rows(RecordRow, db.execute(sql, params))
+
+
+@query
+def list_stranded_records(db: Database, course: int) -> list[RecordRow]:
+    """Return the current versions that are still under embargo although their assignment is published.
+
+    That happens if a computer that has not seen the school adopt rules version 2 edits or publishes a draft.
+    """
+    sql = f"""{_RECORDS} WHERE d.item IN (
+            SELECT item FROM school_item_recipients WHERE recipient = {EMBARGOED} AND wrapped_key <> x'00')
+        AND d.assignment IN (SELECT stable_id FROM school_assignments WHERE course = :course)
+        AND NOT EXISTS (SELECT 1 FROM school_records v WHERE v.position > d.position
+            AND (v.course, v.type, v.assignment, v.student, v.slot)
+                = (d.course, d.type, d.assignment, d.student, d.slot))"""
+    return fetch_rows(RecordRow, db.execute(sql, {"course": course, "recipient": EVERYONE, "group": 0}))
 
 
 @query

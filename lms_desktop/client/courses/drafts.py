@@ -39,10 +39,10 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
 from lms_desktop.school.courses.drafts import (
     DraftContent,
     DraftDelete,
-    DraftReference,
     DraftRow,
     DraftSave,
     PublishSchedule,
+    draft_reference,
     schedule_commitment,
 )
 from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish, Preview
@@ -189,7 +189,7 @@ async def publish(
     elif draft is not None and draft.files is not None and (draft.is_quiz or _has_files(content)):
         key = draft.payload.file_key(course)
         await copy_blob(session.link, draft.files.manifest, key.decrypt_chunk, PLAIN_CHUNK_BYTES)
-    origin = None if draft is None else DraftReference(draft.number, draft.payload.nonce)
+    origin = None if draft is None else draft_reference(draft.number, draft.payload, session.rules_version)
     label = _("New: “{title}”").format(title=content.title)
     command = _PUBLISH_COMMANDS[type(content)](course, content, origin)
     if draft is None and not isinstance(content, Announcement):
@@ -223,8 +223,9 @@ async def save_draft(  # noqa: PLR0913
         CommandRejectedError: The command was rejected.
     """
     key = random_bytes(_KEY_BYTES) if draft is None or files else draft.payload.key
+    nonce = random_bytes(_KEY_BYTES) if draft is None else draft.payload.nonce
     quiz = None if draft is None else draft.payload.quiz
-    payload = DraftContent(_PUBLISH_COMMANDS[type(content)].KIND, b"", random_bytes(_KEY_BYTES), key, quiz)
+    payload = DraftContent(_PUBLISH_COMMANDS[type(content)].KIND, b"", nonce, key, quiz)
     blob = draft.files if draft is not None and _has_files(content) else None
     if files:
         check_size(_total_size(files), limits.MAX_UPLOAD_BYTES)

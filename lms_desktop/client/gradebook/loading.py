@@ -172,7 +172,11 @@ class GradebookLoader:
         )
         marks = previous._marks if previous and len(previous._marks) < MAX_CACHED_MARKS else {}
         is_student = session.person.role is Role.STUDENT
-        rubrics = [] if is_student else await load_records(session, AssignmentRubric, course=course)
+        rubrics = (
+            []
+            if is_student
+            else await load_records(session, AssignmentRubric, course=course, published_only=True)
+        )
         return cls(session, book, await load_accommodations(session), marks, rubrics, complete=complete)
 
     @property

@@ -30,7 +30,7 @@ from lms_desktop.client.courses.extensions import reissue_override
 from lms_desktop.client.courses.overrides import DecryptedOverride, Overrides, load_overrides
 from lms_desktop.client.encryption import Recipient
 from lms_desktop.client.errors import CannotDecryptError, ClientError, CommandRejectedError, SignedOutError
-from lms_desktop.client.records import group_recipients, prepare_save
+from lms_desktop.client.records import decrypt_records, group_recipients, prepare_save, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -51,7 +51,15 @@ from lms_desktop.school.grading.rewrap import (
     list_stale_items,
     list_stale_students,
 )
-from lms_desktop.school.records import RecordAddress, RecordShare, SharedKey, record_label
+from lms_desktop.school.records import (
+    RECORD_TYPES,
+    RecordAddress,
+    RecordContent,
+    RecordShare,
+    SharedKey,
+    list_stranded_records,
+    record_label,
+)
 from lms_desktop.school.schema import Command
 from lms_desktop.school.workspaces.workspaces import RestoredKeys
 from lms_desktop.trust.latest_value import MAX_TTL_S
@@ -86,6 +94,7 @@ class Rewrapper:
         self._rewrapped: set[tuple[int, Recipient]] = set()  # (item, recipient)
         self._rewritten: dict[int, bool] = {}  # Override ID -> whether its rewrite was accepted.
         self._erased: set[int] = set()  # Override IDs.
+        self._disclosed: set[int] = set()  # Record IDs.
         self._approved: set[tuple[int, int, int]] = set()  # (course, student, key)
         self._autosave_checks: dict[tuple[int, int, int], float] = {}  # When the next is due, likewise.
         self._running = False
@@ -136,6 +145,7 @@ class Rewrapper:
                         await self._share_with_new_groups(course)
                         if not course.archived:  # Each rejection would trigger another attempt.
                             await publish_overdue(self._session, course=course.course)
+                            await self._disclose_stranded(course.course)
         except SignedOutError:
             return
         except ClientError as error:
@@ -249,6 +259,22 @@ class Rewrapper:
             items = await self._session.query(list_records_missing_group, course.course, group)
             command = partial(_build_share, course.course, group)
             await self._rewrap_items(items, recipient, command, course.content.title)
+
+    async def _disclose_stranded(self, course: int) -> None:
+        """Save again the public records that publishing their draft failed to disclose."""
+        for row in await self._session.query(list_stranded_records, course):
+            (content,) = await decrypt_records(self._session, [row], RECORD_TYPES[row.type])
+            if isinstance(content, RecordContent) and row.item not in self._disclosed:
+                self._disclosed.add(row.item)
+                with suppress(CommandRejectedError):
+                    await save_record(
+                        self._session,
+                        content,
+                        course=course,
+                        assignment=row.assignment,
+                        slot=row.slot,
+                        replaces=row.item,
+                    )
 
     async def _rewrite_override(
         self, override: DecryptedOverride, recipient: Recipient | None = None, *, with_reasons: bool = True

@@ -38,7 +38,7 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, GradingType
-from lms_desktop.school.courses.drafts import DraftContent, DraftReference, DraftSave
+from lms_desktop.school.courses.drafts import DraftContent, DraftSave, draft_reference
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.quizzes.quiz_records import ExamKey, QuizAnswerKey
 from lms_desktop.school.quizzes.quizzes import QuizRow, QuizSettingsEdit, get_quiz
@@ -110,7 +110,7 @@ async def publish_quiz(
     """
     quiz = await _encrypt_quiz(session, content, key, draft)
     await upload_files(session.link, (), trailer=quiz.questions)
-    origin = None if draft is None else DraftReference(draft.number, draft.payload.nonce)
+    origin = None if draft is None else draft_reference(draft.number, draft.payload, session.rules_version)
     command = AssignmentPublish(course, quiz.content, origin, quiz.definition, plan_id)
     command_id = session.new_command_id()
     await _send_with_keys(session, command_id, command, quiz, draft)

@@ -103,7 +103,8 @@ class CourseImport:
             for index, question in enumerate(self._model.questions)
         ]
         notes = self._model.notes
-        if any(item.rubric and item.draft_reason for item in self._model.items):
+        has_draft_rubrics = any(item.rubric and item.draft_reason for item in self._model.items)
+        if has_draft_rubrics and self._session.rules_version < 2:
             notes += (_("Rubrics are not encrypted, even for drafts. Check that they contain no answers."),)
         default = await load_default_scheme(self._session, self._course)
         if not self._session.supports(self._model.scheme):

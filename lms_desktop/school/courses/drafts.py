@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import require_active_course, require_instructor
+from lms_desktop.school.courses.embargo import embargo_secret, lift_embargo
 from lms_desktop.school.courses.plan import clear_plan_record, require_plan_id, set_plan_record
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.encrypted_items import (
@@ -82,7 +83,8 @@ class DraftContent(ItemPlaintext):
     Attributes:
         kind: The kind of command that would publish it.
         content: The encoded content for that command.
-        nonce: Blinds the commitment, so that a guess at the content cannot be confirmed.
+        nonce: Blinds the commitment, so that a guess at the content cannot be confirmed. It survives
+            edits, because the draft's `embargo_secret` is derived from it.
         key: The item key of its attachments.
         quiz: For a quiz, the questions as they were last scheduled or published.
     """
@@ -158,10 +160,20 @@ class DraftDelete(Command):
 
 
 class DraftReference(Record):
-    """The draft that a command publishes, and the nonce that opens its schedule commitment."""
+    """The draft that a command publishes, and the nonce that opens its schedule commitment.
+
+    Attributes:
+        secret: Discloses the draft's public records. See `embargo`.
+    """
 
     draft: Number
     nonce: ContentHash
+    secret: Annotated[Hash | None, Since(2)] = None
+
+
+def draft_reference(draft: int, payload: DraftContent, rules_version: int) -> DraftReference:
+    """Return the reference that publishes a draft in a school with this rules version."""
+    return DraftReference(draft, payload.nonce, embargo_secret(payload.nonce) if rules_version >= 2 else None)
 
 
 register_tables(f"""
@@ -392,6 +404,8 @@ def publish_to_course(
     if draft is not None:
         stable_id = _carry_over(db, course, draft.draft, item)
         _delete_draft(db, draft.draft)
+        if draft.secret is not None:
+            lift_embargo(db, draft.secret)
     if plan_id is not None:  # last, because a scheduled item has the same ID as its draft
         set_plan_record(db, course, plan_id, item, is_section=is_section)
     return Publication(item, scheduled_by, stable_id)

@@ -217,11 +217,12 @@ class RubricForm(QWidget):
         self._course, self._base, self._maximum = course, rubric, content.points
         self._is_published = is_published
         self._roster: GradingRoster | None = None
-        notice = (
-            _("Students can see the rubric as soon as you save it.")
-            if is_published
-            else _("Shown to students once you publish. It is not private, so leave out the answers.")
-        )
+        if is_published:
+            notice = _("Students can see the rubric as soon as you save it.")
+        elif context.session.rules_version >= 2:
+            notice = _("Students cannot see the rubric until you publish.")
+        else:
+            notice = _("Shown to students once you publish. It is not private, so leave out the answers.")
         self.editor = CriteriaEditor(format_rubric(rubric) if rubric else [_blank_criterion()])
         self._keep_shares = check_box(
             "rubric.keep_shares",

@@ -33,6 +33,7 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import comment_bank, grades, regrade_requests, returned_files
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring, publishing, timing
@@ -47,7 +48,7 @@ from lms_desktop.client.tutor import tutor_settings
 from lms_desktop.demo.gradebook import seed_gradebook
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.programming import seed_programming, start_workspace
-from lms_desktop.demo.rubric import grade_sample
+from lms_desktop.demo.rubric import SAMPLE_RUBRIC, grade_sample
 from lms_desktop.demo.school import submit_file, wait_for_voters
 from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.protocol.local import ItemState
@@ -199,6 +200,8 @@ class Story:
         for title in ("Idea", "Another idea"):
             await drafts.save_draft(staff, course=here, content=self._assignment(title))
         await drafts.delete_draft(staff, draft=(await drafts.list_drafts(staff, course=here))[0])
+        (idea,) = await drafts.list_drafts(staff, course=here)
+        await save_rubric(staff, course=here, assignment=idea.number, rubric=SAMPLE_RUBRIC)
         news = (
             await announcements.publish(staff, course=here, content=Announcement("Trip", "Monday"))
         ).record_id
