@@ -353,7 +353,9 @@ class QuizScorer:
         async with self._load_lock:
             session, last = self._session, self._results
             quiz = await load_quiz(session, self._assignment)
-            keys = await load_records(session, QuizAnswerKey, course=quiz.course, assignment=quiz.assignment)
+            keys = await load_records(
+                session, QuizAnswerKey, course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot
+            )
             versions = [record.row.item for record in keys]
             paper = (
                 last.paper

@@ -8,6 +8,7 @@ import pytest
 from PySide6.QtCore import QMimeData, QPoint, QPointF, Qt, QUrl
 from PySide6.QtGui import QDropEvent
 
+from lms_desktop.client.bulk_publishing import publish_items
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.placement import move
@@ -180,9 +181,12 @@ def test_week_is_posted_to_a_parallel_class_with_later_dates(omar: Actor) -> Non
     assert outline(visit(omar, other)) == expected
     *_, quiz, later = omar.page.plan.items
     assert (quiz.due, later.draft.row.scheduled_at) == (due_in_days(6, "17:00"), due_in_days(3, "08:00"))
+    assert quiz.scheduled_at is not None
     trigger_menu_item(omar, f"{row_of(omar, 'Week 1: Light in the sea').name}.more", "Unpublish")
-    omar.press("bulk_dialog.ok")
-    submit(omar, "bulk_report")
+    submit(omar, "bulk_dialog")
+    plan = omar.run(load_plan(session, other))
+    assert {(item.record, item.scheduled_at) for item in plan.items} == {(0, None)}
+    omar.run(publish_items(session, plan, [plan.find(quiz.plan_id)]))
     omar.press("course.student_view")
     assert outline(omar) == "WEEK 1: LIGHT IN THE SEA Light and depth"
     omar.press("course.continue")
