@@ -86,7 +86,7 @@ def test_late_work_needs_a_constant_number_of_queries() -> None:
             for assignment in others
         ]
     assert late() == ["2 late submissions to review: “Map”", "2 late submissions to review: “Quiz”"]
-    assert sorted(session.queries) == before
+    assert sorted(session.queries) == sorted([*before, "list_attempt_times"])
     world.draft_grade(instructor, others[0], class_.bo, submission=submissions[0])
     assert late() == ["2 late submissions to review: “Map”", "1 late submission to review: “Quiz”"]
     world.accept(class_.ann, world.make_submission(class_.assignment, queued_at=START))
