@@ -90,7 +90,7 @@ def test_late_work_needs_a_constant_number_of_queries() -> None:
     world.draft_grade(instructor, others[0], class_.bo, submission=submissions[0])
     assert late() == ["2 late submissions to review: “Map”", "1 late submission to review: “Quiz”"]
     world.accept(class_.ann, world.make_submission(class_.assignment, queued_at=START))
-    assert len(late()) == 2, "work queued before the due date is not late"
+    assert len(late()) == 3, "a device's own clock does not make work on time"
 
 
 def test_assistant_sees_course_announcement_until_read() -> None:
