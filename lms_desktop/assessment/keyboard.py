@@ -67,6 +67,15 @@ def loose_spelling(text: str) -> str:
     return re.sub("[·⋅•]", "*", keyboard_spelling(lowered))
 
 
+def ungrouped_spelling(text: str) -> str:
+    """Like `keyboard_spelling`, but ignore where superscripts and subscripts end.
+
+    `Cu^2+(aq)` means `Cu²⁺(aq)`, but `2^n+1` may not mean `2ⁿ⁺¹`.
+    """
+    spelled = re.sub(r"(?<=[_^])[({]([^(){}]*)[)}]", r"\1", keyboard_spelling(text))
+    return re.sub(r"(?<=\D)_", "", spelled)
+
+
 def _compatibility_tag(character: str) -> str:
     """Return a tag such as "<super>", or "" if the character is not a compatibility form."""
     decomposition = unicodedata.decomposition(character)

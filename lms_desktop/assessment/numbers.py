@@ -10,11 +10,11 @@ from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
 
 SUPERSCRIPTS: Final = str.maketrans("⁰¹²³⁴⁵⁶⁷⁸⁹⁻⁺", "0123456789-+")
 VULGAR_FRACTION: Final = "[¼-¾⅐-⅞]"
+_LETTERS: Final = "A-Za-zÀ-ÖØ-öø-ω"
 LEADING_NAME: Final = re.compile(
-    r"\A(?!(?i:sqrt|abs|exp|ln|log[\d₀-₉_]*|(?:a|arc)?(?:sin|cos|tan))\()"
-    r"(?P<name>[A-Za-zÀ-ω][A-Za-zÀ-ω0-9₀-₉_']*)?(?:\(\w+\))? ?[=≈] ?"
+    rf"\A(?![{_LETTERS}]{{2}}[\w']*\()(?P<name>[{_LETTERS}][{_LETTERS}0-9₀-₉_']*)?(?:\(\w+\))? ?[=≈] ?"
 )
-"""The start of `v = 1.5` or `f(x) = 2x`, but not of the unsolved `ln(y) = 2`."""
+"""The start of `v = 1.5` or `f(x) = 2x`. A function's name is one letter, because `ln(y) = 2` is unsolved."""
 _SIGNS: Final = str.maketrans("−–⁄’⋅", "--/'·")
 _DECIMAL: Final = r"(?:\d{1,3}(?:[ ']\d{3})+(?:[.,]\d+)?|[.,]?\d[\d.,]*)"
 _POWER: Final = r"10 ?(?:\^|\*\*) ?"
@@ -51,6 +51,7 @@ def parse_quantity(text: str, *, decimal_comma: bool = False) -> Quantity | None
         text: What was typed. Either a point or a comma may be the decimal separator.
         decimal_comma: Read the ambiguous "1,500" as 1.5 instead of 1500.
     """
+    text = re.sub(r"[^\D0-9]", lambda digit: str(int(digit[0])), text)  # such as Arabic-Indic digits
     text = re.sub(VULGAR_FRACTION, lambda part: f" {unicodedata.normalize('NFKC', part[0])} ", text)
     text = LEADING_NAME.sub("", " ".join(text.translate(_SIGNS).split()))
     text = re.sub("(?<=10)[⁰¹²³⁴-⁹⁻⁺]+", lambda power: "^" + power[0].translate(SUPERSCRIPTS), text)

@@ -51,8 +51,8 @@ def test_symbol_matches_its_keyboard_spelling(key: str, typed: str) -> None:
         ("10²", "102"),
         ("101₂", "1012"),
         ("1½", "11/2"),
-        ("2ⁿ⁺¹", "2^n+1"),
-        ("aₙ₊₁", "an+1"),
+        ("2ⁿ⁺¹", "2^n-1"),
+        ("aₙ₊₁", "an-1"),
         ("H₂O", "H2O2"),
         ("A → B", "A <- B"),
         ("A → B", "A => B"),
@@ -66,7 +66,20 @@ def test_spelling_never_changes_the_meaning(key: str, typed: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("key", "typed"), [("Ca²⁺", "Ca2+"), ("x⁻¹", "x-1"), ("m²", "m2"), ("a × b", "a · b")]
+    ("key", "typed"),
+    [
+        ("Ca²⁺", "Ca2+"),
+        ("x⁻¹", "x-1"),
+        ("m²", "m2"),
+        ("a × b", "a · b"),
+        ("e⁻ˣ", "e^-x"),
+        ("2ⁿ⁺¹", "2^n+1"),
+        ("Cu²⁺(aq) + 2e⁻ → Cu", "Cu^2+(aq) + 2e^- -> Cu"),
+        ("SO₄²⁻ + Ba²⁺", "SO4^2- + Ba^2+"),
+        ("H₂O", "H_{2}O"),
+        ("aₙ₊₁", "an+1"),
+        ("vₘₐₓ", "v_max"),
+    ],
 )
 def test_ambiguous_spelling_needs_review(key: str, typed: str) -> None:
     assert score(key, typed) == [None, None, None]

@@ -45,7 +45,8 @@ def check(body: Numeric, right: str = "", wrong: str = "", review: str = "", hal
         ("1.5", "1½;v=1.5;v_0 = 1,5;f(2) = 3/2;= 1.5;Δt ≈ 1.5", "", "2v=1.5;v²=1.5;v<1.5;-v=1.5;1.5=2;1.5½"),
         ("2.5", "2 100/200;1 000/400;2 250/500;2 500/1 000", "2100/200", "1/0;1,2,3"),
         ("1", "1.0", "1½;1⅓", "1¹⁄₂"),
-        ("5", "cost(2) = 5", "", "sqrt(x)=5;ln(y) = 5;log10(x)=5"),
+        ("5", "cost = 5;P(A)=5;v_0(t)=5;f'(2)=5", "", "ln(y) = 5;sinh(x)=5;sen(x)=5;cost(2) = 5;x×2=5;x÷2=5"),
+        ("1500", "１,５００;١,٥٠٠", "１.５", ""),
         ("-0.75", "-¾;−7.5⋅10^-1", "¾", "--¾"),
         ("0.30000000000000004", "0.3;3/10", "0.3001;0.300000000001", ""),
         ("3.3000000000000003", "3.3", "3.31", ""),
@@ -235,3 +236,12 @@ def test_staff_are_told_which_blank_to_review_and_what_the_others_earn() -> None
     assert body.evaluate(Response(0, ("5", "5%"))).review_reason == (
         "Blank 2: The question does not say how to read a percent sign. Credit from the other blanks: 75%."
     )
+
+
+def test_figures_are_counted_in_any_script() -> None:
+    check(number("0.045", significant_figures=3), right="０.０４５０;٠.٠٤٥٠", wrong="٠.٠٤٥")
+
+
+def test_accepted_percent_sign_is_not_a_missing_unit() -> None:
+    body = number("50", units=(NumericUnit("percent"),), unit_penalty=HALF, is_percentage=True)
+    check(body, right="50%;50 percent", half="50")

@@ -1,7 +1,8 @@
 """Whether an expression is simplified as far as an equivalent answer key.
 
 "Simplified" has no general definition, so the key sets the standard. A response fails if it leaves a kind of
-step undone that the key does not, and passes if it is then no longer than the key. Staff judge the rest.
+step undone that the key does not, and passes if it is then no longer than the key and has no other
+functions. Staff judge the rest.
 """
 
 from collections.abc import Iterator, Sequence
@@ -29,11 +30,13 @@ class _Reduction(Enum):
 
 
 def is_simplified(expression: Expression, key: Expression) -> bool | None:
-    """Return whether it is as simple as `key`, or None if it is longer but has no evident step left."""
+    """Return whether it is as simple as `key`, or None if it has no evident step left but may not be."""
     if _steps(expression) - _steps(key):
         return False
     if _length(expression) <= _length(key):
-        return True
+        return None if _functions(expression) - _functions(key) else True
+    if any(node.kind == "power" and not is_whole(node.operands[1]) for node in _nodes(key)):
+        return None  # Such a power can also be written as a root, an exponential or a divisor.
     return False if _removable_kinds(expression) - _removable_kinds(key) else None
 
 
@@ -46,8 +49,13 @@ def _nodes(expression: Expression) -> Iterator[Expression]:
 def _length(expression: Expression) -> int:
     """Count numbers, variables and functions. The 1 of `½x` is free, so that it is as long as `x/2`."""
     own = expression.kind in ("number", "variable", "function")
-    operands = [part for part in expression.operands if expression.kind != "product" or part.text != "1"]
-    return own + sum(map(_length, operands))
+    operands = factors(expression) if expression.kind == "product" else expression.operands
+    return own + sum(_length(part) for part in operands if expression.kind != "product" or part.text != "1")
+
+
+def _functions(expression: Expression) -> set[str]:
+    """Return the names of its functions, except those that are only another way to write a power."""
+    return {node.text for node in _nodes(expression) if node.kind == "function"} - {"sqrt", "exp"}
 
 
 def _removable_kinds(expression: Expression) -> set[str]:
@@ -62,7 +70,7 @@ def _steps(expression: Expression) -> set[_Reduction]:
     for node in _nodes(expression):
         match node.kind:
             case "sum":
-                steps.update(_sum_steps(node.operands))
+                steps.update(_sum_steps(list(_summands(node))))
             case "product":
                 steps.update(_product_steps(node))
             case "power":
@@ -72,6 +80,15 @@ def _steps(expression: Expression) -> set[_Reduction]:
             case "negative" if node.operands[0].kind == "negative":
                 steps.add(_Reduction.REMOVE_IDENTITY)
     return steps
+
+
+def _summands(expression: Expression) -> Iterator[Expression]:
+    """Yield the terms without their signs, including those in brackets: `x - (1 - x)` has three."""
+    if expression.kind in ("sum", "negative"):
+        for operand in expression.operands:
+            yield from _summands(operand)
+    else:
+        yield expression
 
 
 def _sum_steps(terms: Sequence[Expression]) -> Iterator[_Reduction]:

@@ -108,7 +108,7 @@ class Algebraic(ItemBody, tag="algebraic"):
                 continue
             is_simple = is_simplified(typed, key) if self.simplified and answer.credit > 0 else True
             if is_simple is None:
-                doubt = _("It is equivalent, but longer than the accepted answer. Is it simplified?")
+                doubt = _("It is equivalent to the accepted answer, but in another form. Is it simplified?")
             elif is_simple and (not doubt or answer.credit == FULL_CREDIT):
                 return Evaluation(credit_fraction(answer.credit), (answer.feedback,))
         return needs_review(doubt) if doubt else Evaluation(Fraction(0))

@@ -195,14 +195,14 @@ class Numeric(ItemBody, tag="numeric"):
         multiplier = exact_number(multipliers.get(normalise_unit(quantity.unit), "1"))
         for answer in self.answers:
             if answer.accepts(quantity.value, self.significant_figures, multiplier):
-                return self._with_penalties(answer, quantity)
+                return self._with_penalties(answer, typed)
         return Evaluation(Fraction(0))
 
-    def _with_penalties(self, answer: NumericAnswer, quantity: Quantity) -> Evaluation:
+    def _with_penalties(self, answer: NumericAnswer, typed: Quantity) -> Evaluation:
         fraction = credit_fraction(answer.credit)
-        if self.units and not quantity.unit:
+        if self.units and not typed.unit:
             fraction *= 1 - credit_fraction(self.unit_penalty)
-        if self.significant_figures and quantity.value and self.significant_figures not in quantity.figures:
+        if self.significant_figures and typed.value and self.significant_figures not in typed.figures:
             fraction *= 1 - credit_fraction(self.figures_penalty)
         return Evaluation(fraction, (answer.feedback,))
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from fractions import Fraction
 from typing import Annotated, Final
 
-from lms_desktop.assessment.keyboard import keyboard_spelling, loose_spelling
+from lms_desktop.assessment.keyboard import keyboard_spelling, loose_spelling, ungrouped_spelling
 from lms_desktop.assessment.prompts import (
     MAX_ANSWER_LENGTH,
     PARTS,
@@ -52,10 +52,11 @@ class ShortAnswer(ItemBody, tag="short_answer"):
         answer = self._first_match(typed, str)
         if answer is None or len(self._literals(answer.text)) > 1:  # An author may list both H2O and H₂O.
             answer = self._first_match(typed, keyboard_spelling)
-            similar = self._first_match(typed, loose_spelling)
-            if similar is not None and similar.credit > (answer.credit if answer else 0):
-                reason = _("It differs from “{answer}” only in its superscripts or multiplication signs.")
-                return needs_review(reason.format(answer=similar.text))
+            for spell in (loose_spelling, ungrouped_spelling):
+                similar = self._first_match(typed, spell)
+                if similar is not None and similar.credit > (answer.credit if answer else 0):
+                    reason = _("It differs from “{answer}” only in how its symbols are written.")
+                    return needs_review(reason.format(answer=similar.text))
         if answer is None:
             return Evaluation(Fraction(0))
         return Evaluation(credit_fraction(answer.credit), (answer.feedback,))
