@@ -5,21 +5,26 @@ differently: Mia's, Yusuf's first, which did not count, and Zofia's, whose total
 """
 
 import asyncio
+import dataclasses
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
+from typing import Any
 from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
-from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
-from lms_desktop.client.grading import quiz_scoring
+from lms_desktop.client.grading import grades, quiz_scoring
 from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer, ScoredAttempt
 from lms_desktop.client.quizzes import collecting, proctoring, publishing
+from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import DemoNode
@@ -102,8 +107,8 @@ def test_no_total_differs_until_staff_accept_the_preview(old: tuple[DemoNode, Go
         results = await school.scorer.load()
         preview = await preview_rescoring(school.staff, results, results.regraded())
         assert [(change.before, change.after) for change in preview] == [
-            ("2.1 / 4 (late)", "0.1 / 4 (late)"),
             ("1.1 / 4 (late)", "1.6 / 4 (late)"),
+            ("2.5", "Needs review"),
         ]
         assert await school.scorer.score(reread=True)
         assert await gradebook_points(school.staff, course) == school.golden.seen
@@ -125,6 +130,83 @@ def test_no_total_differs_until_staff_accept_the_preview(old: tuple[DemoNode, Go
         assert book["yusuf"][0] == 4000
         assert count_kept(await (await school.reopen()).scorer.load()) == 0
 
+    asyncio.run(run())
+
+
+def test_released_points_stay_while_an_answer_awaits_review(old: tuple[DemoNode, GoldenSchool]) -> None:
+    async def run() -> None:
+        school = await OldSchool.open(*old)
+        staff = school.staff
+        quiz = school.golden.ids["quiz"]
+        results = await school.scorer.load()
+        mia = results.roster.rows[0]
+        await grades.regrade(staff, assignment=quiz, row=mia, points=250, feedback="Good")
+        await school.scorer.accept_new_scores(await school.scorer.load())
+        assert await school.scorer.score()
+
+        line = (await grades.preview_release(staff, assignment=quiz)).lines[0]
+        assert (line.will_release, line.reason) == (False, "answers to grade")
+        assert line.row.is_partly_graded
+        with pytest.raises(InvalidInputError, match="not graded yet"):
+            await grades.regrade(staff, assignment=quiz, row=line.row, points=None, feedback="Very good")
+        await school.release_to("mia", [100, 100, 0, 50])
+        book = await gradebook_points(staff, school.golden.ids["course"])
+        assert book["mia"][0] == school.golden.seen["mia"][0]
+
+        attempt = await school.counted("mia")
+        await school.scorer.save_mark(attempt, attempt.responses[0].response, ResponseMark(100))
+        assert await school.scorer.score()
+        await school.release_to("mia", [100, 0, 0, 50])
+
+    asyncio.run(run())
+
+
+def test_reopening_rescores_no_answer_that_stays_the_same(old: tuple[DemoNode, GoldenSchool]) -> None:
+    async def run() -> None:
+        school = await OldSchool.open(*old)
+        zofia = await school.golden.sign_in(school.node, "zofia")
+        quiz = (await school.scorer.load()).quiz
+        await proctoring.reopen_attempts(school.staff, quiz, [zofia.person.number])
+        attempt = await start_attempt(zofia, quiz.assignment)
+        attempt.answer(Response(attempt.questions[0].item, ("6",)))
+        await zofia.wait_for_outcome(await attempt.submit(), "")
+        for _session in range(2):
+            assert await school.scorer.score()
+            assert [scored.points for scored in (await school.counted("zofia")).responses] == [0, 100, 0, 0]
+            school = await school.reopen()
+
+    asyncio.run(run())
+
+
+def test_reopened_attempt_is_not_reported_as_scoring_differently(old: tuple[DemoNode, GoldenSchool]) -> None:
+    async def run() -> None:
+        school = await OldSchool.open(*old)
+        yusuf = await school.golden.sign_in(school.node, "yusuf")
+        quiz = (await school.scorer.load()).quiz
+        await proctoring.reopen_attempts(school.staff, quiz, [yusuf.person.number])
+        await take_quiz(yusuf, quiz.assignment, "5", "ln(abs(x))")
+        attempt = await (await school.reopen()).counted("yusuf")
+        assert [scored.points for scored in attempt.responses] == [100, 100, 0, 50]
+        assert not attempt.is_kept
+
+    asyncio.run(run())
+
+
+def test_grader_who_cannot_open_a_grade_rescores_nothing(old: tuple[DemoNode, GoldenSchool]) -> None:
+    async def load_locked_roster(session: Session, **arguments: Any) -> grades.GradingRoster:
+        roster = await load_roster(session, **arguments)
+        rows = (replace(row, saved_grade=GradeContent(), decryption_error="Locked") for row in roster.rows)
+        return dataclasses.replace(roster, rows=tuple(rows))
+
+    async def run() -> None:
+        with (
+            patch.object(quiz_scoring, "load_grading_roster", load_locked_roster),
+            patch.object(grades, "load_grading_roster", load_locked_roster),
+        ):
+            school = await OldSchool.open(*old)
+        assert await (await school.reopen()).drafts() == [250, 150, 200]
+
+    load_roster = grades.load_grading_roster
     asyncio.run(run())
 
 

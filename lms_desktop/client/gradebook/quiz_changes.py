@@ -2,7 +2,9 @@
 
 import asyncio
 
+from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.gradebook.changes import GradeChange, preview_changes, set_grades
+from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults
 from lms_desktop.client.session import Session
@@ -12,24 +14,42 @@ from lms_desktop.i18n import _
 async def preview_rescoring(session: Session, before: QuizResults, after: QuizResults) -> list[GradeChange]:
     """Return how released grades change once they are released again, followed by the drafts that change.
 
-    Ungraded responses count as 0. Students whose answers cannot be opened are listed as such.
+    A released grade does not change while a response awaits staff, so that student is listed with the drafts.
+    Students whose answers cannot be opened are listed as such.
     """
     quiz = before.quiz
     if quiz.settings.practice:
         return []
-    rows = before.active_rows
-    grades = await asyncio.to_thread(
-        lambda: [(row, before.grade_for(row), after.grade_for(row)) for row in rows]
-    )
-    released, others, draft = [], [], _("{points} (draft)")
-    for row, old, new in grades:
-        if old is None or new is None:
-            others.append(GradeChange(row.student, row.name, quiz.title, _("Cannot be opened")))
-        elif row.released and old != new:
-            released.append((row, new))
-        elif old.points != new.points:
-            texts = (draft.format(points=format_points(grade.points)) for grade in (old, new))
-            others.append(GradeChange(row.student, row.name, quiz.title, *texts))
+    released, others = await asyncio.to_thread(_compare, before, after)
     if not released:
         return others
     return await preview_changes(session, quiz.course, set_grades(quiz.assignment, released)) + others
+
+
+def _compare(
+    before: QuizResults, after: QuizResults
+) -> tuple[list[tuple[GradingRow, GradeContent]], list[GradeChange]]:
+    """Return the grades that would replace released ones, and all other changes."""
+    released = []
+    others = []
+    for row in before.active_rows:
+        old = before.grade_for(row)
+        new = after.grade_for(row)
+        if old is None or new is None:
+            others.append(GradeChange(row.student, row.name, before.quiz.title, _("Cannot be opened")))
+        elif row.released and old != new and new.points is not None:
+            released.append((row, new))
+        elif (was := _describe(before, row, old)) != (now := _describe(after, row, new)):
+            others.append(GradeChange(row.student, row.name, before.quiz.title, was, now))
+    return released, others
+
+
+def _describe(results: QuizResults, row: GradingRow, grade: GradeContent) -> str:
+    if grade.points is not None:
+        points = format_points(grade.points)
+        return points if row.released else _("{points} (draft)").format(points=points)
+    attempt = results.counted(row.student)
+    assert attempt is not None
+    if any(scored.points is None and scored.review_reason for scored in attempt.responses):
+        return _("Needs review")
+    return _("{points} so far").format(points=format_points(row.scale.apply(attempt.graded_total)))

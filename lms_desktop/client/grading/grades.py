@@ -179,9 +179,11 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
 
     @property
     def is_partly_graded(self) -> bool:
-        """Whether the latest grade is blank, or has rubric scores that are incomplete or disputed."""
+        """Whether the latest grade is blank, lacks some marks or rubric scores, or has disputed ones."""
         grade = self.latest_grade
-        return grade is not None and (grade.is_blank or bool(_rubric_withhold_reason(self, grade)))
+        if grade is None:
+            return False
+        return grade.is_blank or awaits_marks(grade) or bool(_rubric_withhold_reason(self, grade))
 
     @property
     def over_maximum(self) -> bool:
@@ -681,6 +683,8 @@ async def preview_release(
         will_release = not reason
         if row.student in conflicts:
             reason = " · ".join(filter(None, (conflicts[row.student], reason)))
+        elif will_release and row.saved_grade is not None and awaits_marks(row.saved_grade):
+            reason = _("answers to grade")
         elif will_release and row.held is not None:
             reason = _("After closing")
         elif will_release and row.current_version is None:
@@ -789,6 +793,10 @@ async def _send_regrade(
     if _rubric_withhold_reason(row, content):
         raise InvalidInputError(
             _("The rubric is incomplete."), location=row.name, hint=_("Grade every criterion first.")
+        )
+    if _would_remove_points(row, content):
+        raise InvalidInputError(
+            _("Some answers are not graded yet."), location=row.name, hint=_("Enter their points first.")
         )
     await _check_zero(session, row, content)
     course, staff = await _validate_grade(session, assignment, row, content)
@@ -936,6 +944,8 @@ def _withhold_reason(row: GradingRow) -> str:
         return _("zero, but work has arrived")
     if reason := _rubric_withhold_reason(row, row.saved_grade):
         return reason
+    if _would_remove_points(row, row.saved_grade):
+        return _("answers to grade")
     if row.is_rescored:
         return _("rescoring has not synced yet")
     if row.saved_grade.is_blank:
@@ -947,6 +957,17 @@ def _withhold_reason(row: GradingRow) -> str:
     if not row.has_signed_in:
         return _("has not signed in yet")
     return ""
+
+
+def awaits_marks(grade: GradeContent) -> bool:
+    """Return whether a quiz grade has no points because staff must still grade an answer."""
+    attempts = grade.rubric.attempts if grade.rubric else ()
+    return grade.points is None and any(attempt.points is None for attempt in attempts)
+
+
+def _would_remove_points(row: GradingRow, grade: GradeContent) -> bool:
+    """Feedback alone may be released for a partly graded quiz, but not in place of points."""
+    return awaits_marks(grade) and row.released_grade is not None and row.released_grade.points is not None
 
 
 def _rubric_withhold_reason(row: GradingRow, grade: GradeContent) -> str:

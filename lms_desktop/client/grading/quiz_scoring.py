@@ -138,7 +138,7 @@ class QuizResults:
     Attributes:
         histories: The submitted attempts by student, oldest first, without those that a reopening replaced.
         marks: By (student, item, slot).
-        kept: The saved scores that this build does not reproduce, by attempt ID.
+        kept: The saved scores that this build does not reproduce, by `AttemptHistory.first_attempt`.
     """
 
     quiz: QuizRow
@@ -161,7 +161,7 @@ class QuizResults:
     def score(self, history: AttemptHistory, version: AttemptVersion) -> ScoredAttempt:
         """Score one version of an attempt, keeping any saved points that this build would not give."""
         attempt = self._compute(history, version)
-        saved = self.kept.get(history.row.attempt)
+        saved = self.kept.get(history.first_attempt)
         return attempt if saved is None else self._restore(attempt, saved)
 
     def _restore(self, attempt: ScoredAttempt, saved: SavedScore) -> ScoredAttempt:
@@ -176,14 +176,14 @@ class QuizResults:
         return replace(attempt, responses=responses, is_kept=responses != attempt.responses)
 
     def differing(self, student: int, saved: Mapping[int, SavedScore]) -> dict[int, SavedScore]:
-        """Return those of a student's saved scores, by attempt ID, that this build does not reproduce."""
+        """Return those of a student's saved scores that this build does not reproduce."""
         differing = {}
         for history in self.histories[student]:
-            score = saved.get(history.row.attempt)
+            score = saved.get(history.first_attempt)
             if score is None or history.submitted is None:
                 continue
             if self._restore(self._compute(history, history.submitted), score).is_kept:
-                differing[history.row.attempt] = score
+                differing[history.first_attempt] = score
         return differing
 
     def kept_attempts(self, rows: Iterable[GradingRow]) -> list[ScoredAttempt]:
@@ -192,7 +192,7 @@ class QuizResults:
             self.score(history, history.submitted)
             for row in rows
             for history in self.histories.get(row.student, ())
-            if history.submitted and history.row.attempt in self.kept
+            if history.submitted and history.first_attempt in self.kept
         )
         return [attempt for attempt in attempts if attempt.is_kept]
 
@@ -241,12 +241,10 @@ class QuizResults:
         return points - self.late.penalty(points, row.points, days)
 
     def grade_for(self, row: GradingRow) -> GradeContent | None:
-        """Return the draft that scoring would give a student, counting ungraded responses as 0."""
+        """Return the draft that scoring would give. It has no total while a response is ungraded."""
         if (attempt := self.counted(row.student)) is None:
             return None
-        return _grade_with(
-            row, (structs.replace(attempt.score, points=attempt.graded_total), *attempt.rivals), grader=0
-        )
+        return _grade_with(row, (attempt.score, *attempt.rivals), grader=0)
 
     def all_counted(self) -> dict[int, ScoredAttempt]:
         """Return each student's counted attempt."""
@@ -462,7 +460,8 @@ class QuizScorer:
         """Let the next `score` replace the saved scores that `previewed` kept. Show staff a preview first."""
         async with self._load_lock:
             for row in previewed.active_rows:
-                if any(history.row.attempt in previewed.kept for history in previewed.histories[row.student]):
+                histories = previewed.histories[row.student]
+                if any(history.first_attempt in previewed.kept for history in histories):
                     self._remember(row.student, ScoreCheck(saved_attempts(row), inputs=None))
 
     async def _load_histories(
@@ -624,6 +623,8 @@ def _next_batch(
     size = 0
     while remaining and len(batch) < _BATCH_STUDENTS and size < _BATCH_BYTES:
         row = remaining.popleft()
+        if row.decryption_error:
+            continue  # Its saved scores are unknown, and a new review would replace them.
         attempt = results.counted(row.student)
         if attempt is None or (attempt.total is None and row.saved_grade is None):
             continue  # Without a draft, it stays in the queue of work to grade.

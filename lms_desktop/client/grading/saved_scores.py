@@ -44,7 +44,7 @@ class ScoreCheck:
     Attributes:
         scores: The attempts in the grade that was compared.
         inputs: A hash of the key, marks and answers at the time, or None if staff accepted new scores.
-        kept: The saved scores that differ, by attempt ID.
+        kept: The saved scores that differ, by `AttemptHistory.first_attempt`.
         grade: The ID of that grade, if any differ.
     """
 
@@ -70,15 +70,20 @@ def find_saved_scores(
     reviewed: int | None,
     results: Iterable[tuple[Response, ResponseResult]],
 ) -> dict[int, SavedScore]:
-    """Return a student's saved scores by attempt ID, given the stored `results` of the attempt `reviewed`."""
+    """Return a student's saved scores by `AttemptHistory.first_attempt`.
+
+    Args:
+        reviewed: The ID of the attempt whose `results` are stored, which may since have been reopened.
+    """
     scored = [history for history in histories if _was_scored(row, history)]
     saved = {
-        history.row.attempt: SavedScore({}, total, history.row.submission)
+        history.first_attempt: SavedScore({}, total, history.row.submission)
         for history, total in _match_totals(saved_attempts(row), scored, reviewed)
     }
     reviews = {response: result.review for response, result in results if result.review.points is not None}
-    if reviewed is not None and reviews:
-        saved[reviewed] = SavedScore(reviews)
+    for history in histories:
+        if reviews and any(part.row.attempt == reviewed for part in (*history.replaced, history)):
+            saved[history.first_attempt] = SavedScore(reviews)
     return saved
 
 

@@ -76,6 +76,11 @@ class AttemptHistory:
         claimed = self.versions[0].save.answers.number if self.is_start_missing and self.versions else 0
         return claimed if 1 <= claimed <= max(self.row.quiz.attempts, self.row.number) else self.row.number
 
+    @property
+    def first_attempt(self) -> int:
+        """The attempt's ID before any reopening."""
+        return (self.replaced[0] if self.replaced else self).row.attempt
+
     def penalty_time(self, version: AttemptVersion | None) -> int | None:
         """Return the time that decides a version's late deduction. Reopening does not change it."""
         first = self.replaced[0].submitted if self.replaced else None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from lms_desktop.assessment.rubrics import Criterion
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grades import GradingRow, awaits_marks
 from lms_desktop.client.grading.points import format_grade
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
@@ -22,6 +22,8 @@ def grading_badge(student: GradingRow) -> tuple[str, str]:
         return _("Resubmitted"), "accent"
     if student.needs_resubmission:
         return _("Returned"), "warning"
+    if student.latest_grade is not None and awaits_marks(student.latest_grade) and not student.exempt:
+        return _("To grade"), "accent"
     points = format_grade(student.latest_grade.points, student.grading) if student.latest_grade else ""
     if student.released is not None:
         return (
@@ -49,6 +51,7 @@ def needs_grading(student: GradingRow, criterion: Criterion | None = None) -> bo
     grade = grade_content(student)
     feedback_suffices = student.released is not None or student.grading is GradingType.UNGRADED
     ungraded = student.is_outdated or (grade.is_blank if feedback_suffices else grade.points is None)
+    ungraded = ungraded or awaits_marks(grade)
     if criterion is not None and student.latest_grade and student.latest_grade.rubric:
         ungraded = student.latest_grade.rubric.score(criterion) is None or student.is_outdated
     return student.current_version is not None and ungraded and not student.exempt

@@ -13,6 +13,7 @@ from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.types.numeric import NumericUnit
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.errors import FeatureUnavailableError
+from lms_desktop.client.grading.grades import preview_release, save_grade_draft
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.publishing import load_student_paper
@@ -25,9 +26,10 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.wire import required_version
 from tests.assessment.test_numeric import METRES, number
 from tests.support.exams import open_exam
+from tests.support.quiz_items import sample_quiz
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab
-from tests.views.quizzes.test_quiz_results import confirm, mias_row, released_points
+from tests.views.quizzes.test_quiz_results import answer, confirm, mias_row, released_points
 from tests.views.school import open_session
 
 LENGTH = QuizItem("How long is the room?", number("5", units=METRES), 200, category="Rooms")
@@ -136,6 +138,28 @@ def test_practice_warns_and_says_not_marked(omar: Actor, course: int, open_app) 
     mia.window.shell.navigate(Route("quiz_review", quiz.assignment))
     mia.wait_for_text("Attempt 1")
     mia.wait_for_text("Not marked")
+    assert "0 of 2 points" not in mia.visible_text()
+
+
+def test_an_unmarked_answer_is_no_zero_in_the_students_results(omar: Actor, course: int, open_app) -> None:
+    staff = omar.window.session
+    quiz = omar.run(open_exam(staff, course, key=sample_quiz("true_false", "numeric")))
+    mia = open_app("B").sign_in("mia")
+    attempt = answer(mia.run(start_attempt(mia.window.session, quiz.assignment)), "1", "5 millones")
+    mia.run(mia.window.session.wait_for_outcome(mia.run(attempt.submit()), ""))
+    omar.window.shell.navigate(Route("coursework", quiz.assignment))
+    omar.settle()
+    omar.wait_until(lambda: mias_row(omar).points == "To grade")
+    row = mias_row(omar).grading
+    omar.run(save_grade_draft(staff, assignment=quiz.assignment, row=row, points=None, feedback="See me"))
+    omar.wait_until(lambda: mias_row(omar).grading.saved_grade and mias_row(omar).grading.saved_grade.rubric)
+    omar.press("coursework.grade")
+    omar.press("grading.release")
+    assert omar.run(preview_release(staff, assignment=quiz.assignment)).lines[0].reason == "answers to grade"
+    confirm(omar, "release")
+    mia.window.shell.navigate(Route("quiz_review", quiz.assignment))
+    mia.wait_for_text("Not marked")
+    assert "of 4 points" not in mia.visible_text()
 
 
 def test_a_school_that_is_not_updated_keeps_to_the_old_settings(

@@ -126,7 +126,7 @@ class QuizReviewPage(Page):
                 possible=format_points(possible),
             )
         )
-        if not graded and not quiz.settings.practice:
+        if len(graded) < len(attempt.responses) and not quiz.settings.practice:
             self._summary.setText(_("Attempt {number}").format(number=attempt.number))
         clear_layout(self._cards)
         for number, scored in numbered(attempt.responses):

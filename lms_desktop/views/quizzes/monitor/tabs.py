@@ -103,7 +103,7 @@ class QuizResultTabs:
         results = await self._scoring.scorer.load()
         note = _(
             "These attempts were scored by an earlier version of the app, or before a later change. "
-            "Answers that now need review count as 0 here, and then wait for you to grade them. "
+            "If an answer now needs review, the released grade stays until you have graded it. "
             "Points that you entered by hand are kept. Students see the new grades when you release them."
         )
         changes = await preview_rescoring(self.session, results, results.regraded())
