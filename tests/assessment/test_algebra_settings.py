@@ -39,6 +39,13 @@ def test_answer_that_holds_only_for_positive_values_needs_that_domain(key: str, 
     check(question(key, x="positive", y="positive"), right=typed)
 
 
+def test_odd_root_of_a_negative_number_needs_review() -> None:
+    check(
+        question("(x^2)^(1/3)"), right="|x|^(2/3)", wrong="x^(1/3);2x^(2/3);(x^(1/2))^(4/3)", review="x^(2/3)"
+    )
+    check(question("(x^2)^(1/3)", x="positive"), right="x^(2/3)")
+
+
 def test_each_variable_has_its_own_domain() -> None:
     check(question("abs(x)abs(y)", x="positive"), right="x|y|;|xy|", wrong="xy;y|x|")
 

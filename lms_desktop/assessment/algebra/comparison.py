@@ -4,8 +4,9 @@ Equivalence is tested at pseudo-random points (Schwartz, 1980), so nothing is ev
 are fixed, so that every computer gives the same score.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from decimal import Decimal, localcontext
+from fractions import Fraction
 from functools import lru_cache
 from math import gcd
 from typing import Final, Literal
@@ -21,6 +22,7 @@ _POINTS: Final = 60
 _MIN_DEFINED_POINTS: Final = 4
 _SCALES: Final = (1, 3, 10, 100, 1_000)
 _SMALL_WHOLE_NUMBERS: Final = 4
+_MAX_ROOT: Final = 1_000
 _RELATIVE_ERROR: Final = Decimal("1e-50")
 _ABSOLUTE_ERROR: Final = Decimal("1e-75")
 
@@ -53,6 +55,7 @@ def matches(key: Expression, response: Expression, domains: Domains = ()) -> boo
     names = key.variables | response.variables
     domain_of = dict(domains)
     agreed = 0
+    is_unclear = False
     for index in range(_POINTS):
         point = {name: _coordinate(name, domain_of.get(name, "real"), index) for name in names}
         expected = value_at(key, point)
@@ -62,10 +65,24 @@ def matches(key: Expression, response: Expression, domains: Domains = ()) -> boo
             value = real_value(response, point)
         except OverflowError:
             continue
-        if value is None or not _are_close(expected, value):
+        if value is None and _has_odd_root_of_negative(response, point):
+            is_unclear = True
+        elif value is None or not _are_close(expected, value):
             return False
-        agreed += 1
-    return True if agreed >= _MIN_DEFINED_POINTS else None
+        else:
+            agreed += 1
+    return True if agreed >= _MIN_DEFINED_POINTS and not is_unclear else None
+
+
+def _has_odd_root_of_negative(expression: Expression, point: Mapping[str, Decimal]) -> bool:
+    """Return whether it has a power such as (-8)^(2/3), which only some textbooks give a real value."""
+    if expression.kind == "power":
+        base, exponent = (value_at(operand, point) for operand in expression.operands)
+        if base is not None and base < 0 and exponent is not None and not expression.operands[1].variables:
+            denominator = Fraction(exponent).limit_denominator(_MAX_ROOT).denominator
+            if denominator > 1 and denominator % 2:
+                return True
+    return any(_has_odd_root_of_negative(operand, point) for operand in expression.operands)
 
 
 def terms(expression: Expression) -> tuple[Expression, ...]:
