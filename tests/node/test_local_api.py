@@ -40,7 +40,7 @@ from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.signed import SignedRequest
-from lms_desktop.wire import decode, encode
+from lms_desktop.wire import RULES_VERSION, decode, encode
 from tests.node.blobs.files import manifest_of
 from tests.node.processes import CallRejectedError, NodeProcess, ProcessCluster, process_cluster
 from tests.support.polling import until
@@ -102,7 +102,7 @@ def test_hello_and_status_describe_the_node(cluster: ProcessCluster) -> None:
     hello = machine.call(Hello("0.0", 1, 9))
     assert (hello.protocol, hello.cluster_id, hello.machine) == (1, cluster.cluster_id, 2)
     assert (hello.machine_name, hello.school, hello.zone) == ("A", "Hill School", "Europe/Oslo")
-    assert hello.rules_version == 1
+    assert hello.rules_version == RULES_VERSION
     assert hello.version
     assert len(hello.nonce) == 16
     assert rejection_code(machine, Hello("0.0", 2, 9)) == "unsupported"

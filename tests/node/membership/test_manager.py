@@ -68,6 +68,11 @@ async def storage_nodes(
     endpoints = [Endpoint(FIRST, identity=founder(school)), *map(Endpoint, OTHERS)]
     for endpoint in endpoints[1:]:
         school.add_machine(f"pc {endpoint.number}", endpoint.number, endpoint.identity)
+    # The genesis does not say which rules version its machine supports, so it would report that first.
+    school.execute(
+        school.author(FIRST, school.machine_keys),
+        MachineAddress("127.0.0.1", 47400, 47401, bytes(16), supported_rules_version()),
+    )
     connect_all(endpoints)
     nodes = [MemberNode(folder / str(endpoint.number), endpoint, school) for endpoint in endpoints]
     first = nodes[0]
