@@ -113,7 +113,9 @@ class AppService:
     def start(self) -> None:
         """Start all components, resuming work from the previous boot."""
         self._orphans.start()
-        self._replicator.start(self._orphans.blocks)
+        self._replicator.start(
+            lambda item: self._orphans.blocks(item) or self._receipt_claimer.blocks(item.envelope)
+        )
         self._dispatcher.start()
         self._dispatcher.resume()
         self.reconciler.start()

@@ -32,7 +32,13 @@ from lms_desktop.protocol.peers import ORPHANS_PER_PAGE, GetOrphans, Orphan, Orp
 from lms_desktop.school import rules
 from lms_desktop.school.audit.audit import AuditRow, Purge
 from lms_desktop.school.cohorts.cohorts import students_enrolled_by
-from lms_desktop.school.courses.assignments import AssignmentArchive, AssignmentClose, AssignmentEdit
+from lms_desktop.school.courses.assignments import (
+    AssignmentArchive,
+    AssignmentClose,
+    AssignmentEdit,
+    get_assignment,
+)
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import Role, get_person, list_signing_keys
@@ -97,7 +103,7 @@ class OrphanTracker:
         return {blob for orphan in self._pending.values() for blob in referenced_blobs(orphan.envelope)}
 
     def blocks(self, item: Item) -> bool:
-        """Return whether a submission must wait because it would be rejected until an orphan is restored."""
+        """Return whether a submission would be rejected or held until an orphan is restored."""
         envelope = item.envelope
         if self._me.cluster.epoch <= 1 or envelope.kind != Submission.KIND:
             return False
@@ -107,6 +113,8 @@ class OrphanTracker:
         scheduled = "SELECT count(*) FROM school_drafts WHERE draft = ? AND scheduled_at NOT NULL"
         if rules.select_int(self._ledger.db, scheduled, (submission.assignment,)):
             return True  # its publication was lost, and a storage node is about to repeat it
+        if self._awaits_later_closing(submission.assignment):
+            return True
         needs = [
             submission.assignment,
             *self._amendments.get(submission.assignment, ()),
@@ -117,6 +125,20 @@ class OrphanTracker:
         return (
             not self._pending.keys().isdisjoint(needs)
             and self._validate(envelope, item.arrival) != Outcome.ACCEPTED
+        )
+
+    def _awaits_later_closing(self, assignment: int) -> bool:
+        """Return whether an assignment is past its closing date, which an orphan postpones or removes."""
+        orphans = (self._pending.get(ref) for ref in self._amendments.get(assignment, ()))
+        closings = [
+            orphan.command.content.closes or NO_DUE_DATE
+            for orphan in orphans
+            if orphan is not None and isinstance(orphan.command, AssignmentEdit)
+        ]
+        return bool(closings) and any(
+            row.availability.is_past_closing(self._host.cluster_time_ms())
+            and max(closings) > (row.content.closes or 0)
+            for row in get_assignment(self._ledger.db, assignment)
         )
 
     # --- Collecting ---

@@ -12,8 +12,14 @@ from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.receipts.store import ReceiptStore
 from lms_desktop.node.transport.cluster_file import LocalMachine
-from lms_desktop.school.submissions.receipts import ReceiptClaim, claim_from_receipt, needs_claim
-from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope, encode_payload
+from lms_desktop.school.courses.assignments import get_assignment
+from lms_desktop.school.submissions.receipts import (
+    ReceiptClaim,
+    claim_from_receipt,
+    needs_claim,
+    parse_submission,
+)
+from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope, encode_payload, envelope_hash
 from lms_desktop.trust.primitives import random_bytes
 
 RETRY_INTERVAL_S: Final = 5.0
@@ -30,6 +36,7 @@ class ReceiptClaimer:
         self._ledger = host.ledger
         self._store = store
         self._proposals = proposals
+        self._claims: dict[Envelope, ReceiptClaim] | None = None  # unresolved; None until they are loaded
         self._task: asyncio.Task[None] | None = None
 
     def start(self) -> None:
@@ -40,9 +47,19 @@ class ReceiptClaimer:
     async def close(self) -> None:
         await cancel_and_wait(self._task)
 
+    def blocks(self, envelope: Envelope) -> bool:
+        """Return whether a lost submission must wait for its claim, which proves that it beat the closing."""
+        if self._task is None or (submission := parse_submission(envelope.raw)) is None:
+            return False
+        if all(row.content.closes is None for row in get_assignment(self._ledger.db, submission.assignment)):
+            return False
+        digest = envelope_hash(envelope.raw)
+        return self._claims is None or any(claim.envelope == digest for claim in self._claims.values())
+
     async def _claim_all(self) -> None:
         """Retry until every claim is resolved, since a lost assignment may be restored later."""
         claims = dict(map(self._sign_claim, await self._store.all_earlier_receipts()))
+        self._claims = claims
         while claims:
             await asyncio.sleep(RETRY_INTERVAL_S)
             if self._host.leader is None or self._ledger.epoch < self._me.cluster.epoch:

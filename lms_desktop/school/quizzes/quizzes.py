@@ -420,12 +420,15 @@ def _insert_attempt(db: Database, attempt: int, assignment: int, student: int, c
 
 
 def require_attempt(
-    db: Database, attempt: int, assignment: int, student: int, ctx: CommandContext
+    db: Database, attempt: int, assignment: int, student: int, ctx: CommandContext, *, is_claimed: bool
 ) -> int | None:
     """Check that a student's attempt can receive a submission, and return the one that it already has.
 
     An unknown attempt is accepted only if a disaster recovery may have lost its start. That bypasses the
     sitting and the time limit, so students can submit one only to an open quiz, soon after the recovery.
+
+    Args:
+        is_claimed: A receipt proves that the submission was accepted before, so the closing date is ignored.
     """
     _require_quiz(db, assignment)
     for row in list_attempts(db, assignment, student):
@@ -438,7 +441,8 @@ def require_attempt(
     since = 0 if is_collected else ctx.timestamp - LOST_START_WINDOW_MS
     require(select_int(db, sql, (since, attempt)), Outcome.NO_OPEN_ATTEMPT)
     if not is_collected:
-        _require_open(require_active_assignment(db, assignment), None, ctx)
+        quiz = require_active_assignment(db, assignment)
+        _require_open(quiz._replace(closes=None) if is_claimed else quiz, None, ctx)
     _require_attempt_left(db, assignment, student)
     return None
 

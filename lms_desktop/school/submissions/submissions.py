@@ -190,14 +190,25 @@ def _check_closing_date(
     """
     if not availability.is_past_closing(now):
         return False
-    sql = """
-        SELECT min(accepted) FROM school_claims
-        WHERE assignment = ? AND student = ? AND file_commitment = ?"""
-    (claimed,) = db.execute(sql, (command.assignment, ctx.author, command.file_commitment)).fetchone()
+    claimed = _claimed_time(db, command, ctx.author)
     if claimed is not None:
         return availability.is_past_closing(claimed)
     require(not availability.is_past_closing(command.queued_at), Outcome.ASSIGNMENT_CLOSED)
     return True
+
+
+def _claimed_time(db: Database, command: Submission, student: int) -> int | None:
+    """Return when work was first accepted, if it is sent again after a recovery and its claim is unused.
+
+    It is recognised by ``queued_at``, because a rule must not depend on the erasable ``file_commitment``.
+    """
+    sql = """
+        SELECT min(accepted) FROM school_claims q
+        WHERE assignment = ? AND student = ? AND queued_at = ? AND NOT EXISTS (
+            SELECT 1 FROM school_submissions s
+            WHERE s.assignment = q.assignment AND s.student = q.student AND s.queued_at = q.queued_at)"""
+    claimed: int | None = db.execute(sql, (command.assignment, student, command.queued_at)).fetchone()[0]
+    return claimed
 
 
 def _require_claim(db: Database, assignment: int, student: int) -> None:
@@ -269,7 +280,10 @@ def _is_conflicting(
     conflicts when it arrives. Remote work replaces an older version that was still waiting when it arrived.
     """
     if command.attempt is not None:
-        counted = require_attempt(db, command.attempt, command.assignment, student, ctx)
+        is_claimed = _claimed_time(db, command, student) is not None
+        counted = require_attempt(
+            db, command.attempt, command.assignment, student, ctx, is_claimed=is_claimed
+        )
         return counted is not None and (command.collected_from is None or command.replaces != counted)
     if command.replaces == current or command.replaces in _held_versions(db, command.assignment, student):
         return False

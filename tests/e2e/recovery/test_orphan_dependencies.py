@@ -3,15 +3,23 @@
 import asyncio
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from lms_desktop.client.courses import course, drafts, extensions
+from lms_desktop.client.quizzes.attempt import start_attempt
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.recovery import restorer
 from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.claims import list_claims
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.assignments import Assignment, get_assignment
 from lms_desktop.school.courses.materials import Material, Solutions, list_materials
+from lms_desktop.school.submissions.submission_status import get_student_status
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode, list_stored_tutor_settings
-from tests.e2e.lab import DAY_MS, Classroom, submit_file, temporary_classroom
+from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, submit_claiming, submit_file, temporary_classroom
+from tests.e2e.quizzes.test_scheduling import SLOT, skip_two_hours, write_quiz
 from tests.e2e.recovery.test_orphans import wait_for_lost_changes
+from tests.node.launcher import node_command
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
@@ -103,6 +111,56 @@ def test_work_waits_for_the_reopening_of_its_assignment(tmp_path: Path) -> None:
             await assert_resubmitted(classroom, later)
             assert await restorer.restore_changes(staff, await wait_for_lost_changes(staff, 1)) == {}
             await assert_resubmitted(classroom, item)
+
+    asyncio.run(scenario())
+
+
+async def assert_counts_on_time(classroom: Classroom, assignment: int) -> None:
+    student = classroom.students[0]
+    (status,) = await student.query(get_student_status, assignment, student.person.number)
+    assert (status.held, status.is_outstanding, status.is_late) == (None, False, False)
+
+
+def test_work_still_counts_if_the_recovery_comes_after_closing(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with temporary_classroom(tmp_path) as classroom:
+            staff = classroom.instructor
+            student = classroom.students[0]
+            closes = await staff.now_ms() + HOUR_MS
+            content = replace(await essay(staff), due=closes, closes=closes)
+            report = (await course.add_assignment(staff, course=classroom.course, content=content)).record_id
+            bank, draft = await write_quiz(classroom)
+            quiz = await publish_quiz_draft(bank, SLOT, replace(draft, due=closes, closes=closes))
+            async with abandoned_history(classroom):
+                files = await submit_essay(classroom, report)
+                answers = await (await start_attempt(student, quiz)).submit()
+                await student.wait_for_outcome(answers, "")
+                classroom.school.nodes[0].command = node_command(ahead_ms=2 * HOUR_MS)
+            for assignment, item in ((report, files), (quiz, answers)):
+                await assert_resubmitted(classroom, item)
+                await assert_counts_on_time(classroom, assignment)
+
+    asyncio.run(scenario())
+
+
+def test_work_waits_for_the_later_closing_date_of_its_assignment(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with temporary_classroom(tmp_path) as classroom:
+            staff = classroom.instructor
+            closes = await staff.now_ms() + HOUR_MS
+            later = await essay(staff)
+            content = replace(later, due=closes, closes=closes)
+            report = (await course.add_assignment(staff, course=classroom.course, content=content)).record_id
+            async with abandoned_history(classroom):
+                await course.edit_assignment(staff, assignment=report, replaces=report, content=later)
+                await skip_two_hours(classroom)
+                path = tmp_path / "report.txt"
+                path.write_text("Sent from a laptop that was offline")
+                item = await submit_claiming(classroom.students[0], report, path, closes)
+            await eventually(lambda: list_claims(staff, assignment=report))
+            assert await restorer.restore_changes(staff, await wait_for_lost_changes(staff, 1)) == {}
+            await assert_resubmitted(classroom, item)
+            await assert_counts_on_time(classroom, report)
 
     asyncio.run(scenario())
 

@@ -19,6 +19,7 @@ from lms_desktop.school.deadlines import MINUTE, NO_DUE_DATE, end_of_minute
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.quizzes.quizzes import AttemptStart
+from lms_desktop.school.submissions.receipts import ReceiptClaim
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
     get_student_status,
@@ -259,7 +260,34 @@ def test_work_lost_in_a_recovery_is_judged_by_its_receipt(essay: Dated, accepted
     claim = world.make_claim(essay.ann, "ann", essay.id)
     essay.go_to(CLOSED + DAY)
     world.accept(essay.ann, claim)
-    other_files = replace(essay.work(world.now), file_commitment=seed("other"))
-    assert world.reject(essay.ann, other_files) is Outcome.ASSIGNMENT_CLOSED
-    submission = world.accept(essay.ann, essay.work(world.now))
+    new_work = replace(essay.work(world.now), file_commitment=seed("other"))
+    assert world.reject(essay.ann, new_work) is Outcome.ASSIGNMENT_CLOSED
+    submission = world.accept(essay.ann, essay.work(claim.queued_at))
     assert (essay.status().submission if counts else essay.status().held) == submission
+
+
+def lose_and_claim(work: Dated) -> ReceiptClaim:
+    """Claim work that was accepted on its due date. The next command is a day after closing."""
+    world = work.world
+    world.start_epoch()
+    world.accept(ADMIN, Void())
+    world.now = DUE
+    claim = world.make_claim(work.ann, "ann", work.id)
+    work.go_to(CLOSED + DAY)
+    world.accept(work.ann, claim)
+    return claim
+
+
+def test_erasing_a_claim_does_not_change_whether_its_work_counts(essay: Dated) -> None:
+    """A replay sees the erased claim, and must get the same result."""
+    claim = lose_and_claim(essay)
+    essay.world.accept(ADMIN, Purge((essay.world.index,), "Wrong file"))
+    submission = essay.world.accept(essay.ann, essay.work(claim.queued_at))
+    assert essay.status().submission == submission
+
+
+def test_claim_lets_one_attempt_with_a_lost_start_be_submitted_after_closing(quiz: Dated) -> None:
+    claim = lose_and_claim(quiz)
+    quiz.world.accept(quiz.ann, replace(quiz.work(claim.queued_at), attempt=101))
+    invented = replace(quiz.work(claim.queued_at), attempt=102)
+    assert quiz.world.reject(quiz.ann, invented) is Outcome.ASSIGNMENT_CLOSED
