@@ -259,8 +259,9 @@ async def accept_offer(
             raise InvalidInputError(failed[0].error, location=edit.item.title)
         elif edit.item.assignment is None:
             released.append(await _release_manual_grade(session, row, edit))
-    if transfer.extra_percent:
-        await set_extra_time(session, row.course, {row.student: transfer.extra_percent})
+    if session.supports(TransferOffer):  # always, so that the ledger does not show who has extra time
+        percents = {row.student: transfer.extra_percent} if transfer.extra_percent else {}
+        await set_extra_time(session, row.course, percents)
     await close_offer(session, row, released)
 
 

@@ -209,14 +209,13 @@ async def _plan_downloads(
     for student in roster.rows:
         if student.current_version is None:
             continue
+        version = student.version_to_grade or student.current_version
         try:
-            submission = await open_submission(session, version=student.current_version)
+            submission = await open_submission(session, version=version)
         except (CannotDecryptError, NodeRequestError) as error:
             failed[student.student] = str(error)
             continue
-        name = student_folder_name(
-            student, student.current_version, shares_username=username_counts[student.username] > 1
-        )
+        name = student_folder_name(student, version, shares_username=username_counts[student.username] > 1)
         jobs.append(
             _DownloadJob(
                 student,

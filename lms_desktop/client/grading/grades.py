@@ -143,6 +143,11 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
         """The version that counts, or None if the grade is for no submission."""
         return self.find_version(self.submission)
 
+    @property
+    def version_to_grade(self) -> SubmissionRow | None:
+        """The version that counts, unless a newer one awaits grading."""
+        return self.current_version if self.is_outdated else self.counted_version
+
     def find_version(self, submission: int | None) -> SubmissionRow | None:
         """Return the version with this ID, if there is one."""
         return next((version for version in self.versions if version.submission == submission), None)

@@ -48,7 +48,7 @@ async def autograde_student(
     session: Session, runner: ProgramRunner, row: GradingRow, rubric: Rubric
 ) -> AutogradeLine:
     """Test a student's submission and save the scores. Raises only if nobody can be graded."""
-    version = _version_to_test(row)
+    version = row.version_to_grade
     if version is None:
         return AutogradeLine(row, AutogradeState.MANUAL, problem=_("The grade is for no submission."))
     try:
@@ -59,11 +59,6 @@ async def autograde_student(
         return AutogradeLine(row, AutogradeState.MANUAL, problem=str(error))
     line = AutogradeLine(row, AutogradeState.NOT_SAVED, tuple(await runner.test(files)))
     return await save_results(session, line, rubric)
-
-
-def _version_to_test(row: GradingRow) -> SubmissionRow | None:
-    """Return the version that counts, unless a newer one awaits grading."""
-    return row.current_version if row.is_outdated else row.counted_version
 
 
 async def save_results(
@@ -85,8 +80,8 @@ async def _save(session: Session, line: AutogradeLine, rubric: Rubric, overwrite
     assignment = line.row.assignment
     roster = await load_grading_roster(session, assignment=assignment, students=[line.row.student])
     row = next(iter(roster.rows), None)
-    version = None if row is None else _version_to_test(row)
-    tested = _version_to_test(line.row)
+    version = None if row is None else row.version_to_grade
+    tested = line.row.version_to_grade
     if row is None or version is None or tested is None or version.submission != tested.submission:
         raise ClientError(_("The submission has changed."), hint=_("Autograde again."))
     if row.decryption_error:

@@ -89,7 +89,7 @@ async def export_history_csv(
             format_iso_time(row.timestamp, zone),
             format_iso_time(row.due, zone),
             "late" if row.is_late else "on time",
-            "withdrawn" if row.withdrawn is not None else "current" if row.is_current else "replaced",
+            _state(row),
             format_iso_time(row.withdrawn, zone),
             format_iso_time(row.released_at, zone),
         )
@@ -97,3 +97,11 @@ async def export_history_csv(
         for file in (details.files if details else (None,))
     ]
     return await save_csv(destination, (*file_columns, *status_columns), lines)
+
+
+def _state(row: SubmissionRow) -> str:
+    if row.withdrawn is not None:
+        return "withdrawn"
+    if row.held:
+        return "after closing"
+    return "current" if row.is_current else "replaced"

@@ -322,6 +322,8 @@ def _describe_no_submission(state: _AssignmentState, details: AssignmentDetails)
         return [_("Your submission is saved on this computer and will sync automatically.")]
     if state.is_exempt:
         return [details.deadline.late_policy_text()]
+    if held := details.deadline.held_text():
+        return [held]
     if details.versions:
         return [_("You unsubmitted your work, so nothing is submitted now.")]
     return [_("You have not submitted it yet.")]
@@ -352,8 +354,7 @@ async def _describe_submission(
 ) -> list[str]:
     submission = details.current_version
     if submission is None:
-        held = details.deadline.held_text()
-        return [held] if held else _describe_no_submission(state, details)
+        return _describe_no_submission(state, details)
     received = _("Your submission was received on {date} at {time}.").format(
         **state.format_time(submission.timestamp)
     )

@@ -8,6 +8,7 @@ from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.courses.plan import PlanItem, load_plan
 from lms_desktop.client.coursework.coursework import Coursework
 from lms_desktop.client.coursework.posting import duplicate
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow
@@ -62,6 +63,14 @@ class ManageCard(Card):
 
     async def _close(self, row: AssignmentRow) -> None:
         await close_assignment(self._session, assignment=row.assignment, closed=not row.closed)
+        if row.closed and row.availability.is_past_closing(now_ms()):
+            self._page.messages.warning(
+                _("“{title}” is still closed, because its closing date has passed.").format(
+                    title=row.content.title
+                ),
+                hint=_("Change the closing date on the Details tab, or grant an extension."),
+            )
+            return
         text = _("“{title}” reopened") if row.closed else _("“{title}” closed")
         self._page.messages.success(text.format(title=row.content.title))
 

@@ -278,7 +278,7 @@ class GradingPage(Page):
         )
         self._code_actions.set_roster(roster)
         self._title.setText(roster.row.content.title)
-        submitted = sum(student.submission is not None for student in roster.rows)
+        submitted = sum(student.current_version is not None for student in roster.rows)
         ungraded = sum(needs_grading(student, self.form.rubric.pinned_criterion) for student in roster.rows)
         drafts = [row for row in roster.rows if row.has_unreleased_changes or row.has_local_draft]
         self._subtitle.setText(

@@ -195,9 +195,9 @@ class GradesPage(Page):
             if details.grade.content.rubric is not None:
                 self._detail.addWidget(rubric_card(details.grade.content.rubric))
         else:
-            text = (
+            text = details.deadline.held_text() or (
                 _("Submitted, not graded yet.")
-                if details.versions
+                if details.current_version
                 else _("Due {due_text}.").format(due_text=details.deadline.due_text)
                 if details.deadline.has_due_date
                 else _("No due date")

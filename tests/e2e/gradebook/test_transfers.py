@@ -32,6 +32,7 @@ from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.gradebook.transfers import GradeOffer, TransferMapping, TransferOffer
+from lms_desktop.school.quizzes.quiz_records import ExtraTime
 from lms_desktop.school.records import get_records, list_records
 from tests.client import pdfs
 from tests.e2e.gradebook.test_gradebook import add_column, paste, percents, release, set_scheme
@@ -199,6 +200,17 @@ def test_extra_time_follows_the_student(
         )
         await transfers.accept_offer(new.instructor, await opened(new.instructor), {})
         assert await timing.load_own_extra_time(mia, new.course) == after
+
+    asyncio.run(scenario())
+
+
+def test_ledger_does_not_show_that_a_transferred_student_has_no_extra_time(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        new = await move_mia(classroom)
+        await offer(classroom, new)
+        await transfers.accept_offer(new.instructor, await opened(new.instructor), {})
+        rows = await new.instructor.query(list_records, ExtraTime.TYPE, 0, new.course)
+        assert classroom.students[0].person.number in {row.student for row in rows}
 
     asyncio.run(scenario())
 

@@ -184,6 +184,26 @@ def test_staff_choose_the_version_that_counts(room: Classroom, tmp_path: Path) -
     asyncio.run(scenario())
 
 
+def test_download_has_a_newer_version_until_staff_decline_it(room: Classroom, tmp_path: Path) -> None:
+    async def downloaded(name: str) -> list[str]:
+        (tmp_path / name).mkdir()
+        await bulk_download.download_submissions(
+            room.instructor, assignment=room.assignment, folder=tmp_path / name
+        )
+        return [path.read_text() for path in (tmp_path / name).rglob("work.txt")]
+
+    async def scenario() -> None:
+        await submit(room, tmp_path)
+        await paste(room, "18")
+        await submit(room, tmp_path)
+        assert await downloaded("undecided") == ["Version 2"]
+        row = await load_row(room)
+        await save(room.instructor, grades.choose_version(room.instructor, row, row.submission), 1800)
+        assert await downloaded("declined") == ["Version 1"]
+
+    asyncio.run(scenario())
+
+
 def test_version_can_be_chosen_before_every_computer_is_updated(room: Classroom, tmp_path: Path) -> None:
     async def scenario() -> None:
         await submit(room, tmp_path)

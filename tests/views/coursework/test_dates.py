@@ -5,16 +5,19 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.courses import course
+from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.home.inbox import InboxKind, load_inbox
+from lms_desktop.client.submissions.history import export_history_csv, load_submission_history
 from lms_desktop.school.courses.assignments import Assignment, list_assignments
 from lms_desktop.school.deadlines import DAY
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.e2e.lab import submit_claiming
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.coursework.pages import open_new
+from tests.views.coursework.pages import open_coursework, open_new
 
 
 @pytest.fixture
@@ -78,3 +81,35 @@ def test_staff_are_told_of_held_work_and_accept_it(omar: Actor, home: int, open_
     assert held_items() == []
     mia.wait_for_text("Your submission")
     assert "counts only if" not in mia.visible_text()
+
+
+def test_held_work_is_not_called_submitted_or_replaced(
+    omar: Actor, home: int, open_app, tmp_path: Path
+) -> None:
+    staff = omar.window.session
+    closes = now_ms() - DAY
+    content = Assignment("Lenses", "", None, closes, staff.zone, 1_000, closes=closes)
+    assignment = omar.run(course.add_assignment(staff, course=home, content=content)).record_id
+    mia = open_app("A").sign_in("mia")
+    student = mia.window.session
+    work = tmp_path / "lenses.txt"
+    work.write_text("Light bends.")
+    mia.run(submit_claiming(student, assignment, work, closes))
+    entries = mia.run(load_submission_history(student)).entries[:1]
+    exported = mia.run(export_history_csv(student, entries=entries, destination=tmp_path / "history.csv"))
+    assert "after closing" in exported.read_text("utf-8-sig")
+    mia.window.shell.navigate(Route("grades"))
+    mia.settle()
+    mia.page.table.select(assignment)
+    mia.wait_for_text("counts only if your instructor accepts it")
+
+
+def test_reopening_says_that_the_closing_date_still_applies(omar: Actor, home: int) -> None:
+    staff = omar.window.session
+    closes = now_ms() - DAY
+    content = Assignment("Lenses", "", None, closes, staff.zone, 1_000, closes=closes)
+    assignment = omar.run(course.add_assignment(staff, course=home, content=content)).record_id
+    omar.run(close_assignment(staff, assignment=assignment))
+    open_coursework(omar, assignment, Tab.SETTINGS)
+    omar.press("coursework.close")
+    omar.wait_for_text("“Lenses” is still closed")
