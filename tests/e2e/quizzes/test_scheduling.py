@@ -46,6 +46,7 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey
 from lms_desktop.wire import encode
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, sign_in, temporary_classroom
+from tests.e2e.laptop import Laptop, add_laptop
 from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery.test_orphans import wait_for_lost_changes
 from tests.e2e.recovery_kit import read_recovery_key
@@ -383,6 +384,42 @@ def test_erased_schedule_can_be_deleted_and_the_quiz_published_again(classroom: 
         assert await take(staff, classroom.students[0], number, "H2O") == (WATER.text, 100)
 
     asyncio.run(scenario())
+
+
+def test_schedule_cannot_be_made_or_cancelled_offline(classroom: Classroom) -> None:
+    """The school would publish questions that their author believes to be replaced."""
+
+    async def scenario(laptop: Laptop) -> None:
+        bank, draft = await write_quiz(classroom)
+        at = await bank.session.now_ms() + HOUR_MS
+        await publish_quiz_draft(bank, SLOT, draft, publish_at=at)
+        await laptop.catch_up()
+        away = ItemBank(await laptop.restart_offline(), bank.course)
+        with pytest.raises(InvalidInputError, match="network"):
+            await save_quiz_draft(away, SLOT, replace(draft, title="Not ready"))
+        with pytest.raises(InvalidInputError, match="network"):
+            await publish_quiz_draft(away, SLOT + 1, draft, publish_at=at)
+        assert await away.session.pending() == ()
+
+    with add_laptop(classroom) as laptop:
+        asyncio.run(scenario(laptop))
+
+
+def test_unpublished_quiz_can_be_edited_offline(classroom: Classroom) -> None:
+    async def scenario(laptop: Laptop) -> None:
+        bank, draft = await write_quiz(classroom)
+        await publish_quiz_draft(bank, SLOT, draft)
+        draft = await unpublish(bank)
+        await laptop.catch_up()
+        away = ItemBank(await laptop.restart_offline(), bank.course)
+        for title in ("First edit", "Second edit"):
+            await save_quiz_draft(away, SLOT, replace(draft, title=title))
+        await laptop.sync()
+        items = (await load_plan(bank.session, bank.course)).items
+        assert [item.title for item in items if not item.record] == ["Second edit"]
+
+    with add_laptop(classroom) as laptop:
+        asyncio.run(scenario(laptop))
 
 
 def test_recovery_restores_an_unpublished_and_rescheduled_quiz(tmp_path: Path) -> None:

@@ -55,12 +55,17 @@ async def save_quiz_draft(
     Args:
         slot: Its plan ID.
         place: Positions a new one.
+
+    Raises:
+        InvalidInputError: It is scheduled and there is no quorum, so the schedule could not be cancelled.
     """
     session = bank.session
     plan_draft = await _find_plan_draft(bank, slot)
+    if plan_draft is not None and plan_draft.row.scheduled_at is not None:
+        await require_online(session)
     sent = await _save_record(bank, slot, draft, place)
-    if plan_draft is None:
-        return sent
+    if plan_draft is None or not (await session.status()).quorum:
+        return sent  # Two offline edits of a plan draft would conflict. Publishing rebuilds it anyway.
     content = outline(draft, session.zone)
     return await drafts.save_draft(session, course=bank.course, content=content, draft=plan_draft)
 
@@ -150,8 +155,8 @@ async def publish_quiz_draft(
             from the bank now.
 
     Raises:
-        InvalidInputError: It is invalid or already published. Or there is no quorum, and it has a selection
-            or a plan draft.
+        InvalidInputError: It is invalid or already published. Or there is no quorum, and it is to be
+            scheduled, or has a selection or a plan draft.
         FeatureUnavailableError: The school's rules cannot schedule quizzes yet.
     """
     if publish_at is not None:
@@ -169,7 +174,7 @@ async def publish_quiz_draft(
             ),
             hint=_("Change the points of its questions."),
         )
-    if draft.students or plan_draft is not None:
+    if draft.students or plan_draft is not None or publish_at is not None:
         await require_online(bank.session)
     await _save_record(bank, slot, draft, place)
     if plan_draft is not None:
