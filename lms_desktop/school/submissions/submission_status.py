@@ -461,7 +461,8 @@ def list_held_statuses(
     """Return the status of a person's students whose work arrived after closing and can be accepted."""
     where = f"""
         (a.assignment, e.student) IN (
-            SELECT w.assignment, w.student FROM school_submissions w WHERE {HELD_SQL})
+            SELECT w.assignment, w.student FROM school_submissions w
+            WHERE {HELD_SQL} AND w.file_commitment <> zeroblob(32))
         AND e.active AND NOT a.archived AND NOT k.archived {_TAUGHT}"""
     order = "r.due DESC, a.position DESC"
     return _select_statuses(

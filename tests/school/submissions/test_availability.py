@@ -241,6 +241,7 @@ def test_held_work_can_be_erased(essay: Dated) -> None:
     essay.world.accept(ADMIN, Purge((essay.world.index,), "Wrong file"))
     (version,) = list_submission_versions(essay.world.db, essay.id, essay.ann)
     assert version.file_commitment == bytes(32)
+    assert list_held_statuses(essay.world.db, essay.instructor) == []
 
 
 def test_work_without_a_due_date_cannot_be_unsubmitted_after_closing(classroom: Classroom) -> None:
