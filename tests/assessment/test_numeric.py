@@ -13,9 +13,11 @@ from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, InvalidQuizError, QuizPlan, build_quiz
 from lms_desktop.assessment.readings import read_input
-from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError
+from lms_desktop.assessment.types.algebraic import Algebraic
+from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError, WeightedAnswer
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, NumericUnit
+from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.wire import at_version, decode, encode, required_version
 
 METRES = (NumericUnit("m"), NumericUnit("metres"), NumericUnit("cm", "100"))
@@ -245,3 +247,25 @@ def test_figures_are_counted_in_any_script() -> None:
 def test_accepted_percent_sign_is_not_a_missing_unit() -> None:
     body = number("50", units=(NumericUnit("percent"),), unit_penalty=HALF, is_percentage=True)
     check(body, right="50%;50 percent", half="50")
+
+
+def test_graders_are_told_everything_that_the_key_accepts() -> None:
+    half = FULL_CREDIT // 2
+    speed = Numeric(
+        (
+            NumericAnswer("1482", "1", is_relative=True),
+            NumericAnswer("1500", "50", half),
+            NumericAnswer("*", credit=0),
+        ),
+        (NumericUnit("km/s", "0.001"), NumericUnit("m/s")),
+        unit_penalty=half,
+        significant_figures=3,
+    )
+    assert speed.accepted_answers() == (
+        "1482 ± 1% m/s; 1500 ± 50 m/s (50% credit); any number (0% credit); "
+        "50% penalty without a unit; 100% penalty unless the number of significant figures is 3",
+    )
+    answers = (WeightedAnswer("2x", FULL_CREDIT), WeightedAnswer("x", half))
+    assert Algebraic(answers).accepted_answers() == ("2x; x (50% credit)",)
+    blanks = FillInBlanks((Blank(number("5")), Blank(ShortAnswer(answers))))
+    assert blanks.accepted_answers() == ("5", "2x; x (50% credit)")

@@ -24,6 +24,7 @@ from lms_desktop.assessment.types.base import (
     ItemBody,
     WeightedAnswer,
     credit_fraction,
+    describe_answers,
     needs_review,
     require_correct_answer,
 )
@@ -123,6 +124,9 @@ class Algebraic(ItemBody, tag="algebraic"):
                 return is_collected(typed, key)
             case "factorised":
                 return is_factorised(typed, key)
+
+    def accepted_answers(self) -> tuple[str, ...]:
+        return (describe_answers((answer.text, answer.credit) for answer in self.answers),)
 
     def solution(self) -> tuple[str, ...]:
         return (max(self.answers, key=lambda answer: answer.credit).text,)

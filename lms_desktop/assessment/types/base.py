@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.prompts import PARTS, AnswerField, Markdown, Response
 from lms_desktop.assessment.shuffling import shuffled
 from lms_desktop.errors import UserFacingError
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, decimal_separator
 from lms_desktop.wire import Record
 
 FULL_CREDIT: Final = 10_000_000
@@ -95,6 +95,10 @@ class ItemBody(Record):
         """Return the `Response.values` of a best answer, or () if there is no key."""
         return ()
 
+    def accepted_answers(self) -> tuple[str, ...]:
+        """Describe for graders what earns credit in each field. It equals `solution` if that says it all."""
+        return self.solution()
+
 
 class ChoiceBody(ItemBody):
     """Base class of the types in which students choose from one list of options."""
@@ -128,6 +132,22 @@ def credit_fraction(credit: int) -> Fraction:
     exact = Fraction(credit, FULL_CREDIT)
     simple = exact.limit_denominator(100)
     return simple if abs(simple - exact) < Fraction(1, 100_000) else exact
+
+
+def format_credit(credit: int) -> str:
+    """Format a credit as a percentage, such as "33.33%"."""
+    percent = f"{round(100 * credit / FULL_CREDIT, 2):g}".replace(".", decimal_separator())
+    return _("{percent}%").format(percent=percent)
+
+
+def describe_answers(answers: Iterable[tuple[str, int]]) -> str:
+    """List (text, credit) pairs on one line, mentioning each credit that is not full."""
+    return "; ".join(
+        text
+        if credit == FULL_CREDIT
+        else _("{answer} ({percent} credit)").format(answer=text, percent=format_credit(credit))
+        for text, credit in answers
+    )
 
 
 def require_correct_answer(shares: Iterable[int]) -> None:

@@ -107,5 +107,8 @@ class FillInBlanks(ItemBody, tag="blanks"):
             reasons.append(others.format(percent=round(100 * fraction)))
         return Evaluation(None, feedback, parts, " ".join(reasons))
 
+    def accepted_answers(self) -> tuple[str, ...]:
+        return tuple(blank.body.accepted_answers()[0] for blank in self.blanks)
+
     def solution(self) -> tuple[str, ...]:
         return tuple(blank.body.solution()[0] for blank in self.blanks)

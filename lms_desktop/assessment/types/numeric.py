@@ -24,6 +24,8 @@ from lms_desktop.assessment.types.base import (
     InvalidItemError,
     ItemBody,
     credit_fraction,
+    describe_answers,
+    format_credit,
     needs_review,
     require_correct_answer,
 )
@@ -64,6 +66,13 @@ class NumericAnswer(Record):
     def tolerance_text(self) -> str:
         """The tolerance as authors write it: "0.05" or "1%"."""
         return self.tolerance + PERCENT if self.is_relative else self.tolerance
+
+    def describe(self, unit: str) -> str:
+        """Return the accepted range, such as "200 ± 1% m". `unit` may be empty."""
+        if self.value == ANY_NUMBER:
+            return _("any number")
+        tolerance = f" ± {self.tolerance_text}" if self.margin else ""
+        return f"{self.value}{tolerance} {unit}".strip()
 
     def with_tolerance(self, text: str) -> Self:
         """Return a copy with this `tolerance_text`. Empty means 0."""
@@ -212,8 +221,23 @@ class Numeric(ItemBody, tag="numeric"):
             value = "0"
         elif self.significant_figures:
             value = format_figures(exact_number(value), self.significant_figures)
-        unit = next((unit.name for unit in self.units if exact_number(unit.multiplier) == 1), "")
-        return (f"{value} {unit}".strip(),)
+        return (f"{value} {self._base_unit()}".strip(),)
+
+    def accepted_answers(self) -> tuple[str, ...]:
+        unit = self._base_unit()
+        parts = [describe_answers((answer.describe(unit), answer.credit) for answer in self.answers)]
+        if self.units and self.unit_penalty:
+            text = _("{percent} penalty without a unit")
+            parts.append(text.format(percent=format_credit(self.unit_penalty)))
+        if self.significant_figures and self.figures_penalty:
+            text = _("{percent} penalty unless the number of significant figures is {figures}")
+            parts.append(
+                text.format(percent=format_credit(self.figures_penalty), figures=self.significant_figures)
+            )
+        return ("; ".join(parts),)
+
+    def _base_unit(self) -> str:
+        return next((unit.name for unit in self.units if exact_number(unit.multiplier) == 1), "")
 
     def with_ranges_only(self) -> "Numeric":
         """Return the nearest question that rules version 1 and Moodle can express."""

@@ -18,6 +18,7 @@ from lms_desktop.assessment.types.base import (
     ItemBody,
     WeightedAnswer,
     credit_fraction,
+    describe_answers,
     needs_review,
     require_correct_answer,
 )
@@ -60,6 +61,9 @@ class ShortAnswer(ItemBody, tag="short_answer"):
         if answer is None:
             return Evaluation(Fraction(0))
         return Evaluation(credit_fraction(answer.credit), (answer.feedback,))
+
+    def accepted_answers(self) -> tuple[str, ...]:
+        return (describe_answers((answer.text, answer.credit) for answer in self.answers),)
 
     def solution(self) -> tuple[str, ...]:
         return ("*".join(self._literals(max(self.answers, key=lambda answer: answer.credit).text)),)

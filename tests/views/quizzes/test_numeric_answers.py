@@ -196,3 +196,24 @@ def test_a_school_that_is_not_updated_imports_a_fixed_tolerance(
     omar.wait_for_text("(1 changed)")
     confirm(omar, "question_import")
     assert newest_question(omar, course).body == number("300", "3")
+
+
+def test_staff_review_with_the_tolerance_and_the_warning_ends_with_the_mark(
+    omar: Actor, course: int, open_app
+) -> None:
+    quiz = publish(omar, course, QuizItem("How deep?", number("200", "20%"), 200))
+    mia = open_app("B").sign_in("mia")
+    attempt = answer(mia.run(start_attempt(mia.window.session, quiz.assignment)), "239 fathoms")
+    mia.run(mia.window.session.wait_for_outcome(mia.run(attempt.submit()), ""))
+    omar.window.shell.navigate(Route("coursework", quiz.assignment))
+    omar.settle()
+    omar.wait_until(lambda: mias_row(omar).points == "To grade")
+    omar.press("coursework.grade")
+    omar.wait_for_text("Needs review")
+    assert "Accepted: 200 ± 20%" in omar.visible_text()
+    omar.type("grading.mark.1.points", "2")
+    omar.press("grading.release")
+    confirm(omar, "release")
+    mia.window.shell.navigate(Route("quiz_review", quiz.assignment))
+    mia.wait_for_text("Correct: 2 / 2")
+    assert "cannot be marked" not in mia.visible_text()

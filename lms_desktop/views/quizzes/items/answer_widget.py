@@ -92,6 +92,8 @@ class AnswerWidget(QWidget):
     """A question's text and inputs. A subclass implements `build` and registers one input per field."""
 
     changed = Signal()
+    marked = Signal(bool)
+    """Emitted with whether a score is now shown with the answer."""
 
     def __init__(self, prompt: ItemPrompt, handlers: FileHandlers) -> None:
         super().__init__()

@@ -64,6 +64,7 @@ class ItemView(QWidget):
             unmarked: What to say instead of the usual notice if there is no score. Empty for no notice.
         """
         clear_layout(self._review)
+        self.answer.marked.emit(review is not None and review.credit is not None)
         if review is None:
             return
         result, tone = self._result(review)

@@ -10,6 +10,8 @@ from shiboken6 import isValid
 
 from lms_desktop.assessment.attempt_scores import MAX_COMMENT_LENGTH, ResponseMark, ScoredResponse
 from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.text import literal_text
+from lms_desktop.assessment.types.base import ItemBody
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.formatting import format_exact_time, now_ms
 from lms_desktop.client.grading.points import format_points, parse_points
@@ -271,6 +273,8 @@ class QuizAnswersPane(QWidget):
         if scored.review_reason and not scored.result.is_withdrawn:
             notice = _("Needs review. {reason}").format(reason=scored.review_reason)
             card.view.show_review(scored.result.review, unmarked=notice)
+            if accepted := _describe_key(item.body):
+                card.body.addWidget(ItemText(f"grading.key.{number}", accepted, ()))
         if notes := getattr(item.body, "grading_notes", ""):
             card.body.addWidget(
                 ItemText(f"grading.notes.{number}", captioned(_("Notes for graders"), notes), item.images)
@@ -298,6 +302,18 @@ class QuizAnswersPane(QWidget):
             self._page.messages.info(
                 _("Saved on this computer. It will sync when the school network is available.")
             )
+
+
+def _describe_key(body: ItemBody) -> str:
+    """Return Markdown with the tolerances, alternatives and penalties that the correct answer leaves out."""
+    solution = body.solution()
+    text = ""
+    for index, accepted in enumerate(body.accepted_answers()):
+        if accepted == solution[index]:
+            continue
+        caption = _("Accepted") if len(solution) == 1 else _("Accepted (Blank {number})")
+        text += captioned(caption.format(number=index + 1), literal_text(accepted))
+    return text
 
 
 def _describe(attempt: ScoredAttempt, zone: str) -> str:

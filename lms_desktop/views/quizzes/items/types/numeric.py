@@ -38,13 +38,18 @@ def reading_label(owner: AnswerWidget, index: int, caption: str = "") -> QLabel:
     reading, edit = label("", "muted", wrap=True), owner.inputs[index]
     reading.setObjectName(f"{edit.objectName()}.reading")
 
-    def update() -> None:
+    def update(is_marked: bool = False) -> None:
         text, is_unreadable = read_input(edit.value(), owner.prompt.fields[index], owner.decimal_comma)
+        if is_unreadable and is_marked:  # by staff, or by a corrected key
+            reading.clear()
+            edit.setAccessibleDescription("")
+            return
         reading.setText(f"{caption}: {text}" if caption else text)
         restyle(reading, tone="danger" if is_unreadable else "")
         edit.setAccessibleDescription(text)
 
-    edit.changed.connect(update)
+    edit.changed.connect(lambda _text: update())
+    owner.marked.connect(update)
     update()
     return reading
 
