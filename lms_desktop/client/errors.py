@@ -72,6 +72,16 @@ def as_input_error() -> Iterator[None]:
         raise InvalidInputError(message, location=error.location, hint=error.hint) from error
 
 
+class UnpublishedError(ClientError):
+    """An assignment or quiz has become a draft again."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            _("Your instructor has unpublished this."),
+            hint=_("It will appear here if it is published again."),
+        )
+
+
 class FeatureUnavailableError(ClientError):
     """A change uses an addition that the school's rules version does not have yet."""
 

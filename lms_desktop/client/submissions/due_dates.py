@@ -92,7 +92,7 @@ class StudentDeadline:
         if self.status.exempt:
             return _("You are exempt from this assignment. It will not be marked missing or late.")
         if self.is_upcoming:
-            return _("This opens on {time}.").format(time=self._format(self.status.opens))
+            return self.opening_text()
         if self.status.is_waived and self.accepts_submissions:
             return _("This was due before you joined the course. It is optional, with no late deduction.")
         if not self.accepts_submissions:
@@ -100,10 +100,17 @@ class StudentDeadline:
         closing = self.status.availability.closing
         if self.status.closed or closing == self.status.due:
             return _("Late work is not accepted.")
-        if closing is None:
-            return self._lateness_text()
-        closes = _("It closes on {time}.").format(time=self._format(closing))
-        return f"{self._lateness_text()} {closes}".strip()
+        return f"{self._lateness_text()} {self.closing_text()}".strip()
+
+    def opening_text(self) -> str:
+        """Say when upcoming work opens, and when it closes."""
+        opens = _("This opens on {time}.").format(time=self._format(self.status.opens))
+        return f"{opens} {self.closing_text()}".strip()
+
+    def closing_text(self) -> str:
+        """Say when the work closes for this student, or return an empty string if it does not."""
+        closing = self.status.availability.closing
+        return "" if closing is None else _("It closes on {time}.").format(time=self._format(closing))
 
     def _format(self, time: int | None) -> str:
         return "" if time is None else format_time_with_zone(time, self.zone)

@@ -8,7 +8,7 @@ from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import get_own_permit, load_overrides
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
+from lms_desktop.client.errors import CommandRejectedError, InvalidInputError, UnpublishedError
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.decryption import find_conflicting_version
@@ -21,6 +21,7 @@ from lms_desktop.school.courses.assignments import (
     AssignmentRow,
     AssignmentSeen,
     GradingType,
+    list_assignments,
     list_unseen_assignments,
 )
 from lms_desktop.school.grading.annotations import AnnotationBatch, merge_batches
@@ -123,6 +124,18 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
         await _pending_submissions(session, assignment, committed_ids),
         await load_released_grade(session, statuses[0]),
     )
+
+
+async def find_current_id(session: Session, row: AssignmentRow) -> int:
+    """Return the ID of an assignment that was loaded earlier. Publishing it again gives it a new one.
+
+    Raises:
+        UnpublishedError: It is no longer published.
+    """
+    for current in await session.query(list_assignments, row.course):
+        if current.stable_id == row.stable_id:
+            return current.assignment
+    raise UnpublishedError
 
 
 async def load_assignment_preview(session: Session, *, assignment: int) -> AssignmentDetails:

@@ -155,9 +155,10 @@ class OtherCoursesField(QWidget):
         self._can_schedule = not is_quiz or supports_quiz_drafts(context.session)
         self.choices: dict[int, _CourseChoice] = {}
         self._rows = vbox(gap=2)
-        hint = label(
-            _("Each course gets its own copy. Later edits do not change the others."), "small", wrap=True
-        )
+        hints = [_("Each course gets its own copy. Later edits do not change the others.")]
+        if due is not None:
+            hints.append(_("Opening and closing dates move as far as the due date."))
+        hint = label(" ".join(hints), "small", wrap=True)
         self.setLayout(vbox(label(_("Also post to"), "strong"), self._rows, hint, gap=4))
         self.hide()
 

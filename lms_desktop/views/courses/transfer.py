@@ -91,7 +91,7 @@ class CourseImportDialog(_CourseTransferDialog):
         overdue = Banner(_("This date has passed, so published work will be overdue."), "warning")
         overdue.hide()
         self._due.dateChanged.connect(lambda _date: overdue.setVisible(self._due.is_past()))
-        self._due_field = form_field(_("First &due date"), self._due, _("The other due dates move with it."))
+        self._due_field = form_field(_("First &due date"), self._due, _("All other dates move with it."))
         self._as_drafts = named(
             QCheckBox(_("Import &everything as drafts")),
             "course_import.drafts",

@@ -52,8 +52,6 @@ class DetailsForm(QWidget):
         self.files = FilesField(host, "coursework.file", _("Attachments"), old.files)
         due_title = _("Due date ({zone} time)").format(zone=self._zone)
         self.due = OptionalDueDateEdit("coursework.due", due_title, self._zone, old.due or None)
-        warning = _("This due date is in the past. New submissions will be marked late.")
-        self.due_notice = DueDateNotice(self.due, warning, self.updateGeometry)
         self.opens = OptionalTimeField(
             "coursework.opens", _("Opens"), self._zone, old.opens, lambda: default_publish_time(self._zone)
         )
@@ -62,6 +60,8 @@ class DetailsForm(QWidget):
             "coursework.closes", _("Closes"), self._zone, old.closes, self._suggest_closing
         )
         self.closes.setToolTip(_("After that, only students with an extension can submit."))
+        warning = _("This due date is in the past. New submissions will be marked late.")
+        self.due_notice = DueDateNotice(self.due, warning, self.updateGeometry, self.closes)
         points = old.points or (0 if work.is_quiz else DEFAULT_POINTS)
         self.points = line_edit(
             "coursework.points", _("Points possible"), format_points(points) if points else "", 10

@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtWidgets import QProgressBar, QStackedLayout, QWidget
 
-from lms_desktop.client.errors import ClientError, SignedOutError, UpdateRequiredError
+from lms_desktop.client.errors import ClientError, SignedOutError, UnpublishedError, UpdateRequiredError
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.session import Session
@@ -235,7 +235,8 @@ class Page(QWidget):
             return
         except ClientError as error:
             self._loading_timer.stop()
-            if self._loaded and not isinstance(error, UpdateRequiredError):  # Outdated totals must not stay.
+            is_content_outdated = isinstance(error, (UpdateRequiredError, UnpublishedError))
+            if self._loaded and not is_content_outdated:
                 raise
             self._stack.setCurrentIndex(0)
             message = describe_error(error)

@@ -8,6 +8,7 @@ from pathlib import Path
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses.versions import get_stored_files
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import (
@@ -36,6 +37,7 @@ from lms_desktop.client.submissions.labels import (
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
     ReleasedGrade,
+    find_current_id,
     load_assignment_details,
     load_assignment_preview,
     mark_assignment_seen,
@@ -168,7 +170,12 @@ class AssignmentPage(Page):
 
     async def load(self) -> None:
         """Load the assignment and mark its grade as read."""
-        details = await load_assignment_details(self.session, assignment=self._assignment)
+        try:
+            details = await load_assignment_details(self.session, assignment=self._assignment)
+        except InvalidInputError:
+            if self._details is None or not await self._follow_new_id(self._details):
+                raise
+            return
         is_first_load = self._details is None
         await self._show(details)
         if is_first_load:
@@ -181,6 +188,16 @@ class AssignmentPage(Page):
         )
         if details.deadline.status.has_unread_grade:
             await mark_grade_seen(self.session, assignment=self._assignment)
+
+    async def _follow_new_id(self, old: AssignmentDetails) -> bool:
+        """Open the assignment's new page if it has one. Raises `UnpublishedError` while it is a draft."""
+        self.assignment_id = None  # so that the page hears of the new ID
+        current = await find_current_id(self.session, old.row)
+        if current == self._assignment:
+            return False
+        self.rerouted.emit(Route("course", old.row.course))  # where Back leads, as this page is gone
+        self.context.navigate(Route("assignment", current, old.deadline.status.course_title))
+        return True
 
     async def _show(self, details: AssignmentDetails) -> None:
         if details.row.content.files is not None:

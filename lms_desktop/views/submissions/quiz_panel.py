@@ -14,7 +14,6 @@ from lms_desktop.client.records import load_records
 from lms_desktop.client.submissions.due_dates import StudentDeadline
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.deadlines import format_time_with_zone
 from lms_desktop.school.quizzes.quiz_records import QuizReview
 from lms_desktop.school.quizzes.quizzes import allowed_minutes, is_reopened, list_attempts
 from lms_desktop.school.submissions.submissions import SubmissionRow
@@ -86,8 +85,7 @@ class QuizPanel(Card):
         elif used == allowed:
             obstacle = _("You have no attempts left.")
         elif details.deadline.is_upcoming:
-            opens = format_time_with_zone(details.row.content.opens, details.deadline.zone)
-            obstacle = _("This opens on {time}.").format(time=opens)
+            obstacle = details.deadline.opening_text()
         elif not details.deadline.accepts_submissions:
             obstacle = _("This quiz is closed.")
         elif settings.exam_mode and student not in quiz.sitting:
@@ -131,10 +129,7 @@ def _dates_notice(deadline: StudentDeadline, settings: QuizSettings) -> str:
     """Say that an attempt started now would be late, or by when it must be started."""
     if deadline.is_overdue and not (settings.practice or deadline.status.exempt):
         return deadline.late_policy_text()
-    closing = deadline.status.availability.closing
-    if closing is None:
-        return ""
-    return _("It closes on {time}.").format(time=format_time_with_zone(closing, deadline.zone))
+    return deadline.closing_text()
 
 
 def _conditions(settings: QuizSettings, used: int, allowed: int, extra_percent: int) -> list[tuple[str, str]]:

@@ -130,6 +130,12 @@ class SubmitPanel(Card):
             self._has_chosen_upload = False
             if not self._editor.isHidden():
                 self._title.setText(_("Submit again if you change your answer"))
+        if (
+            self._details
+            and details.deadline.accepts_submissions
+            and not self._details.deadline.accepts_submissions
+        ):
+            self.error_banner.set_message("")  # An extension or reopening ends the refusal.
         self._details = details
         self.selection.show_assignment(details)
         if details.pending and self._pending_item is None:

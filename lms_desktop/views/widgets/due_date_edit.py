@@ -127,15 +127,28 @@ def zone_hint(zone: str) -> str:
 
 
 class DueDateNotice(Banner):
-    """A banner below a `DueDateEdit` that warns of a past date and lists its effects on students."""
+    """A banner below a `DueDateEdit` that warns of a past date and lists its effects on students.
 
-    def __init__(self, due: DueDateEdit, past_warning: str, on_change: Callable[[], None]) -> None:
+    If `closes` is in the past, it warns of that instead of showing `past_warning`.
+    """
+
+    def __init__(
+        self,
+        due: DueDateEdit,
+        past_warning: str,
+        on_change: Callable[[], None],
+        closes: OptionalTimeField | None = None,
+    ) -> None:
         super().__init__()
+        self._closes = closes
         self._due = due
         self._past_warning = past_warning
         self._on_change = on_change
         self._roster: AssignmentRoster | None = None
         due.dateTimeChanged.connect(self.refresh)
+        if closes is not None:
+            closes.enabled.toggled.connect(self.refresh)
+            closes.at.dateTimeChanged.connect(self.refresh)
         self.refresh()
 
     def set_roster(self, roster: AssignmentRoster) -> None:
@@ -147,6 +160,9 @@ class DueDateNotice(Banner):
         """Update the message for the selected time."""
         is_past = self._due.is_past()
         messages = [self._past_warning] if is_past else []
+        if self._closes is not None and self._closes.is_past():
+            is_past = True
+            messages = [_("The closing date is in the past. Only students with an extension can submit.")]
         if self._roster is not None:
             try:
                 messages += describe_due_date_change(self._roster, self._due.timestamp(), now_ms())
@@ -200,6 +216,10 @@ class OptionalTimeField(QWidget):
         self.enabled.toggled.connect(self.at.setVisible)
         if time is None:
             self.enabled.clicked.connect(lambda _checked: self.at.set_timestamp(suggest()))
+
+    def is_past(self) -> bool:
+        """Return whether a time is chosen and its minute is over."""
+        return self.enabled.isChecked() and self.at.is_past()
 
     def value(self) -> int | None:
         """Return the chosen time, if any. Raises like `DueDateEdit.timestamp`."""

@@ -5,19 +5,21 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.courses import course
-from lms_desktop.client.courses.extensions import close_assignment
+from lms_desktop.client.courses.extensions import close_assignment, grant_extension
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.home.inbox import InboxKind, load_inbox
 from lms_desktop.client.submissions.history import export_history_csv, load_submission_history
-from lms_desktop.school.courses.assignments import Assignment, list_assignments
+from lms_desktop.school.courses.assignments import Assignment, SubmissionType, list_assignments
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.e2e.lab import submit_claiming
+from tests.support.exams import open_exam
+from tests.support.quiz_items import sample_quiz
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.coursework.pages import open_coursework, open_new
+from tests.views.coursework.pages import open_coursework, open_new, switch_to
 
 
 @pytest.fixture
@@ -52,6 +54,7 @@ def test_dates_are_checked_and_shown_to_students(omar: Actor, home: int, open_ap
     mia.wait_for_text("Opens tomorrow, 08:00")
     mia.window.shell.navigate(Route("assignment", row.assignment))
     mia.wait_for_text("This opens on")
+    assert "It closes on" in mia.visible_text()
     assert not mia.page.submit_panel.selection.isVisible()
 
 
@@ -113,3 +116,58 @@ def test_reopening_says_that_the_closing_date_still_applies(omar: Actor, home: i
     open_coursework(omar, assignment, Tab.SETTINGS)
     omar.press("coursework.close")
     omar.wait_for_text("“Lenses” is still closed")
+
+
+def test_a_past_closing_date_is_not_described_as_accepting_late_work(omar: Actor, home: int) -> None:
+    details = open_new(omar, home).details
+    details.due.set_timestamp(now_ms() - 2 * DAY)
+    assert "will be marked late" in omar.visible_text()
+    omar.press("coursework.closes")
+    assert "will be marked late" not in omar.visible_text()
+    assert "closing date is in the past" in omar.visible_text()
+    omar.press("coursework.due.none")
+    assert "closing date is in the past" in omar.visible_text()
+    details.closes.at.set_timestamp(now_ms() + DAY)
+    assert "in the past" not in omar.visible_text()
+
+
+def test_an_extension_clears_the_refusal_of_closed_work(omar: Actor, home: int, open_app) -> None:
+    staff = omar.window.session
+    content = Assignment(
+        "Lenses", "", None, now_ms() - DAY, staff.zone, 1_000, submission_type=SubmissionType.TEXT
+    )
+    assignment = omar.run(course.add_assignment(staff, course=home, content=content)).record_id
+    mia = open_app("A").sign_in("mia")
+    mia.window.shell.navigate(Route("assignment", assignment))
+    mia.type("submission.answer", "Light bends.")
+    open_coursework(omar, assignment, Tab.SETTINGS)
+    omar.press("coursework.close")
+    mia.press("submission.submit_answer")
+    mia.wait_for_text("Ask your instructor to reopen it")
+    mia.settle()
+    student = mia.window.session.person.number
+    omar.run(
+        grant_extension(staff, assignment=assignment, students=[student], due_ms=now_ms() + DAY, reason="")
+    )
+    mia.wait_for_text("You have an extension")
+    assert "is closed" not in mia.visible_text()
+
+
+def test_a_waiting_student_follows_a_quiz_that_is_published_again(omar: Actor, home: int, open_app) -> None:
+    quiz = omar.run(open_exam(omar.window.session, home, key=sample_quiz("numeric")))
+    mia = open_app("A").sign_in("mia")
+    mia.window.shell.navigate(Route("assignment", quiz.assignment))
+    mia.wait_for_text("Attempts used")
+    open_coursework(omar, quiz.assignment, Tab.SETTINGS)
+    omar.press("coursework.unpublish")
+    omar.wait_until(lambda: omar.page.work.quiz_draft)
+    mia.wait_for_text("Your instructor has unpublished this")
+    assert "Attempts used" not in mia.visible_text()
+
+    switch_to(omar, Tab.DETAILS)
+    omar.type("coursework.title", "Corrected quiz")
+    omar.press("coursework.ok")
+    mia.wait_for_text("Corrected quiz")
+    mia.press("quiz.start")
+    mia.wait_for_text("Question 1 of 1")
+    assert not any("not on this computer" in message.text for message in mia.window.messages.history)
