@@ -83,7 +83,7 @@ class DetailsForm(QWidget):
         )
         due = vbox(form_field(_("&Due date"), self.due, zone_hint(self._zone)), self.due.no_date, gap=2)
         availability = wrap_layout(vbox(self.opens, self.closes, gap=4))
-        side = vbox(due, self.due_notice, availability, grading, *self._graded_fields, None, gap=12)
+        side = vbox(due, availability, self.due_notice, grading, *self._graded_fields, None, gap=12)
         columns = hbox(task, side, gap=24)
         columns.setStretch(0, 3)
         columns.setStretch(1, 1)
