@@ -14,19 +14,19 @@ from lms_desktop.sandbox.process import Sandbox
 from tests.support.programs import write_files
 
 SCHEMA = """
-CREATE TABLE pupil(name, score, house, age);
-CREATE INDEX by_age ON pupil(age);
-INSERT INTO pupil VALUES
+CREATE TABLE student(name, score, house, age);
+CREATE INDEX by_age ON student(age);
+INSERT INTO student VALUES
     ('Ada', 90, 'red', 12), ('Bo', 80, 'red', 12), ('Cy', 80, 'blue', 11),
     ('Di', 80, 'blue', 13), ('Ed', 70, 'green', 13);
 """
-NAMES = "SELECT name FROM pupil"
+NAMES = "SELECT name FROM student"
 BEST = f"{NAMES} ORDER BY score DESC"
-HOUSES = "SELECT house FROM pupil GROUP BY house ORDER BY count(*) DESC"
+HOUSES = "SELECT house FROM student GROUP BY house ORDER BY count(*) DESC"
 PASSED, FAILED, REVIEW = CaseStatus.PASSED, CaseStatus.FAILED, CaseStatus.UNSUPPORTED
 ANSWERS_BY_MODEL = {
     f"{BEST} LIMIT 2": {
-        "select name from pupil order by -score limit 2; -- limit 3": PASSED,
+        "select name from student order by -score limit 2; -- limit 3": PASSED,
         f"{BEST}, name LIMIT 2": PASSED,
         f"{BEST}, name DESC LIMIT 2": REVIEW,
         f"{BEST}, age LIMIT 2": REVIEW,
@@ -42,7 +42,7 @@ ANSWERS_BY_MODEL = {
         f"CREATE VIEW best AS {BEST} LIMIT 2; SELECT * FROM best ORDER BY name": REVIEW,
     },
     f"{BEST} LIMIT 1": {
-        f"{NAMES} WHERE score = (SELECT max(score) FROM pupil) AND name != ' limit 1;'": PASSED,
+        f"{NAMES} WHERE score = (SELECT max(score) FROM student) AND name != ' limit 1;'": PASSED,
         f"{NAMES} LIMIT 1": REVIEW,
         f"{NAMES} ORDER BY score LIMIT 1": FAILED,
     },
@@ -58,27 +58,27 @@ ANSWERS_BY_MODEL = {
         f"{NAMES} WHERE name = 'Cy'": FAILED,
     },
     f"{HOUSES}, house LIMIT 1": {f"{HOUSES} LIMIT 1": REVIEW},
-    f"{NAMES} WHERE rowid IN (SELECT rowid FROM pupil ORDER BY score DESC LIMIT 2) ORDER BY name": {
+    f"{NAMES} WHERE rowid IN (SELECT rowid FROM student ORDER BY score DESC LIMIT 2) ORDER BY name": {
         f"SELECT * FROM ({BEST} LIMIT 2) ORDER BY name": PASSED,
         f"{BEST}, age LIMIT 2": REVIEW,
         f"{NAMES} ORDER BY name": FAILED,
     },
-    "SELECT name, max(score) FROM pupil WHERE score < 90": {"SELECT 'Cy', 80": REVIEW},
-    "SELECT name, max(age) FROM pupil": {"SELECT 'Di', 13": REVIEW},
-    "SELECT name, score FROM pupil WHERE name = 'Bo'": {
-        "SELECT name, max(score) FROM pupil WHERE score < 90": REVIEW,
-        "SELECT name, min(score) FROM pupil WHERE house = 'red'": PASSED,
-        "DELETE FROM pupil WHERE name != 'Bo'; SELECT name, score FROM pupil": PASSED,
+    "SELECT name, max(score) FROM student WHERE score < 90": {"SELECT 'Cy', 80": REVIEW},
+    "SELECT name, max(age) FROM student": {"SELECT 'Di', 13": REVIEW},
+    "SELECT name, score FROM student WHERE name = 'Bo'": {
+        "SELECT name, max(score) FROM student WHERE score < 90": REVIEW,
+        "SELECT name, min(score) FROM student WHERE house = 'red'": PASSED,
+        "DELETE FROM student WHERE name != 'Bo'; SELECT name, score FROM student": PASSED,
     },
     f"{BEST}, name LIMIT 1 OFFSET 1": {
-        "SELECT name FROM (SELECT *, row_number() OVER (ORDER BY -score) n FROM pupil) WHERE n = 2": REVIEW,
-        "SELECT 'Bo' FROM pupil WHERE rowid = 1; UPDATE pupil SET age = 0": PASSED,
+        "SELECT name FROM (SELECT *, row_number() OVER (ORDER BY -score) n FROM student) WHERE n = 2": REVIEW,
+        "SELECT 'Bo' FROM student WHERE rowid = 1; UPDATE student SET age = 0": PASSED,
     },
-    "SELECT name, score FROM pupil UNION SELECT 'Al', 90 ORDER BY 2 DESC LIMIT 1": {
+    "SELECT name, score FROM student UNION SELECT 'Al', 90 ORDER BY 2 DESC LIMIT 1": {
         "SELECT 'Al', 90.0": REVIEW,
         "SELECT 'Bo', 80": FAILED,
     },
-    "SELECT score FROM pupil ORDER BY score DESC LIMIT 2": {
+    "SELECT score FROM student ORDER BY score DESC LIMIT 2": {
         "VALUES (90), (80)": PASSED,
         "VALUES (90), (70)": FAILED,
     },
@@ -132,7 +132,7 @@ def test_in_any_order_only_the_choice_of_rows_matters(sandbox: Sandbox) -> None:
 
 
 def test_ties_are_found_without_a_model_solution(sandbox: Sandbox) -> None:
-    pairs = "SELECT name, score FROM pupil ORDER BY score"
+    pairs = "SELECT name, score FROM student ORDER BY score"
     statuses = {
         f"{pairs} DESC, age LIMIT 2": PASSED,
         f"{pairs} DESC, name LIMIT 2": REVIEW,
@@ -145,7 +145,7 @@ def test_ties_are_found_without_a_model_solution(sandbox: Sandbox) -> None:
 
 
 def test_a_tied_row_may_differ_within_the_tolerance(sandbox: Sandbox) -> None:
-    model = "SELECT name, score / 3.0 FROM pupil ORDER BY score DESC LIMIT 1 OFFSET 1"
+    model = "SELECT name, score / 3.0 FROM student ORDER BY score DESC LIMIT 1 OFFSET 1"
     autograder = make_autograder(sandbox, model=model, tolerance=0.01)
     assert_statuses(autograder, {"SELECT 'Cy', 26.67": REVIEW, "SELECT 'Ed', 26.67": FAILED})
 

@@ -210,7 +210,8 @@ def test_student_view_hides_drafts_and_cannot_submit(grader: Actor, scenario: Gr
 
 def test_returning_late_work_warns_that_its_penalty_ends(grader: Actor) -> None:
     for timing in (Timing.ON_TIME, Timing.LATE):
-        row = replace(grader.page.form.row, timing=timing)
+        row = grader.page.form.row
+        row = replace(row, versions=tuple(replace(version, timing=timing) for version in row.versions))
         dialog = ResubmissionDialog(grader.page, row, GradeContent(feedback="Show your working"))
         dialog.open()
         grader.settle()
