@@ -28,9 +28,10 @@ from lms_desktop.web.elements import Effect, Element, call
 from lms_desktop.web.uploads import ChosenFile
 from lms_desktop.wire import encode
 from tests.client import pdfs
-from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
+from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, sign_in, submit_file
 from tests.support.polling import eventually
 from tests.web.test_app import ESSAY, Phone, failure, with_phone
+from tests.web.test_waiting_work import list_rejected, strand_work
 
 
 class Tab:
@@ -291,15 +292,16 @@ def test_a_typed_answer_can_be_read_after_the_assignment_changes_to_files(classr
     with_phone(classroom, scenario)
 
 
-def test_work_and_its_receipt_stay_within_reach_when_the_assignment_is_gone(classroom: Classroom) -> None:
+def test_work_and_its_receipt_stay_within_reach_when_the_assignment_is_gone(lab: Classroom) -> None:
     async def scenario(phone: Phone) -> None:
-        staff, work = classroom.instructor, classroom.assignment
-        await phone.queue_offline(ESSAY)
-        await extensions.close_assignment(staff, assignment=work)
+        gateway, other, _third = lab.school.nodes
+        work = lab.assignment
+        arrival, _admin = await strand_work(phone)
+        await course.archive_assignment(await sign_in(lab.school, "omar", other), assignment=work)
+        await gateway.restart()
+        await eventually(lambda: list_rejected(lab.admin, phone.student.person.number))
         async with phone.tab() as app:
             await failure(app)
-            (arrival,) = await app.uploads.arrivals(work)
-            await course.archive_assignment(staff, assignment=work)
             with pytest.raises(InvalidInputError, match="not available"):
                 await (tab := Tab(app)).open(f"assignment/{work}")
             tab.root = await tab.run(call("shell.failure", message="", route=tab.route))
@@ -310,7 +312,7 @@ def test_work_and_its_receipt_stay_within_reach_when_the_assignment_is_gone(clas
                 encode(arrival),
             )
 
-    with_phone(classroom, scenario)
+    with_phone(lab, scenario)
 
 
 def test_the_safety_message_needs_no_connection_and_leads_to_an_instructor(classroom: Classroom) -> None:

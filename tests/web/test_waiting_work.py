@@ -11,7 +11,7 @@ from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.machines.machines import remove_machine
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
-from lms_desktop.protocol.local import ItemState, ListOutbox
+from lms_desktop.protocol.local import ItemState, ListOutbox, OutboxItem
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
 from lms_desktop.trust.receipts import ArrivalProof, ArrivalReceipt
 from lms_desktop.wire import encode
@@ -40,6 +40,12 @@ async def strand_work(phone: Phone) -> tuple[ArrivalReceipt, Session]:
 
     await eventually(has_quorum)
     return arrival, await sign_in(lab.school, "ines", others[0])
+
+
+async def list_rejected(session: Session, author: int) -> list[OutboxItem]:
+    """Return an author's rejected commands in the outbox of the session's computer."""
+    items = await session.link.call(ListOutbox(author))
+    return [item for item in items if item.state is ItemState.REJECTED]
 
 
 def test_lost_work_is_sent_to_the_next_gateway_and_keeps_its_time(lab: Classroom) -> None:
@@ -91,12 +97,7 @@ def test_work_that_waited_through_a_key_reset_is_sent_again_after_pairing(
 
         phone.classroom = replace(lab, students=[student])
         await lab.school.nodes[0].restart()
-
-        async def is_rejected() -> bool:
-            items = await lab.admin.link.call(ListOutbox(student.person.number))
-            return any(item.state is ItemState.REJECTED for item in items)
-
-        await eventually(is_rejected)
+        await eventually(lambda: list_rejected(lab.admin, student.person.number))
         async with phone.tab(await phone.link()):
             assert await phone.submitted() == [[ESSAY, SCAN]]
 
