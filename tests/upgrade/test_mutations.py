@@ -76,7 +76,7 @@ FAULTS = {
     ),
     "year end misses first drafts": (
         "school/courses/year_end.py",
-        "school/courses/test_courses.py",
+        "school/courses/test_year_end.py",
         "t.grade IS NOT t.released",
         "t.grade <> t.released",
     ),

@@ -20,7 +20,7 @@ from lms_desktop.school.courses.materials import (
     MaterialPublish,
     MaterialRead,
 )
-from lms_desktop.school.courses.year_end import YearEnd, list_ending_courses
+from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, enforced_due
 from lms_desktop.school.grading.grades import GradeDraft
 from lms_desktop.school.outcomes import Outcome
@@ -311,20 +311,3 @@ def test_work_due_while_a_course_was_archived_does_not_become_missing(classroom:
     (status,) = list_student_statuses(world.db, classroom.ann)
     assert enforced_due(status.due, status.absences) == NO_DUE_DATE
     assert enforced_due(world.now + DAY, status.absences) == world.now + DAY
-
-
-def test_year_end_counts_first_and_later_drafts_but_not_released_grades(classroom: Classroom) -> None:
-    world, staff, essay = classroom.world, classroom.instructor, classroom.assignment
-
-    def drafts() -> int:
-        (row,) = list_ending_courses(world.db)
-        return row.drafts
-
-    world.accept(classroom.bo, world.make_submission(essay))
-    assert drafts() == 0
-    grade = world.draft_grade(staff, essay, classroom.ann)
-    assert drafts() == 1
-    world.release_grades(staff, essay, grade)
-    assert drafts() == 0
-    world.draft_grade(staff, essay, classroom.ann, replaces=grade)
-    assert drafts() == 1
