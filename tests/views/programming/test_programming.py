@@ -187,8 +187,8 @@ def test_a_tie_at_a_limit_is_left_to_staff_without_a_score(
     grader: Actor, scenario, assignment, tmp_path
 ) -> None:
     room = scenario.classroom
-    best = "SELECT name FROM pupil ORDER BY score DESC"
-    schema = "CREATE TABLE pupil(name, score); INSERT INTO pupil VALUES ('Bo', 80), ('Cy', 80)"
+    best = "SELECT name FROM student ORDER BY score DESC"
+    schema = "CREATE TABLE student(name, score); INSERT INTO student VALUES ('Bo', 80), ('Cy', 80)"
     cases = (
         CodeTest(CaseKind.OUTPUT, "best", expected="Bo", script="best.sql"),
         CodeTest(CaseKind.SUPPORT, "schema.sql", schema),
