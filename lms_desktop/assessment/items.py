@@ -34,7 +34,7 @@ from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
-from lms_desktop.wire import Count, Int64, Record, WireError, decode, encode
+from lms_desktop.wire import Count, Int64, Record, Since, WireError, decode, encode
 
 MAX_ITEM_BYTES: Final = 20_000_000
 
@@ -75,12 +75,23 @@ class ItemReview(Record):
     images: Annotated[tuple[ItemImage, ...], PARTS] = ()
 
 
+class PracticeHint(Record):
+    """One step of the help that follows a wrong answer in practice. With a `body` it is a sub-question."""
+
+    text: Markdown
+    title: Line = ""
+    body: AnyBody | None = None
+
+
 class QuizItem(Record):
     """A question as staff see it. Students get only its `prompt`.
 
     Attributes:
         category: A path such as "Unit 1/Loops".
         feedback: Shown after any response, below `correct_feedback` or `incorrect_feedback`.
+        hints: In the order in which they are given. Their images are among `images`.
+        skills: The names of the skills that it practises.
+        attribution: Its author, source and licence, shown with the question.
     """
 
     text: Markdown
@@ -92,6 +103,9 @@ class QuizItem(Record):
     correct_feedback: Markdown = ""
     incorrect_feedback: Markdown = ""
     images: Annotated[tuple[ItemImage, ...], PARTS] = ()
+    hints: Annotated[tuple[PracticeHint, ...], PARTS, Since(2)] = ()
+    skills: Annotated[tuple[Line, ...], PARTS, Since(2)] = ()
+    attribution: Annotated[Markdown, Since(2)] = ""
 
     @property
     def title(self) -> str:
