@@ -3,6 +3,7 @@
 Results of the safety check are never stored, and no check is run here.
 """
 
+import asyncio
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
@@ -13,7 +14,8 @@ from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange
-from lms_desktop.formats.course_references import parse_reference
+from lms_desktop.formats.course_references import fold
+from lms_desktop.formats.words import detect_language, possible_singulars, split_words, stop_words
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.school.courses.courses import list_members
 
@@ -25,6 +27,7 @@ _NOT_COVERED: Final = (
 )
 _NOT_ABOUT_A_PAGE: Final = (RelevanceReason.SUMMARY, RelevanceReason.WHICH_DOCUMENT, RelevanceReason.PRACTICE)
 _RELATED_SCORE: Final = 400  # relevance in thousandths; a borderline message below it is often just chat
+_CLITIC: Final = re.compile(r"\b\w{1,2}['’]|['’]\w{1,2}\b")  # as in "l'eau" and "what's"
 _PERSONAL: Final = re.compile(
     r"(?<!tell )(?<!help )\b(?:me|my|myself|i['’]?m|i am|mon|ma|mes|mich|meine?|mi|meu|minha)\b",
     re.IGNORECASE,
@@ -61,15 +64,14 @@ class Insights:
 async def load_insights(session: Session, *, course: int, conversations: Sequence[Conversation]) -> Insights:
     """Group the students' questions in the result of `list_course_conversations`."""
     students = {row.person for row in await session.query(list_members, course, None, True) if not row.staff}
-    return group_questions(
-        (exchange for conversation in conversations for exchange in conversation.exchanges), students
-    )
+    exchanges = [exchange for conversation in conversations for exchange in conversation.exchanges]
+    return await asyncio.to_thread(group_questions, exchanges, students)
 
 
 def group_questions(exchanges: Iterable[Exchange], students: Collection[int]) -> Insights:
     """Group the subject questions of `students`. Off-topic messages and record lookups are left out."""
     pages: defaultdict[tuple[int, int, int], list[Exchange]] = defaultdict(list)
-    topics: defaultdict[frozenset[str], list[Exchange]] = defaultdict(list)
+    not_covered: list[Exchange] = []
     unreadable = 0
     for exchange in exchanges:
         if exchange.author not in students or exchange.reason_code in _NOT_ABOUT_A_PAGE:
@@ -77,19 +79,48 @@ def group_questions(exchanges: Iterable[Exchange], students: Collection[int]) ->
         if exchange.error:
             unreadable += 1
         elif exchange.reason_code in _NOT_COVERED:
-            if _is_off_topic(exchange):
-                continue
-            words = parse_reference(exchange.question).words
-            similar = (topic for topic in topics if 2 * len(topic & words) > len(topic | words))
-            topics[next(similar, words)].append(exchange)
+            if not _is_off_topic(exchange):
+                not_covered.append(exchange)
         elif exchange.status is AnswerStatus.ANSWERED and exchange.sources:
             source = exchange.sources[0]
             pages[source.document, source.file, source.page].append(exchange)
     return Insights(
         _rank(QuestionGroup(group[0].sources[0], tuple(group)) for group in pages.values()),
-        _rank(QuestionGroup(None, tuple(group)) for group in topics.values()),
+        _rank(QuestionGroup(None, tuple(group)) for group in _group_by_topic(not_covered)),
         unreadable,
     )
+
+
+def _group_by_topic(exchanges: Sequence[Exchange]) -> Iterable[list[Exchange]]:
+    """Group questions by their whole key words. A plural counts as its singular if someone used that."""
+    languages = [detect_language(exchange.question) for exchange in exchanges]
+    key_words = [
+        _key_words(exchange.question, language)
+        for exchange, language in zip(exchanges, languages, strict=True)
+    ]
+    vocabulary = {word for words in key_words for word in words}
+    topics: defaultdict[frozenset[str], list[Exchange]] = defaultdict(list)
+    for exchange, language, words in zip(exchanges, languages, key_words, strict=True):
+        topic = frozenset(_singular(word, language, vocabulary) for word in words)
+        similar = (other for other in topics if _is_same_topic(topic, other))
+        topics[next(similar, topic)].append(exchange)
+    return topics.values()
+
+
+def _key_words(question: str, language: str) -> set[str]:
+    """Single letters count, as in "vitamin C". A question that has only stop words keeps them."""
+    words = set(split_words(_CLITIC.sub(" ", question)))
+    return {fold(word) for word in words - stop_words(language) or words}
+
+
+def _singular(word: str, language: str, vocabulary: Collection[str]) -> str:
+    return next((form for form in possible_singulars(word, language) if form in vocabulary), word)
+
+
+def _is_same_topic(first: frozenset[str], second: frozenset[str]) -> bool:
+    """One may add a few words, but "first world war" and "second world war" each have one of their own."""
+    shorter, longer = sorted((first, second), key=len)
+    return shorter <= longer and 2 * len(shorter) > len(longer)
 
 
 def _is_off_topic(exchange: Exchange) -> bool:
