@@ -34,7 +34,7 @@ _BULLET: Final = re.compile(r"[•◦▪‣⁃●○■□➢✓*·–—-]\s")
 _NUMBERED: Final = re.compile(r"(?:\(?(?:\d{1,3}|[a-zA-Z]|[ivx]{2,4})[.)]|\d+(?:\.\d+)+\.?)\s")
 _CONTINUATION_CHARS: Final = tuple(",-–+=(<>*/")  # at the end of a line
 _LIST_NUMBER: Final = re.compile(r"\s*\(?\w{1,3}\.$")  # a leading "3." is not a sentence
-_TERMINATOR: Final = re.compile(r"[.!?…؟۔]{1,4}[\"'”’»)\]]{0,4}(?=\s)|[。！？][」』”]{0,4}")  # linear time
+_TERMINATOR: Final = re.compile(r"[.!?…؟۔।॥]{1,4}[\"'”’»)\]]{0,4}(?=\s)|[。！？][」』”]{0,4}")  # linear time
 _ABBREVIATION: Final = re.compile(
     r"(?:^|[\s(\[“\"'])(?:(?-i:[A-Z])|(?:[^\W\d_]\.)+[^\W\d_]|al|approx|bzw|ca|cf|ch|chap|dr|ed|eds|eq|eqs|ex|fig|figs|"
     r"incl|inc|jr|max|min|mr|mrs|ms|no|nos|nr|op|p|pp|prof|ref|refs|resp|sec|sect|st|tab|vgl|viz|vol|vs)\.$",
