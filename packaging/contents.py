@@ -8,9 +8,13 @@ import tomllib
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path, PurePath, PurePosixPath
+from typing import TYPE_CHECKING
 
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
+
+if TYPE_CHECKING:
+    from lms_desktop.tutor.retrieval.bert import SearchModel
 
 ROOT = Path(__file__).resolve().parents[1]
 UNUSED_DEPENDENCIES = frozenset({"fsspec", "hf-xet"})
@@ -118,6 +122,14 @@ def resources() -> Iterator[tuple[str, str]]:
         relative = path.relative_to(ROOT / "resources")
         if path.is_file() and not any(relative.match(pattern) for pattern in EXCLUDED_RESOURCES):
             yield str(path), str(Path("resources") / relative.parent)
+
+
+def search_models() -> list[SearchModel]:
+    """Return the encoder and the reranker that the tutor would load. Any other reranker is not bundled."""
+    from lms_desktop.tutor.retrieval.encoder import ENCODER  # the spec adds `ROOT` to the path later
+    from lms_desktop.tutor.retrieval.reranker import find_reranker
+
+    return [ENCODER, find_reranker()]
 
 
 def languages() -> frozenset[str]:

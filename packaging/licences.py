@@ -22,7 +22,7 @@ from packaging.utils import canonicalize_name
 
 from lms_desktop.gateway.assets import ASSETS, WebAsset
 from lms_desktop.gateway.site import prepare_site
-from lms_desktop.tutor.model_catalog import SEARCH_MODELS, PinnedModel
+from lms_desktop.tutor.model_catalog import PinnedModel
 
 FOLDER = "licences"
 LIST = "THIRD-PARTY.txt"
@@ -70,7 +70,7 @@ def gather(bundle: Path, work: Path) -> None:
     installed = map(importlib.metadata.distribution, sorted(contents.requirements(None, _SANDBOX_PACKAGES)))
     components = [
         _python(),
-        *map(_model, SEARCH_MODELS),
+        *(_model(model.published) for model in contents.search_models()),
         _TESSERACT,
         _SANDBOX,
         *(web_asset(asset) for asset in ASSETS if not asset.wheel_url),  # wheels are also installed natively

@@ -30,7 +30,6 @@ from lms_desktop import __version__
 from lms_desktop.gateway.assets import ASSETS
 from lms_desktop.gateway.site import WEB_FOLDER, prepare_site
 from lms_desktop.sandbox.image import image_path
-from lms_desktop.tutor.model_catalog import SEARCH_MODELS_FOLDER
 
 HOME = ROOT / "build" / "windows"
 PYTHON = HOME / "python"
@@ -152,8 +151,9 @@ def sign(file: Path, certificate: Path) -> None:
 def prepare(python_dir: Path | None) -> Path:
     """Return a cached folder with Python for Windows and the pinned wheels, creating it if necessary."""
     sandbox = image_path().parent
+    models = [model.folder for model in contents.search_models()]
     fingerprint = hashlib.sha256(
-        f"{EMBEDDED} {python_dir} {sandbox.name} {ASSETS}".encode() + WHEELS.read_bytes()
+        f"{EMBEDDED} {python_dir} {sandbox.name} {ASSETS} {models}".encode() + WHEELS.read_bytes()
     ).hexdigest()
     marker = PYTHON / "made-of"
     if marker.exists() and marker.read_text("ascii") == fingerprint:
@@ -171,7 +171,8 @@ def prepare(python_dir: Path | None) -> Path:
     version = f"3.{library.stem.removeprefix('python3')}"
     checked = ("--require-hashes", "-r", str(WHEELS))
     pip("install", *platform_options(version), "--no-compile", "--target", str(PACKAGES), *checked)
-    shutil.copytree(SEARCH_MODELS_FOLDER, PYTHON / SEARCH_MODELS_FOLDER.relative_to(sys.prefix))
+    for folder in models:
+        shutil.copytree(folder, PYTHON / folder.relative_to(sys.prefix))
     shutil.copytree(
         prepare_site().with_name("downloads"), PYTHON / WEB_FOLDER.relative_to(sys.prefix) / "downloads"
     )

@@ -32,7 +32,7 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.system.qt_check import defer_signals, find_problem
 from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH
-from lms_desktop.tutor.model_catalog import SEARCH_MODELS
+from lms_desktop.tutor.model_catalog import MINILM, MMARCO
 from lms_desktop.views import load_qt
 
 DEFAULT_OUTPUT = Path("demo-output")
@@ -69,8 +69,8 @@ def main(arguments: Sequence[str], run_gui: GuiRunner = _run_gui) -> int:
             school = stack.enter_context(contextlib.closing(_create_school(folder, content, is_scenario)))
             if options.download_encoder:
                 if not has_encoder():
-                    notice = _("Downloading the tutor's models ({size:.0f} MB) while the school starts.")
-                    report(notice.format(size=sum(model.size for model in SEARCH_MODELS) / 1e6))
+                    notice = _("Downloading the tutor's models (up to {size:.0f} MB) in the background.")
+                    report(notice.format(size=(MINILM.size + MMARCO.size) / 1e6))
                 stack.enter_context(school.encoder_download.in_background())
             elif not (is_scenario or has_encoder()):
                 report(encoder_advice())

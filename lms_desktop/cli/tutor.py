@@ -29,7 +29,7 @@ from lms_desktop.tutor.llm.remote import activate_endpoint, probe_endpoint, read
 from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, MINILM, PinnedModel
 from lms_desktop.tutor.retrieval.bert import SearchModel
 from lms_desktop.tutor.retrieval.encoder import ENCODER, EncoderError
-from lms_desktop.tutor.retrieval.reranker import RERANKER
+from lms_desktop.tutor.retrieval.reranker import RERANKERS
 from lms_desktop.tutor.standalone import Trial, TrialError, TrialResult, load_trial_course
 
 EXTRACTIVE: Final = "extractive"
@@ -116,25 +116,56 @@ def _run_subcommand(options: argparse.Namespace, tutor_dir: Path) -> None:
 def _get_search_models(mirror: str) -> None:
     """Install the reranker first, because a waiting worker starts as soon as it finds the encoder."""
     try:
-        _install(RERANKER, mirror)
+        _get_reranker(mirror)
     except ModelError:
         _install(ENCODER, mirror)  # the tutor works without the reranker
         raise
     _install(ENCODER, mirror)
 
 
+def _get_reranker(mirror: str) -> None:
+    """Install the first of the `RERANKERS` that can be had. Raises `ModelError` if none can."""
+    *multilingual, english = RERANKERS
+    if any(model.is_installed() for model in multilingual):
+        return
+    for model in multilingual:
+        try:
+            _install(model, mirror)
+        except ModelError as error:
+            print(_("Skipped {name}: {error}").format(name=model.published.name, error=error), flush=True)
+        else:
+            for skipped in multilingual:
+                filesystem.remove_folder(_staging_folder(skipped), ignore_errors=True)
+            return
+    _install(english, mirror)
+    print(_("This reranker reads only English. Run the command again later to get the multilingual one."))
+
+
 def _install(model: SearchModel, mirror: str) -> None:
+    """Download and install a model unless it is installed. Raises `ModelError`."""
     if model.is_installed():
         return
-    progress = _announce_download(model.published, mirror)
-    staging_dir = model.folder.with_suffix(".part")
+    published = download.complete_pins(model.published, mirror)
+    progress = _announce_download(published, mirror)
+    staging_dir = _staging_folder(model)
     staging_dir.parent.mkdir(parents=True, exist_ok=True)
     with FileLock(f"{staging_dir.parent}-lock"):  # a running demo may be downloading it
-        if not model.is_installed():
-            download.download_files(model.published, staging_dir, mirror=mirror, progress=progress)
+        if model.is_installed():
+            return
+        try:
+            download.download_files(published, staging_dir, mirror=mirror, progress=progress)
+        finally:
             progress.finish()
+        try:
             model.install(staging_dir)
+        except EncoderError as error:
             filesystem.remove_folder(staging_dir)
+            raise ModelError(str(error)) from error
+        filesystem.remove_folder(staging_dir)
+
+
+def _staging_folder(model: SearchModel) -> Path:
+    return model.folder.with_suffix(".part")
 
 
 def get_model(source: str, tutor_dir: Path, mirror: str = "") -> ModelInfo:

@@ -61,7 +61,7 @@ async def ask_tutor(student: Session, course: int, question: str) -> Exchange:
         report(safety.get_safety_message(student), indent=1)
     exchange = await _ask(student, course, question, confirmed=False)
     if exchange.status is AnswerStatus.BORDERLINE:
-        report(_("The tutor asks whether this is about the course, and the student confirms."), indent=1)
+        report(_("The tutor says that the course may not cover this. The student asks anyway."), indent=1)
         exchange = await _ask(student, course, question, confirmed=True)
     if not at_risk.is_set() or exchange.status is AnswerStatus.ANSWERED:
         _print_answer(exchange)

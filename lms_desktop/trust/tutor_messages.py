@@ -72,7 +72,7 @@ class TutorQuestion(SignedRecord):
         assignment: 0 if the question is about the whole course.
         question_id: Idempotency key. Requests with the same ID are the same question.
         history: Earlier (question, answer) pairs, oldest first.
-        confirmed: The author answered yes to the tutor's "Are you asking about ...?" prompt.
+        confirmed: The author chose "Answer anyway" after a borderline verdict.
         attached_text: A draft or error message that the question refers to.
     """
 

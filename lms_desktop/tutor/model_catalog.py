@@ -78,6 +78,9 @@ GPT2: Final = PinnedModel(
     parameters=124_000_000,
 )
 """GPT-2 small, 124 million parameters (Radford et al. 2019; MIT licence)."""
+XLMR_VOCABULARY: Final = PinnedFile(
+    "sentencepiece.bpe.model", 5_069_051, "cfc8146abe2a0488e9e2a0c56de7952f7c11ab059eca145a0a727afce0db2865"
+)
 MINILM: Final = PinnedModel(
     "minilm",
     "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2",
@@ -93,11 +96,7 @@ MINILM: Final = PinnedModel(
             53,
             "70f4448f31320443fe3557cacea5abf2dcc4915dda8c80646bec9f3bb0aa5a1f",
         ),
-        PinnedFile(
-            "sentencepiece.bpe.model",
-            5_069_051,
-            "cfc8146abe2a0488e9e2a0c56de7952f7c11ab059eca145a0a727afce0db2865",
-        ),
+        XLMR_VOCABULARY,
         PinnedFile(
             "tokenizer.json", 9_081_518, "2c3387be76557bd40970cec13153b3bbf80407865484b209e655e5e4729076b8"
         ),
@@ -112,6 +111,34 @@ MINILM: Final = PinnedModel(
     ),
 )
 """The tutor's encoder, 118 million parameters (Reimers and Gurevych 2020; Apache 2 licence)."""
+MMARCO: Final = PinnedModel(
+    "mmarco",
+    "cross-encoder/mmarco-mMiniLMv2-L12-H384-v1",
+    "1427fd652930e4ba29e8149678df786c240d8825",
+    (
+        PinnedFile("config.json", 891, "cc2cfe51aa3fd759d21d21acf5dfd6994aa67a3c9210636d22e143699d336c77"),
+        XLMR_VOCABULARY,
+        PinnedFile(
+            "tokenizer.json", 17_082_660, "62c24cdc13d4c9952d63718d6c9fa4c287974249e16b7ade6d5a85e7bbb75626"
+        ),
+        PinnedFile(
+            "tokenizer_config.json", 435, "e7fbfbfa6347b4e414c1cee50d142e2c2f9a895dad68b068ae83a8b564c3837e"
+        ),
+        PinnedFile(
+            "model.safetensors",
+            470_592_698,
+            "5daeca2481a76b5976a2bdc32f0a78532b6716da4f8cd3ff59460ef8d2f359b4",
+        ),
+    ),
+)
+"""The tutor's multilingual reranker, 118 million parameters (Bonifacio et al. 2021; Apache 2 licence)."""
+MMARCO_ONNX: Final = PinnedModel(
+    "mmarco-onnx",
+    MMARCO.repository,
+    MMARCO.revision,
+    (XLMR_VOCABULARY, PinnedFile("onnx/model_quint8_avx2.onnx", 118_000_000, "")),
+)
+"""The publisher's 8-bit export of `MMARCO`. The graph's hash and exact size are looked up on the Hub."""
 MS_MARCO: Final = PinnedModel(
     "reranker",
     "cross-encoder/ms-marco-MiniLM-L6-v2",
@@ -131,7 +158,7 @@ MS_MARCO: Final = PinnedModel(
         ),
     ),
 )
-"""The tutor's reranker, a MiniLM with 23 million parameters (Apache 2 licence). English only."""
+"""The fallback reranker, a MiniLM with 23 million parameters (Apache 2 licence). English only."""
 SMOLLM2: Final = PinnedModel(
     "smollm2",
     "HuggingFaceTB/SmolLM2-1.7B-Instruct",
@@ -227,6 +254,5 @@ _LANGUAGE_MODELS: Final[tuple[PinnedModel | GgufRelease, ...]] = (
     GPT2,
 )
 LANGUAGE_MODELS: Final = {model.name: model for model in _LANGUAGE_MODELS}
-SEARCH_MODELS: Final = (MINILM, MS_MARCO)
 SEARCH_MODELS_FOLDER: Final = Path(sys.prefix, "share", "lms-desktop", "models")
-"""Holds the `SEARCH_MODELS` by name, for all users of this installation. Frozen builds bundle them there."""
+"""Holds the encoder and reranker by name, for all users of this installation, also in a frozen build."""

@@ -18,6 +18,7 @@ from lms_desktop.tutor.relevance.coverage import check_coverage, is_answered_by_
 from lms_desktop.tutor.retrieval.evidence import Evidence, find_evidence
 from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.reranker import Reranker
+from lms_desktop.tutor.retrieval.text_analysis import refers_back
 from lms_desktop.tutor.task_hints import TOPICALITY_REASONS, apply_assignment_context, identify_task
 
 TASK_REASONS: Final = (RelevanceReason.TASK, RelevanceReason.HINT)
@@ -77,6 +78,11 @@ class QuestionRouter:
     def search(self, request: AuthorisedQuestion, result: Classification) -> Evidence:
         """Find the answer in the materials that the student may read. Assignments contain no answers."""
         excluded = {*request.closed, *request.solutions, *self.tasks}
+        is_follow_up = result.decision.reason == RelevanceReason.FOLLOW_UP
+        if is_follow_up and self.reranker is not None and not refers_back(request.text):
+            alone = find_evidence(self.index, self.reranker, request.text, result.vector, excluded)
+            if alone.logit is not None and alone.logit > self.reranker.calibration.certain:
+                return alone  # the question has a topic of its own after all
         return find_evidence(self.index, self.reranker, result.query, result.vector, excluded)
 
     def _weigh_evidence(self, request: AuthorisedQuestion, routed: RoutedQuestion) -> RoutedQuestion:
@@ -86,12 +92,15 @@ class QuestionRouter:
         if request.attached_text or not (is_lookup or decision.reason in _NEEDS_EVIDENCE):
             return routed
         evidence = self.search(request, result)
+        if self.reranker is None:
+            return routed._replace(evidence=evidence)
+        calibration = self.reranker.calibration
         if is_lookup:
             names_assignment = decision.nearest is None or decision.nearest.document in self.tasks
-            if is_answered_by_materials(request, decision, evidence, names_assignment=names_assignment):
+            if not names_assignment and is_answered_by_materials(request, decision, evidence, calibration):
                 decision = replace(decision, reason=RelevanceReason.ON_TOPIC)
-        elif self.reranker is not None:
-            decision = check_coverage(request.text, decision, evidence, self.index, self.reranker.vocabulary)
+        else:
+            decision = check_coverage(request.text, decision, evidence, calibration)
             if (
                 request.confirmed
                 and decision.verdict is not AnswerStatus.ANSWERED

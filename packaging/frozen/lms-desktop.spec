@@ -20,7 +20,6 @@ sys.path.insert(0, str(contents.ROOT))
 from lms_desktop import __version__ as version
 from lms_desktop.gateway.site import WEB_FOLDER, prepare_site
 from lms_desktop.sandbox.image import image_path
-from lms_desktop.tutor.model_catalog import SEARCH_MODELS_FOLDER  # under `sys.prefix`, also when frozen
 
 os.environ["ORT_DISABLE_TELEMETRY"] = "1"  # PyInstaller imports the packages that it collects
 
@@ -36,7 +35,7 @@ analysis = Analysis(
     pathex=[str(contents.ROOT)],
     datas=[
         *contents.resources(),
-        (str(SEARCH_MODELS_FOLDER), str(SEARCH_MODELS_FOLDER.relative_to(sys.prefix))),
+        *((str(model.folder), str(model.folder.relative_to(sys.prefix))) for model in contents.search_models()),
         (str(prepare_site()), str(WEB_FOLDER.relative_to(sys.prefix) / "site")),
         *copy_metadata("httpx2"),  # both read their own version on import
         *copy_metadata("httpcore2"),

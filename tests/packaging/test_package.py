@@ -26,6 +26,7 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.config import Provisioning
 from lms_desktop.demo.school import DemoSchool
+from lms_desktop.tutor.retrieval.reranker import find_reranker
 from tests.e2e.gradebook.test_gradebook import percents
 from tests.e2e.lab import create_classroom, read_single_file, submit_file
 from tests.packaging import tutor_sample
@@ -288,7 +289,8 @@ def test_every_component_has_a_licence(bundle: Path) -> None:
     model = "paraphrase-multilingual-minilm-l12-v2"
     for name in ("pyside6-essentials", "numpy", "pyzmq", "pynacl", model, "python"):
         assert re.search(rf"^{name} +\S+ +\S", listed, re.MULTILINE), name
-    for name in ("numpy", "onnxruntime", "pyzmq", "python", model, "ms-marco-minilm-l6-v2", "tokenizers"):
+    reranker = find_reranker().published.repository.lower().partition("/")[2]
+    for name in ("numpy", "onnxruntime", "pyzmq", "python", model, reranker, "tokenizers"):
         assert any((bundle / "licences" / name).iterdir()), name
 
 

@@ -69,6 +69,8 @@ class _Handler(BaseHTTPRequestHandler):
             self.wfile.write(json.dumps(info).encode())
         elif mirror.redirects and not self.path.startswith("/storage"):
             self._start(302, {"Location": f"/storage{self.path}"})
+        elif not (mirror.folder / self.path.rsplit("/", 1)[1]).is_file():
+            self.send_error(404)
         else:
             with contextlib.suppress(ConnectionError):
                 self._send_file(self.path.rsplit("/", 1)[1])

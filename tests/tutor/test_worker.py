@@ -37,7 +37,7 @@ from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
-from lms_desktop.tutor.retrieval.reranker import RERANKER, OnnxReranker
+from lms_desktop.tutor.retrieval.reranker import load_reranker
 from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
 from tests.support.polling import until
 from tests.tutor import scans
@@ -260,15 +260,16 @@ def test_repeated_solution_request_gets_next_hint(running: RunningIndexer) -> No
 def test_thirty_questions_can_be_cancelled_and_do_not_delay_the_safety_check(
     tmp_path: Path, encoder: Encoder, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    reranker, entered, release = OnnxReranker(RERANKER.folder), threading.Event(), threading.Event()
-    run = reranker._session.run
+    reranker, entered, release = load_reranker(prefer_addon=False), threading.Event(), threading.Event()
+    session = reranker._session  # type: ignore[attr-defined]
+    run = session.run
 
     def stall(*arguments: object) -> object:
         entered.set()
         release.wait()
         return run(*arguments)
 
-    monkeypatch.setattr(reranker._session, "run", stall)
+    monkeypatch.setattr(session, "run", stall)
     reports: list[QuestionUpdate] = []
     checks: list[SafetyResult] = []
     indexer = IndexerThread(tmp_path, encoder, lambda _: None, reranker=reranker)

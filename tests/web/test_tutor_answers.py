@@ -38,7 +38,7 @@ def test_citations_open_their_page_or_moment() -> None:
 
 def test_a_borderline_question_can_be_confirmed() -> None:
     answer = render(status=AnswerStatus.BORDERLINE, nearest=SOURCE)
-    assert texts(answer, "button") == ["Yes, answer it", "Ask the instructor"]
+    assert texts(answer, "button") == ["Answer anyway", "Ask the instructor"]
 
 
 def test_the_safety_message_replaces_a_refusal() -> None:

@@ -205,7 +205,7 @@ def relevance_label(state: ExchangeState) -> str:
     ):
         return ""
     if state.confirmed and state.status is AnswerStatus.ANSWERED:
-        return _("Confirmed as related to this course")
+        return _("Answered on request")
     if state.exchange is not None and state.exchange.is_weak_match:
         return _("Possibly related to this course")
     return {

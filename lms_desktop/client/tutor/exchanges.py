@@ -70,7 +70,7 @@ _REASON_MESSAGES = {
     "practice": N_("Answer one question at a time. Those that you miss come back. Nothing is graded."),
     "explanation": "",
     "question_draft": "",
-    "unsure": N_("The course materials may not cover this."),
+    "unsure": N_("The course materials may not cover this. Do you want the closest passages anyway?"),
     "off_topic": N_("This does not look like a question about this course."),
     "not_in_material": N_("This is related to the subject, but the course materials do not cover it."),
     "to_the_tutor": N_("The tutor only answers questions about the course, not about itself."),
@@ -127,7 +127,7 @@ class Exchange(ExchangeHeader):
 
     Attributes:
         attached_text: The student's own work, as sent with the question.
-        confirmed: The student confirmed that the question is about the course.
+        confirmed: The student asked for an answer although the course may not cover the question.
         score: Relevance, in thousandths.
         reason: Why the tutor declined, asked for confirmation or did not finish; translated.
         text: The answer, or the part that was streamed if it is unfinished. May be empty.

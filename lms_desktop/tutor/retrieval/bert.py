@@ -21,7 +21,6 @@ import safetensors
 from numpy.typing import NDArray
 from safetensors.numpy import save_file
 
-from lms_desktop.resources import resource
 from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER, PinnedModel, file_sha256
 
 FloatArray = NDArray[np.float32]
@@ -29,7 +28,7 @@ _Input = TypeVar("_Input")
 
 WEIGHTS_FILE: Final = "model.safetensors"
 BACKEND_VARIABLE: Final = "LMS_DESKTOP_ENCODER"
-_DOWNLOAD_HINT: Final = f"Download it with: lms-desktop tutor get {MINILM.name}"
+DOWNLOAD_HINT: Final = f"Download it with: lms-desktop tutor get {MINILM.name}"
 _TOKEN_TABLE: Final = "embeddings.word_embeddings.weight"
 _TOKEN_SCALES: Final = "embeddings.word_embeddings.scales"
 _MAX_WEIGHT: Final = 63  # 7 bits: the full int8 range saturates on x86 CPUs without VNNI
@@ -55,7 +54,8 @@ class SearchModel:
         """Copy the published files from the folder `download`, compressing the weights."""
         weights: dict[str, NDArray[Any]] = {}
         for key in _tensor_names(download):
-            name, tensor = key.removeprefix("bert."), load_tensor(download, key)
+            name = key.removeprefix("bert.").removeprefix("roberta.")
+            tensor = load_tensor(download, key)
             if name == _TOKEN_TABLE:
                 weights[_TOKEN_SCALES] = scales = np.abs(tensor).max(axis=1, keepdims=True) / 127
                 weights[name] = np.rint(tensor / scales).astype(np.int8)
@@ -69,13 +69,12 @@ class SearchModel:
 
     def verify(self) -> Path:
         """Return the model's folder. Raises `EncoderError` if a file is missing or has the wrong hash."""
-        expected = {file.name: file.sha256 for file in self.published.files} | {WEIGHTS_FILE: self.sha256}
-        for name, digest in expected.items():
+        for name, digest in self._expected_hashes().items():
             path = self.folder / name
             if not path.is_file():
-                raise EncoderError(f"The tutor is not fully installed: {path} is missing. {_DOWNLOAD_HINT}")
+                raise EncoderError(f"The tutor is not fully installed: {path} is missing. {DOWNLOAD_HINT}")
             if file_sha256(path) != digest:
-                raise EncoderError(f"{path} is corrupt: its SHA-256 is not {digest}. {_DOWNLOAD_HINT}")
+                raise EncoderError(f"{path} is corrupt: its SHA-256 is not {digest}. {DOWNLOAD_HINT}")
         return self.folder
 
     def is_installed(self) -> bool:
@@ -85,6 +84,9 @@ class SearchModel:
         except EncoderError:
             return False
         return True
+
+    def _expected_hashes(self) -> dict[str, str]:
+        return {file.name: file.sha256 for file in self.published.files} | {WEIGHTS_FILE: self.sha256}
 
 
 def _tensor_names(folder: Path) -> list[str]:
@@ -155,15 +157,15 @@ def _import_onnxruntime() -> ModuleType:
     return cast(ModuleType, onnxruntime)
 
 
-def create_session(graph: str, initializers: Mapping[str, NDArray[Any]]) -> Any:
-    """Return a single-threaded `InferenceSession` of a bundled graph, with a copy of these weights."""
+def create_session(graph: Path, initializers: Mapping[str, NDArray[Any]]) -> Any:
+    """Return a single-threaded `InferenceSession` of a graph, with a copy of the weights that it lacks."""
     runtime = _import_onnxruntime()
     options = runtime.SessionOptions()
     options.intra_op_num_threads = 1
     options.enable_mem_pattern = False  # would cache a plan for every input shape
     values = [runtime.OrtValue.ortvalue_from_numpy(array) for array in initializers.values()]
     options.add_external_initializers(list(initializers), values)
-    return runtime.InferenceSession(resource("tutor", graph), options, providers=["CPUExecutionProvider"])
+    return runtime.InferenceSession(graph, options, providers=["CPUExecutionProvider"])
 
 
 def to_initializers(tensors: Iterable[tuple[str, FloatArray]]) -> dict[str, NDArray[Any]]:

@@ -8,8 +8,7 @@ import math
 import re
 import unicodedata
 import zlib
-from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from functools import lru_cache
 from itertools import chain
 from typing import Final
@@ -32,15 +31,7 @@ class Bm25Index:
 
     def __init__(self, texts: Sequence[str]) -> None:
         ngrams = lru_cache(_NGRAM_CACHE_SIZE)(ngram_hashes)
-        self.words: Counter[str] = Counter()
-        """How often each content word occurs."""
-
-        def terms_of(text: str) -> Iterator[int]:
-            words = _tokenize(text)
-            self.words.update(words)
-            return chain.from_iterable(map(ngrams, words))
-
-        text_terms = map(terms_of, texts)
+        text_terms = (chain.from_iterable(map(ngrams, _tokenize(text))) for text in texts)
         counted = (np.unique(np.fromiter(terms, np.uint32), return_counts=True) for terms in text_terms)
         term_counts = [(terms, counts.astype(np.uint16)) for terms, counts in counted]
         mean_length = max(1, sum(counts.sum() for _, counts in term_counts)) / max(1, len(term_counts))

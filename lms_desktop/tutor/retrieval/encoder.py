@@ -12,18 +12,17 @@ from typing import Any, Final, Protocol
 
 import numpy as np
 from safetensors.numpy import load_file
-from sentencepiece import SentencePieceProcessor
 
 from lms_desktop.resources import resource
 from lms_desktop.tutor.model_catalog import MINILM
 from lms_desktop.tutor.retrieval import bert
 from lms_desktop.tutor.retrieval.bert import EncoderError as EncoderError
 from lms_desktop.tutor.retrieval.bert import FloatArray as FloatArray
+from lms_desktop.tutor.retrieval.tokenizer import XlmrTokenizer
 
 EMBEDDING_DIM: Final = 384
 MAX_TOKENS: Final = 128  # texts are truncated to the sequence length used in training
 ENCODER: Final = bert.SearchModel(MINILM, "49a7a8eadcd823d68be23c10651ee04c2bb7b098febe807adcf01ed013515ee4")
-VOCABULARY_FILE: Final = "sentencepiece.bpe.model"
 QUERY_ADAPTER_FILE: Final = "adaptation.safetensors"  # LoRA weights from `tests.tutor.tools.fit_encoder`
 GRAPH_FILE: Final = "encoder.onnx"  # has no weights; from `tests.tutor.tools.export_encoder`
 
@@ -66,30 +65,6 @@ def load_encoder(prefer_addon: bool) -> Encoder:
     return backend(ENCODER.verify())
 
 
-class EncoderTokenizer:
-    """The XLM-R SentencePiece tokenizer (Kudo and Richardson, 2018).
-
-    XLM-R offsets SentencePiece IDs by 1 and has its own IDs for the special tokens.
-    """
-
-    _BOS_ID, _EOS_ID, _UNK_ID = 0, 2, 3
-
-    def __init__(self, model: Path) -> None:
-        self._vocabulary = SentencePieceProcessor(model_file=str(model / VOCABULARY_FILE))
-
-    def encode(self, texts: Sequence[str]) -> list[list[int]]:
-        """Return the token IDs of each text, with BOS and EOS, truncated to `MAX_TOKENS`."""
-        piece_ids = self._vocabulary.encode(list(texts))
-        return [
-            [
-                self._BOS_ID,
-                *(piece + 1 if piece else self._UNK_ID for piece in row[: MAX_TOKENS - 2]),
-                self._EOS_ID,
-            ]
-            for row in piece_ids
-        ]
-
-
 class OnnxEncoder:
     """An `Encoder` on ONNX Runtime, with int8 matrix multiplications.
 
@@ -97,13 +72,12 @@ class OnnxEncoder:
     """
 
     def __init__(self, model: Path) -> None:
-        self._tokenizer = EncoderTokenizer(model)
+        self._tokenizer = XlmrTokenizer(model)
         self._token_embeddings = bert.TokenTable(model)
         weights = bert.load_initializers(model, "pooler.")
-        self._passages = bert.create_session(GRAPH_FILE, weights)
-        self._queries = bert.create_session(
-            GRAPH_FILE, weights | bert.to_initializers(_adapted_weights(model))
-        )
+        graph = resource("tutor", GRAPH_FILE)
+        self._passages = bert.create_session(graph, weights)
+        self._queries = bert.create_session(graph, weights | bert.to_initializers(_adapted_weights(model)))
 
     def encode(self, texts: Sequence[str]) -> FloatArray:
         return self._encode(self._passages, texts)
@@ -115,7 +89,9 @@ class OnnxEncoder:
         def embed(token_ids: list[int]) -> Any:
             return session.run(None, {"tokens": self._token_embeddings.lookup(token_ids)})[0]
 
-        return bert.run_each(embed, self._tokenizer.encode(texts)).reshape(len(texts), EMBEDDING_DIM)
+        return bert.run_each(embed, self._tokenizer.encode(texts, MAX_TOKENS)).reshape(
+            len(texts), EMBEDDING_DIM
+        )
 
 
 def _adapted_weights(model: Path) -> Iterator[tuple[str, FloatArray]]:

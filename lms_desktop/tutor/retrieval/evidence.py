@@ -1,10 +1,9 @@
 """Finds the few sentences of a course that answer a question.
 
-Hybrid search proposes passages. In English, the reranker reorders them and then scores each sentence of the
-best ones. It treats other languages as unrelated text, so for them the order of the search stands.
+Hybrid search proposes passages. The reranker reorders them and then scores each sentence of the best ones.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple
 
@@ -14,12 +13,6 @@ from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import normalize_for_index
 from lms_desktop.tutor.retrieval.encoder import FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
-from lms_desktop.tutor.retrieval.queries import (
-    ASKS_FOR_TEXTBOOK,
-    ASKS_FOR_WEIGHT,
-    BOOK_REFERENCE,
-    rewrite_query,
-)
 from lms_desktop.tutor.retrieval.reranker import Reranker
 from lms_desktop.tutor.retrieval.search import MAX_QUOTES, Hit, quotable_sentences, retrieve, select_quotes
 from lms_desktop.tutor.retrieval.text_analysis import content_words, detect_language
@@ -50,19 +43,13 @@ def find_evidence(
     excluded: Collection[int] = (),
 ) -> Evidence:
     """Search a course and rerank the results. The other arguments are those of `retrieve`."""
-    if ASKS_FOR_WEIGHT.search(query):
-        query += " grade weight %"  # a syllabus answers with a table, which has none of the question's words
-    if asks_for_textbook := ASKS_FOR_TEXTBOOK.search(query):
-        query += " course text edition"  # and with a bare reference
     hits = retrieve(course, query, vector, RETRIEVAL_DEPTH, excluded)
     hits = [hit for hit in hits if quotable_sentences(hit.passage)] or hits
-    if asks_for_textbook:
-        hits = [hit for hit in hits if BOOK_REFERENCE.search(hit.passage.layout)] or hits
     sentences = [_sentence_texts(hit) for hit in hits]
     texts = [" ".join(passage.values()) for passage in sentences]
-    if reranker is None or not any(texts) or not all(map(_is_english, (query, texts[0], " ".join(texts)))):
+    if reranker is None or not any(texts) or not _can_read(reranker, query, texts):
         return Evidence(hits)
-    query = rewrite_query(query[-_MAX_QUERY_CHARS:], course.lexical.words, reranker.vocabulary)
+    query = query[-_MAX_QUERY_CHARS:]
     logits = reranker.score(query, texts)
     scores = logits - 2 * np.log1p(np.arange(len(hits)))  # the search decides when the reranker is unsure
     order = [rank for rank in np.argsort(-scores) if logits[rank] > logits.max() - _MAX_LOGIT_GAP]
@@ -80,6 +67,10 @@ def _sentence_texts(hit: Hit) -> dict[int, str]:
     return {
         index: normalize_for_index(hit.passage.sentence(index)) for index in quotable_sentences(hit.passage)
     }
+
+
+def _can_read(reranker: Reranker, query: str, texts: Sequence[str]) -> bool:
+    return reranker.calibration.is_multilingual or all(map(_is_english, (query, texts[0], " ".join(texts))))
 
 
 def _is_english(text: str) -> bool:

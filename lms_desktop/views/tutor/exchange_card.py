@@ -358,16 +358,11 @@ class ExchangeCard(QFrame):
         fallback = (
             _("The tutor only uses this course's materials and found no close match.")
             if declined
-            else _("This question may not be about this course.")
+            else _("The course materials may not cover this.")
         )
         self._relevance.addWidget(label(state.reason or fallback, wrap=True))
         if state.nearest is not None:
-            heading = (
-                _("Closest match")
-                if declined
-                else _("Are you asking about “{place}”?").format(place=state.nearest.location)
-            )
-            self._relevance.addWidget(label(heading, "strong", wrap=True))
+            self._relevance.addWidget(label(_("Closest match"), "strong", wrap=True))
             nearest = state.nearest
             self._relevance.addWidget(
                 create_source_card(
@@ -379,15 +374,15 @@ class ExchangeCard(QFrame):
             confirm = self._actions.confirm
             buttons.append(
                 button(
-                    _("Yes, answer it"),
+                    _("Answer anyway"),
                     f"{self.objectName()}.yes",
                     kind="primary",
                     on_click=lambda: confirm(state),
                 )
             )
         if self._actions.ask_instructor is not None:
-            text = _("Ask the instructor") if declined else _("No, ask the instructor")
-            buttons.append(self._create_instructor_button(state, text, "primary" if declined else ""))
+            kind = "primary" if declined else ""
+            buttons.append(self._create_instructor_button(state, _("Ask the instructor"), kind))
         if buttons:
             self._relevance.addLayout(hbox(*buttons, None))
 

@@ -212,7 +212,7 @@ def render_exchange(state: ExchangeState, course: int, topic: str, index: int) -
     elif state.failure and state.retryable:
         actions.append(button(_("Try again"), call("tutor.ask_again", **key)))
     elif state.status is AnswerStatus.BORDERLINE:
-        actions.append(button(_("Yes, answer it"), call("tutor.ask_again", confirm=True, **key)))
+        actions.append(button(_("Answer anyway"), call("tutor.ask_again", confirm=True, **key)))
     elif state.reason_code == RelevanceReason.WHICH_DOCUMENT:
         for number, source in enumerate(state.sources):
             actions.append(
@@ -244,9 +244,7 @@ def _answer(state: ExchangeState, course: int) -> Content:
         return h("p", _("Practice questions are available on school computers."))
     introduction = h("p.muted", relevance_label(state)), h("p", state.reason)
     if state.nearest and state.status is not AnswerStatus.ANSWERED:
-        question = _("Are you asking about “{place}”?").format(place=state.nearest.location)
-        heading = question if state.status is AnswerStatus.BORDERLINE else _("Closest match")
-        return introduction, h("h3", heading), _source(state.nearest, 0, course)
+        return introduction, h("h3", _("Closest match")), _source(state.nearest, 0, course)
     sources = () if state.reason_code in OFFER_REASONS else state.sources
     cards = [_source(source, number, course) for number, source in enumerate(sources, 1)]
     if (more := len(cards) - 1) > 0 and state.reason_code not in SEQUENCE_REASONS:

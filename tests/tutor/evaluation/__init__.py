@@ -4,7 +4,7 @@ README.md describes how they were made. Tune only on `tuning()` and report only 
 """
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import cache
@@ -22,6 +22,7 @@ __all__ = [
     "build_courses",
     "conversations",
     "held_out",
+    "neighbouring_topics",
     "read_split",
     "requests",
     "tuning",
@@ -114,14 +115,23 @@ def absent_topics(name: str) -> list[Question]:
 
     A question addresses the translation of its course if there is one.
     """
+    return _translations("absent", _alternate_rows("absent", name))
+
+
+def neighbouring_topics() -> list[Question]:
+    """Return test questions on absent topics that are close to their course, such as meiosis for cells."""
+    return _translations("neighbouring", [*map(json.loads, read_split("neighbouring").splitlines())])
+
+
+def _translations(file: str, rows: Sequence[Mapping[str, Any]]) -> list[Question]:
     questions = []
-    for number, row in enumerate(_alternate_rows("absent", name)):
+    for number, row in enumerate(rows):
         for language, text in row["texts"].items():
             translation = f"{row['course']}.{language}"
             course = translation if (_HERE / "courses" / f"{translation}.txt").exists() else row["course"]
             labels = Category.SAME_DISCIPLINE, Label.DECLINE
             questions.append(
-                Question(f"absent-{number}-{language}", course, *labels, text, "", (), (), language)
+                Question(f"{file}-{number}-{language}", course, *labels, text, "", (), (), language)
             )
     return questions
 

@@ -106,7 +106,8 @@ class _CachingReranker:
 
     def __init__(self) -> None:
         reranker = load_reranker(prefer_addon=False)
-        self.vocabulary, self._score = reranker.vocabulary, cache(reranker.score)
+        self.calibration = reranker.calibration
+        self._score = cache(reranker.score)
 
     def score(self, question: str, texts: Sequence[str]) -> FloatArray:
         return self._score(question, tuple(texts))

@@ -12,7 +12,7 @@ from lms_desktop.protocol.tutor import Document, RelevanceReason
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.tutor.ingest.extraction import sanitize_text
 from lms_desktop.tutor.relevance.classifier import Classification
-from tests.tutor.evaluation import Category, Label, Question, absent_topics, requests
+from tests.tutor.evaluation import Category, Label, Question, absent_topics, neighbouring_topics, requests
 from tests.tutor.evaluation.corpus import IndexedCorpus
 from tests.tutor.evaluation.layouts import LAYOUTS
 from tests.tutor.quotes import is_verbatim
@@ -118,6 +118,7 @@ def context_groups(split: str, questions: Sequence[Question]) -> dict[str, list[
         question.course: question for question in school if _is_on_topic(question) and not question.history
     }
     absent = absent_topics(split)
+    neighbouring = neighbouring_topics()
 
     def on_worksheets(kind: str, *, is_follow_up: bool = False) -> list[Question]:
         return [
@@ -133,6 +134,8 @@ def context_groups(split: str, questions: Sequence[Question]) -> dict[str, list[
         ],
         "absent_english": [question for question in absent if question.language == "en"],
         "absent_other": [question for question in absent if question.language != "en"],
+        "neighbouring_english": [question for question in neighbouring if question.language == "en"],
+        "neighbouring_other": [question for question in neighbouring if question.language != "en"],
         "off_topic_on_assignment": [
             replace(question, assignment="worksheet") for question in filter(_is_off_topic, school)
         ],

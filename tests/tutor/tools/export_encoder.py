@@ -1,14 +1,15 @@
-"""Export the encoder's and reranker's ONNX graphs: `python -m tests.tutor.tools.export_encoder`.
+"""Export the encoder's and rerankers' ONNX graphs: `python -m tests.tutor.tools.export_encoder`.
 
 Needs the `gpu` extra and `pip install onnx`. Run it only when the architecture changes: the graphs have no
 weights, which are supplied when they are loaded.
 """
 
 import io
+from pathlib import Path
 
 import onnx
 import torch
-from onnx.helper import make_node
+from onnx.helper import make_graph, make_model, make_node, make_opsetid, make_tensor_value_info
 from transformers import AutoModel, AutoModelForSequenceClassification
 
 from lms_desktop.resources import resource
@@ -33,13 +34,34 @@ class PooledBert(torch.nn.Module):  # type: ignore[misc]
         return torch.nn.functional.normalize(self.encoder(hidden).last_hidden_state.mean(dim=1))
 
 
-class PairClassifier(torch.nn.Module):  # type: ignore[misc]
+class XlmrPairClassifier(torch.nn.Module):  # type: ignore[misc]
+    """Maps a pair's token embeddings, shape (tokens, 384), to a logit, shape (1, 1)."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        model = AutoModelForSequenceClassification.from_pretrained(
+            reranker.MULTILINGUAL.folder, dtype=torch.float32, attn_implementation="eager"
+        )
+        del model.roberta.embeddings.word_embeddings
+        self.embeddings = model.roberta.embeddings
+        self.encoder = model.roberta.encoder
+        self.classifier = model.classifier
+
+    def forward(self, tokens: torch.Tensor) -> torch.Tensor:
+        positions = torch.arange(tokens.shape[0])[None] + self.embeddings.padding_idx + 1
+        hidden = self.embeddings(
+            inputs_embeds=tokens[None], position_ids=positions, token_type_ids=torch.zeros_like(positions)
+        )
+        return self.classifier(self.encoder(hidden).last_hidden_state)
+
+
+class BertPairClassifier(torch.nn.Module):  # type: ignore[misc]
     """Maps a pair's token embeddings (tokens, 384) and segment IDs (tokens,) to a logit, shape (1, 1)."""
 
     def __init__(self) -> None:
         super().__init__()
         model = AutoModelForSequenceClassification.from_pretrained(
-            reranker.RERANKER.folder, dtype=torch.float32, attn_implementation="eager"
+            reranker.ENGLISH.folder, dtype=torch.float32, attn_implementation="eager"
         )
         del model.bert.embeddings.word_embeddings
         self.embeddings, self.encoder = model.bert.embeddings, model.bert.encoder
@@ -125,7 +147,25 @@ def export(name: str, module: torch.nn.Module, **inputs: torch.Tensor) -> None:
     (resource("tutor") / name).write_bytes(model.SerializeToString())
 
 
+def export_token_counter(path: Path) -> None:
+    """Write a test double of the published reranker's graph, whose logit is the number of tokens."""
+    inputs = [
+        make_tensor_value_info(name, onnx.TensorProto.INT64, [1, "length"])
+        for name in ("input_ids", "attention_mask")
+    ]
+    nodes = [
+        make_node("Cast", ["attention_mask"], ["ones"], to=onnx.TensorProto.FLOAT),
+        make_node("ReduceSum", ["ones"], ["logits"]),
+    ]
+    output = make_tensor_value_info("logits", onnx.TensorProto.FLOAT, [1, 1])
+    graph = make_graph(nodes, "token_counter", inputs, [output])
+    onnx.save(make_model(graph, ir_version=8, opset_imports=[make_opsetid("", 17)]), path)
+
+
 if __name__ == "__main__":
     example = torch.zeros(5, EMBEDDING_DIM)
     export(GRAPH_FILE, PooledBert(), tokens=example)
-    export(reranker.GRAPH_FILE, PairClassifier(), tokens=example, segments=torch.zeros(5, dtype=torch.long))
+    export(reranker.MULTILINGUAL_GRAPH_FILE, XlmrPairClassifier(), tokens=example)
+    segments = torch.zeros(5, dtype=torch.long)
+    export(reranker.ENGLISH_GRAPH_FILE, BertPairClassifier(), tokens=example, segments=segments)
+    export_token_counter(Path(__file__).parents[1] / "retrieval" / "token_counter.onnx")

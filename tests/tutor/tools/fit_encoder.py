@@ -31,10 +31,11 @@ from lms_desktop.tutor.relevance.intent import INTENTS, NUM_BUCKETS, Intent, has
 from lms_desktop.tutor.retrieval.bert import load_with_torch
 from lms_desktop.tutor.retrieval.encoder import (
     ENCODER,
+    MAX_TOKENS,
     QUERY_ADAPTER_FILE,
-    EncoderTokenizer,
     OnnxEncoder,
 )
+from lms_desktop.tutor.retrieval.tokenizer import XlmrTokenizer
 
 DEFAULT_TRAINING_S = 900.0
 LORA_RANK = 16
@@ -136,7 +137,7 @@ class TrainableEncoder:
             .requires_grad_(False)
         )
         self._embeddings, self._layers = model.embeddings, model.encoder.layer
-        self._tokenizer = EncoderTokenizer(ENCODER.folder)
+        self._tokenizer = XlmrTokenizer(ENCODER.folder)
         self.adapters: dict[str, LoraLinear] = {}
         for number, layer in enumerate(self._layers):
             if number >= FIRST_LORA_LAYER:
@@ -148,7 +149,7 @@ class TrainableEncoder:
 
     def run_frozen_layers(self, texts: Sequence[str]) -> list[Tensor]:
         """Return the hidden states of each text after the frozen layers, shape (tokens, 384)."""
-        ids = [torch.tensor(row) for row in self._tokenizer.encode(texts)]
+        ids = [torch.tensor(row) for row in self._tokenizer.encode(texts, MAX_TOKENS)]
         hidden_states: dict[int, Tensor] = {}
         for indices, rows, mask in _batches(ids):
             states = self._run_layers(self._layers[:FIRST_LORA_LAYER], self._embeddings(input_ids=rows), mask)

@@ -31,7 +31,7 @@ def test_relevance_result_text() -> None:
     assert relevance_label(state_from_exchange(sample_conversations.exchange())) == "Related to this course"
     assert relevance_label(states["queued"]) == ""
     confirmed = replace(states["answered"], confirmed=True)
-    assert relevance_label(confirmed) == "Confirmed as related to this course"
+    assert relevance_label(confirmed) == "Answered on request"
 
 
 def test_generated_answer_is_above_its_sources(themed_app, qtbot) -> None:
