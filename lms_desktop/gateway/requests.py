@@ -316,7 +316,8 @@ class StudentRequests:
 
     async def _tutor_state(self, request: local.GetTutorState) -> local.TutorState:
         await self._require_visible(get_course, request.course, self.student)
-        return replace(await self._call(request, Bulkhead.TUTOR), machine="", model="", message="", memory=0)
+        state = await self._call(request, Bulkhead.TUTOR)
+        return replace(state, machine="", model="", message="", memory=0, device="")
 
     async def _ask_tutor(self, request: local.AskTutor) -> None:
         question = TutorQuestion.parse(request.question)

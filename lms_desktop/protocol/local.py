@@ -32,7 +32,7 @@ from lms_desktop.protocol.tutor import AnswerUpdate, DocumentStatuses, MessageTe
 from lms_desktop.trust.envelope import SignedAttestation
 from lms_desktop.trust.genesis import FirstMachine
 from lms_desktop.trust.signed import SignedRequest
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, WireError, decode, encode
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, Since, WireError, decode, encode
 
 R = TypeVar("R")
 
@@ -722,6 +722,7 @@ class TutorState(Extensible):
         message: Describes any problem.
         memory: The worker's memory use in bytes.
         speed: Generated tokens per second, or 0 if unknown.
+        device: Where the model runs: the GPU's name, "cpu", or "" if unknown or not on that machine.
     """
 
     location: str
@@ -737,6 +738,7 @@ class TutorState(Extensible):
     active: int = 0
     memory: int = 0
     speed: int = 0
+    device: Annotated[str, Since(2)] = ""
 
     @property
     def can_ask(self) -> bool:

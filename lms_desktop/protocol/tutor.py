@@ -27,7 +27,7 @@ from lms_desktop.trust.tutor_messages import (
     QuotedPassage,
     StudyTask,
 )
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Hash, Record
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Hash, Record, Since
 
 MAX_FRAME_BYTES = 1 << 20
 SAFETY_TIMEOUT_S = 90.0
@@ -35,6 +35,7 @@ REVIEW_QUESTIONS_PER_ANSWER = MAX_SOURCES // 2
 DRAFTS_PER_DOCUMENT = 8
 SAMPLE_COURSE = 0
 """The built-in sample course, which administrators can use to test the tutor."""
+CPU_DEVICE = "cpu"
 FAULT_PREFIX = "fault: "
 """Marks the line on a worker's stderr that locates a crash. That line contains no user content."""
 NO_ENCODER_STATUS = 69
@@ -180,11 +181,13 @@ class Ready(TutorMessage):
     Attributes:
         engine: "extractive", "generative", or "loading" while a model loads.
         notes: Warnings for administrators, such as why a model failed to load.
+        device: Where the model runs: the GPU's name, `CPU_DEVICE`, or "" without a model on this machine.
     """
 
     engine: str
     model: str
     notes: Text
+    device: Annotated[str, Since(2)] = ""
 
 
 class Pong(TutorMessage):
@@ -253,6 +256,7 @@ class WorkerState(Record):
         state: One of ready, starting, indexing or down.
         courses: The latest indexing progress of each course.
         message: Any warning to show to users.
+        device: As in `Ready`.
     """
 
     engine: str
@@ -264,6 +268,7 @@ class WorkerState(Record):
     speed: int
     courses: Annotated[tuple[IndexProgress, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
     message: Text
+    device: Annotated[str, Since(2)] = ""
 
 
 class QuestionQueued(TutorMessage):

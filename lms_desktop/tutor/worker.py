@@ -66,7 +66,7 @@ from lms_desktop.tutor.ingest.assignment_tasks import Task, parse_tasks
 from lms_desktop.tutor.ingest.chunking import split_sentences
 from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.llm import loader
-from lms_desktop.tutor.llm.generation import AnswerGenerator, warm_up
+from lms_desktop.tutor.llm.generation import AnswerGenerator, ready_report, warm_up
 from lms_desktop.tutor.llm.grounding import GroundingChecker, SolutionGuard
 from lms_desktop.tutor.llm.model_store import ModelError, active_model_path
 from lms_desktop.tutor.relevance.classifier import (
@@ -826,7 +826,7 @@ class GenerationThread(threading.Thread):
                 with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
                     runner.run(warm_up(backend))
                 self._generator = AnswerGenerator(backend, self._report)
-                ready = Ready("generative", backend.name, self._notes)
+                ready = ready_report(backend, self._notes)
             except ModelError as error:
                 ready = Ready("extractive", "", join_texts(as_text(error), self._notes))
             self.step_started_at = time.monotonic()

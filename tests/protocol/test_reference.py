@@ -18,7 +18,7 @@ import pytest
 from lms_desktop import protocol
 from lms_desktop.errors import Text
 from lms_desktop.protocol.rpc import Request, response_type
-from lms_desktop.wire import Record
+from lms_desktop.wire import Record, Since
 
 DOCUMENT = Path(__file__).parents[2] / "docs" / "messages.md"
 MODULES = [
@@ -45,7 +45,10 @@ def format_type(kind: Any) -> str:
         return "Text"
     origin, parts = get_origin(kind), get_args(kind)
     if origin is Annotated:
-        (meta,) = parts[1:]
+        *others, meta = parts
+        if isinstance(meta, Since):
+            plain: Any = Annotated[*others] if len(others) > 1 else others[0]
+            return f"{format_type(plain)} (since {meta.version})"
         exact = f" {meta.max_length}" if meta.max_length and meta.min_length == meta.max_length else ""
         return format_type(parts[0]) + exact
     if origin in (Union, UnionType):
@@ -101,7 +104,8 @@ def unbounded_arrays(kind: Any, *, bounded: bool = False) -> Iterator[Any]:
     """Yield the array types within `kind` that have no maximum length."""
     parts = get_args(kind)
     if get_origin(kind) is Annotated:
-        yield from unbounded_arrays(parts[0], bounded=any(meta.max_length is not None for meta in parts[1:]))
+        limits = [meta.max_length for meta in parts[1:] if isinstance(meta, msgspec.Meta)]
+        yield from unbounded_arrays(parts[0], bounded=any(limit is not None for limit in limits))
         return
     if get_origin(kind) is tuple and parts[-1] is Ellipsis and not bounded:
         yield kind

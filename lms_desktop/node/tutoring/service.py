@@ -57,8 +57,9 @@ from lms_desktop.protocol.tutor import (
 )
 from lms_desktop.school.machines.machines import gpu_host_ids
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.rules import active_rules_version
 from lms_desktop.trust.tutor_messages import TutorQuestion
-from lms_desktop.wire import encode
+from lms_desktop.wire import at_version, encode
 
 TICK_S = 1.0
 IDLE_TIMEOUT_S = 600.0
@@ -222,7 +223,11 @@ class TutorService:
         engine, model = (ready.engine, ready.model) if ready else ("", "")
         active = min(load.active, self.dispatcher.open_count)
         queued = self.dispatcher.open_count - active
-        return WorkerState(engine, model, state, queued, active, load.memory, load.speed, courses, message)
+        device = ready.device if ready else ""
+        report = WorkerState(
+            engine, model, state, queued, active, load.memory, load.speed, courses, message, device
+        )
+        return at_version(report, active_rules_version(self._db))
 
     # --- Requests from apps ---
 
@@ -258,7 +263,7 @@ class TutorService:
             (0, 0),
         )
         fields = (state.engine, state.model, state.state, state.queued, *indexed, state.message, machine)
-        return TutorState(location, name, *fields, state.active, state.memory, state.speed)
+        return TutorState(location, name, *fields, state.active, state.memory, state.speed, state.device)
 
     async def _read_answer(self, request: local.ReadAnswer) -> tuple[AnswerUpdate, ...]:
         stream = self._stream(request.question_id)

@@ -4,6 +4,8 @@ from abc import ABC, abstractmethod
 from collections.abc import AsyncGenerator
 from typing import Final, NamedTuple
 
+from lms_desktop.errors import Text
+
 MAX_CONTEXT_TOKENS: Final = 2_048  # enough for passages, history and answer; limits the KV cache
 MAX_ANSWER_TOKENS: Final = 256
 MAX_CPU_SLOTS: Final = 4  # with more, a whole class would miss its deadline together
@@ -42,11 +44,15 @@ class Backend(ABC):
         name: The model's name.
         slots: How many requests it should be given at once. It batches them itself.
         prefix_caches: How many concurrent requests fill its caches of prompt prefixes. 0 for a server.
+        device: The GPU's name, `CPU_DEVICE`, or "" for a server.
+        note: A warning for administrators, such as why the GPU is not used.
     """
 
     name: str
     slots: int
     prefix_caches = 0
+    device = ""
+    note: Text = ""
 
     @abstractmethod
     def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:

@@ -7,7 +7,7 @@ from contextlib import aclosing, suppress
 from functools import partial
 from typing import Final
 
-from lms_desktop.errors import Text, as_text, translatable
+from lms_desktop.errors import Text, as_text, join_texts, translatable
 from lms_desktop.protocol.tutor import (
     AnswerFailed,
     AnswerFinished,
@@ -60,6 +60,11 @@ async def warm_up(backend: Backend) -> None:
                         break
 
     await asyncio.gather(*(read_prefix() for _ in range(backend.prefix_caches)))
+
+
+def ready_report(backend: Backend, notes: Text) -> Ready:
+    """Return the report of a worker that generates with `backend`, with further `notes`."""
+    return Ready("generative", backend.name, join_texts(backend.note, notes), backend.device)
 
 
 def final_updates(request_id: bytes, answer_filter: AnswerFilter, reason: str) -> list[QuestionUpdate]:
@@ -210,7 +215,7 @@ class AnswerGenerator:
         self._silent_s = 0.0
         if problem != self._problem:
             self._problem = problem
-            self._report(Ready("generative", self.backend.name, problem))
+            self._report(ready_report(self.backend, problem))
 
     def _count_time(self) -> None:
         previous, self._timed_at = self._timed_at, self._clock()

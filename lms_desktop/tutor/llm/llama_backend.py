@@ -15,6 +15,7 @@ import msgspec
 import psutil
 
 from lms_desktop.errors import translatable
+from lms_desktop.protocol.tutor import CPU_DEVICE
 from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
 from lms_desktop.tutor.llm.backend import (
     MAX_CPU_SLOTS,
@@ -49,6 +50,7 @@ class LlamaBackend(Backend):
 
     def __init__(self, name: str, file: Path, context_length: int) -> None:
         threads = int(os.environ.get("OMP_NUM_THREADS") or psutil.cpu_count(logical=False) or 1)
+        self.device = CPU_DEVICE
         self.name, self.slots = name, max(MIN_SLOTS, min(MAX_CPU_SLOTS, threads))
         self.prefix_caches = self.slots
         self._max_prompt_tokens = context_length - answer_budget(context_length)

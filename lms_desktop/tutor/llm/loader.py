@@ -12,13 +12,16 @@ from lms_desktop.i18n import N_
 from lms_desktop.tutor.llm import model_store
 from lms_desktop.tutor.llm.backend import MAX_CONTEXT_TOKENS, Backend
 from lms_desktop.tutor.llm.model_store import ModelError
-from lms_desktop.tutor.llm.transformers_backend import TransformersBackend
+from lms_desktop.tutor.llm.transformers_backend import load_on_best_device
 
 NO_ADDON: Final = N_(
     "the tutor add-on is not installed. Install the lms-desktop-tutor system package, or run this in the "
     'source folder: pip install ".[tutor]"'
 )
-NO_GPU_ADDON: Final = N_('the GPU add-on is not installed. In the source folder, run: pip install ".[gpu]"')
+NO_GPU_ADDON: Final = N_(
+    "the GPU add-on is not installed. Install lms-desktop-gpu for this version of LMS Desktop, or run this "
+    'in the source folder: pip install ".[gpu]"'
+)
 NO_AVX2: Final = N_(
     "this computer's CPU does not support AVX2. Run the tutor on a newer computer or use a model server."
 )
@@ -68,12 +71,15 @@ def load_model(folder: Path, memory_limit: int = 0) -> Backend:
             translatable("{name} cannot be loaded: {reason}", name=info.name, reason=translatable(missing))
         )
     free = psutil.virtual_memory().available
-    model_store.check_memory(info, min(memory_limit, free) if memory_limit else free)
+    free = min(memory_limit, free) if memory_limit else free
+    model_store.check_memory(info, free)
     context_length = min(info.context_length, MAX_CONTEXT_TOKENS)
     try:
         if info.is_gguf:
             return llama_backend.LlamaBackend(info.name, folder / model_store.GGUF_FILE, context_length)
-        return TransformersBackend(folder, info, context_length)
+        return load_on_best_device(folder, info, context_length, free)
+    except ModelError:
+        raise
     except Exception as error:  # tokenizers raises nothing narrower
         raise ModelError(
             translatable(

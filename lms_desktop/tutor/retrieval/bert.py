@@ -21,6 +21,7 @@ import safetensors
 from numpy.typing import NDArray
 from safetensors.numpy import save_file
 
+from lms_desktop.tutor import cuda
 from lms_desktop.tutor.model_catalog import MINILM, SEARCH_MODELS_FOLDER, PinnedModel, file_sha256
 
 FloatArray = NDArray[np.float32]
@@ -29,6 +30,7 @@ _Input = TypeVar("_Input")
 WEIGHTS_FILE: Final = "model.safetensors"
 BACKEND_VARIABLE: Final = "LMS_DESKTOP_ENCODER"
 DOWNLOAD_HINT: Final = f"Download it with: lms-desktop tutor get {MINILM.name}"
+MIN_FREE_GPU_BYTES: Final = 9 << 30  # a smaller GPU is left to the language model, which gains more
 _TOKEN_TABLE: Final = "embeddings.word_embeddings.weight"
 _TOKEN_SCALES: Final = "embeddings.word_embeddings.scales"
 _MAX_WEIGHT: Final = 63  # 7 bits: the full int8 range saturates on x86 CPUs without VNNI
@@ -203,6 +205,7 @@ def load_with_torch(class_name: str, folder: Path, **options: Any) -> Any:
 
     transformers.logging.set_verbosity_error()  # it would report the scales as unexpected weights
     transformers.logging.disable_progress_bar()
+    options.setdefault("device", "cuda" if cuda.free_memory() >= MIN_FREE_GPU_BYTES else "cpu")
     model = getattr(sentence_transformers, class_name)(
         str(folder), local_files_only=True, model_kwargs={"dtype": "float32"}, **options
     )

@@ -103,7 +103,7 @@ def _adapted_weights(model: Path) -> Iterator[tuple[str, FloatArray]]:
 
 
 class SentenceTransformerEncoder:
-    """An `Encoder` on sentence-transformers, in float32 and on a GPU if there is one."""
+    """An `Encoder` on sentence-transformers, in float32 and on a GPU if it has memory to spare."""
 
     def __init__(self, model: Path) -> None:
         import torch

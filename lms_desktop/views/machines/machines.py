@@ -16,6 +16,7 @@ from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext
 from lms_desktop.protocol.local import MachineInfo, TutorState
 from lms_desktop.protocol.peers import RejectedConnection
+from lms_desktop.protocol.tutor import CPU_DEVICE
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.machines.machine_dialogs import (
     DisasterRecoveryDialog,
@@ -609,6 +610,11 @@ def format_model(tutor: TutorState) -> str:
     return tutor.model or (_("Quoted passages") if tutor.engine else "")
 
 
+def format_device(tutor: TutorState) -> str:
+    """Return the name of the GPU that runs the tutor's model, "CPU", or "" if it has no local model."""
+    return _("CPU") if tutor.device == CPU_DEVICE else tutor.device
+
+
 def format_speed(tutor: TutorState) -> str:
     """Return the tutor's generation speed in tokens per second, or "" if it is unknown."""
     return _("{n} tokens/s").format(n=format_integer(tutor.speed)) if tutor.speed else ""
@@ -625,10 +631,11 @@ class TutorHostsPanel(QWidget):
             _("Tutors"),
             [
                 Column(_("Computer"), lambda item: item.machine, strong=True),
-                Column(_("Model"), format_model, 220),
+                Column(_("Model"), format_model, 180),
+                Column(_("Device"), format_device, 220),
                 Column(_("In progress"), lambda item: format_integer(item.active), 90, right=True),
                 Column(_("Queued"), lambda item: format_integer(item.queued), 90, right=True),
-                Column(_("Speed"), format_speed, 150, muted=True),
+                Column(_("Speed"), format_speed, 110, muted=True),
                 Column(
                     _("Memory"), lambda item: format_size(item.memory) if item.memory else "", 90, muted=True
                 ),

@@ -1,19 +1,34 @@
 """Generation with transformers: batching, loading and chat templates."""
 
 import asyncio
-from collections.abc import Callable, Sequence
-from contextlib import aclosing, closing
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import aclosing, closing, suppress
+from itertools import repeat
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from lms_desktop.tutor.llm import loader, model_store
-from lms_desktop.tutor.llm.backend import EngineStoppedError, Prompt, PromptTooLongError, answer_budget
+from lms_desktop.protocol.tutor import CPU_DEVICE, AnswerFinished, Ready
+from lms_desktop.tutor import cuda
+from lms_desktop.tutor.llm import loader, model_store, transformers_backend
+from lms_desktop.tutor.llm.backend import (
+    MAX_CPU_SLOTS,
+    Backend,
+    BackendError,
+    EngineStoppedError,
+    Prompt,
+    PromptTooLongError,
+    answer_budget,
+)
+from lms_desktop.tutor.llm.generation import ready_report
+from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.llm.model_store import ModelError
 from lms_desktop.tutor.llm.prompts import SYSTEM_PROMPT
 from lms_desktop.tutor.llm.transformers_backend import TransformersBackend, encode_prompt
-from tests.tutor.llm.support import TEXT, generate, make_prompt
+from lms_desktop.tutor.retrieval.encoder import Encoder
+from tests.support.polling import eventually
+from tests.tutor.llm.support import SOURCE, TEXT, generate, make_prompt, run_generator
 from tests.tutor.tools.sample_model import make_sample_model
 
 pytestmark = pytest.mark.llm
@@ -123,17 +138,115 @@ def test_prompt_must_leave_space_for_the_answer(folder: Path) -> None:
             generate(backend, Prompt([], "7" * (513 - answer_budget(512))))
 
 
-def test_running_out_of_memory_stops_the_engine(folder: Path) -> None:
-    import torch
+def fail_forward_passes(backend: Backend, errors: Iterable[Exception]) -> None:
+    """Make the model's next forward passes raise these errors."""
+    remaining = iter(errors)
 
     def fail(*_: Any) -> None:
-        raise torch.OutOfMemoryError
+        if error := next(remaining, None):
+            raise error
 
+    assert isinstance(backend, TransformersBackend)
+    backend._model.register_forward_pre_hook(fail)
+
+
+def test_failed_forward_pass_stops_the_engine(folder: Path) -> None:
     with closing(loader.load_model(folder)) as backend:
-        assert isinstance(backend, TransformersBackend)
-        backend._manager.model.register_forward_pre_hook(fail)
-        with pytest.raises(EngineStoppedError):
-            generate(backend, Prompt([], TEXT))
+        fail_forward_passes(backend, [RuntimeError("CUDA error: unspecified launch failure")])
+        for _ in range(2):
+            with pytest.raises(EngineStoppedError):
+                generate(backend, Prompt([], TEXT))
+        assert not backend.is_alive
+
+
+@pytest.mark.parametrize("is_from_torch", [True, False])
+def test_engine_recovers_after_running_out_of_memory(folder: Path, is_from_torch: bool) -> None:
+    import torch
+
+    def try_to_generate() -> list[str]:
+        with suppress(BackendError):
+            return generate(backend, *prompts)
+        return []
+
+    prompts = [Prompt([], f"{number} {TEXT}") for number in range(MAX_CPU_SLOTS)]
+    error = torch.OutOfMemoryError() if is_from_torch else RuntimeError("CUDA error: out of memory")
+    with closing(loader.load_model(folder)) as backend:
+        expected = generate(backend, *prompts)
+        fail_forward_passes(backend, [error])
+        with pytest.raises(BackendError, match="ran out of memory"):
+            generate(backend, *prompts)
+        asyncio.run(eventually(lambda: asyncio.to_thread(try_to_generate)))
+        assert generate(backend, *prompts) == expected
+
+
+def test_students_get_quotes_while_memory_is_short(folder: Path, encoder: Encoder) -> None:
+    import torch
+
+    grounding = GroundingChecker([SOURCE], encoder, {})
+    with closing(loader.load_model(folder)) as backend:
+        fail_forward_passes(backend, repeat(torch.OutOfMemoryError()))
+        reports = run_generator(backend, *["Why?"] * (backend.slots + 1), grounding=grounding)
+        engines = [report.update.engine for report in reports if isinstance(report.update, AnswerFinished)]
+        assert engines == ["extractive"] * (backend.slots + 1)
+        assert backend.is_alive
+
+
+# --- choice of device, with a simulated GPU ---
+
+
+def simulate_gpu(monkeypatch: pytest.MonkeyPatch, free_bytes: int, error: Exception) -> None:
+    """Pretend that there is a GPU of 8 GB. Moving a model to it raises `error`."""
+    import torch
+
+    def move(model: Any, device: str) -> Any:
+        if device == "cuda":
+            raise error
+        return model
+
+    monkeypatch.setattr(transformers_backend, "gpu_memory", lambda: 8 << 30)
+    monkeypatch.setattr(cuda, "free_memory", lambda: free_bytes)
+    monkeypatch.setattr(torch.cuda, "is_bf16_supported", lambda **_: True)
+    monkeypatch.setattr(torch.nn.Module, "to", move)
+
+
+def test_computer_without_a_gpu_uses_the_cpu_without_a_warning(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(transformers_backend, "gpu_memory", lambda: 0)
+    monkeypatch.setattr(cuda, "free_memory", lambda: 0)
+    with closing(loader.load_model(folder)) as backend:
+        assert ready_report(backend, "") == Ready("generative", "tiny", "", CPU_DEVICE)
+
+
+@pytest.mark.parametrize(
+    ("free_bytes", "error", "reason"),
+    [
+        (1 << 20, AssertionError("the GPU was tried"), "does not have enough free memory"),
+        (8 << 30, RuntimeError("CUDA error: out of memory"), "does not have enough free memory"),
+        (8 << 30, RuntimeError("no kernel image\nSee the manual"), "failed on the GPU (no kernel image)"),
+        (0, AssertionError("the GPU was tried"), "The GPU cannot be used"),
+    ],
+)
+def test_model_falls_back_to_the_cpu_and_says_why(
+    folder: Path, monkeypatch: pytest.MonkeyPatch, free_bytes: int, error: Exception, reason: str
+) -> None:
+    simulate_gpu(monkeypatch, free_bytes, error)
+    with closing(loader.load_model(folder)) as backend:
+        ready = ready_report(backend, "")
+        assert ready.device == CPU_DEVICE
+        assert reason in str(ready.notes)
+        assert "runs on the CPU instead" in str(ready.notes)
+        assert generate(backend, Prompt([], TEXT)) != [""]
+
+
+def test_model_is_not_moved_to_a_cpu_without_enough_memory(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    simulate_gpu(monkeypatch, 8 << 30, RuntimeError("CUDA error: out of memory"))
+    monkeypatch.setattr(model_store, "gpu_memory", lambda: 8 << 30)
+    enough_with_gpu = model_store.required_memory(model_store.validate_model(folder))
+    with pytest.raises(ModelError, match=r"^The GPU does not have enough.*only quotes course materials"):
+        loader.load_model(folder, enough_with_gpu)
 
 
 # --- loading ---

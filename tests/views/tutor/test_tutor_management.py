@@ -195,6 +195,19 @@ def test_a_machine_is_tagged_and_untagged_as_gpu_host(open_app) -> None:
     assert "B: No model." in ines.visible_text(ines.page)
 
 
+def test_computers_page_shows_each_tutors_device(open_app) -> None:
+    ines: Actor = open_app("A").sign_in("ines")
+    ines.press("nav.machines")
+    overview = ines.run(machines_api.load_overview(ines.window.session))
+    tutors = tuple(
+        TutorState("host", f"PC {number}", "generative", "smollm3", "ready", number=number, device=device)
+        for number, device in enumerate(("NVIDIA GeForce RTX 4060 Ti", "cpu", ""), 1)
+    )
+    ines.freeze_page().show_machines(replace(overview, tutors=tutors))
+    model = ines.find("machines.tutors").model()
+    assert [model.index(row, 2).data() for row in range(3)] == ["NVIDIA GeForce RTX 4060 Ti", "CPU", ""]
+
+
 def machine(*, online: bool = True, gpu_host: bool = True) -> MachineInfo:
     address = ("10.0.0.2", 7, 8)
     return MachineInfo(
