@@ -1,22 +1,51 @@
-"""The tutor add-on: llama.cpp, which runs GGUF models on a CPU.
+"""The add-ons. They are packaged separately because most computers never run a language model.
 
-It is packaged separately because most computers never run a language model. `frozen/environment.py` adds its
-folder to `sys.path`.
+The tutor add-on has llama.cpp, which runs GGUF models on a CPU. The GPU add-on has PyTorch, transformers and
+sentence-transformers. `frozen/environment.py` adds their folders to `sys.path`.
 """
 
 from __future__ import annotations
 
 import shutil
 import sys
+import zipfile
+from collections.abc import Sequence
 from fnmatch import fnmatch
 from importlib.metadata import distributions
 from pathlib import Path
 
 import licences
+from wheelhouse import Wheelhouse
+
+from lms_desktop import __version__
 
 FOLDER = "addon"
 PACKAGES = ("xllamacpp",)
 EXCLUDED_FILES = ("*.dist-info/*", "*.pyc")
+
+GPU_PACKAGES = ("transformers", "sentence-transformers")
+"""In addition to torch."""
+GPU_UNUSED_DEPENDENCIES = frozenset({"hf-xet", "triton"})
+"""Triton needs a C compiler at run time. Without it, PyTorch uses its precompiled kernels."""
+GPU_EXCLUDED_FILES = (
+    # Needed only to develop or test
+    "*.data/*", "*/include/*", "*/tests/*", "*.a", "*.bc", "*.lib", "torch/bin/protoc*",
+    # Plugins for clusters, which would need MPI and InfiniBand libraries
+    "*/nvshmem_bootstrap_*", "*/nvshmem_transport_*", "*/libcufile_rdma.*",
+)  # fmt: skip
+STANDARD_LIBRARY_EXCLUDED = (
+    "__pycache__", "config-*", "dist-packages", "ensurepip", "idlelib", "lib2to3", "site-packages",
+    "sitecustomize.py", "test", "tkinter", "turtledemo", "EXTERNALLY-MANAGED", "lib-dynload",
+    # Extension modules that would need further system libraries
+    "_crypt.*", "_curses*", "_dbm.*", "_gdbm.*", "_tkinter.*", "nis.*", "readline.*",
+)  # fmt: skip
+COMPILE_OPTIONS = ("-m", "compileall", "-qq", "-j0", "--invalidation-mode", "unchecked-hash")
+"""The frozen program cannot cache bytecode, and installers do not keep the times that validate it."""
+NVIDIA_NOTICE = """\
+The packages named nvidia-*, and CUDA's libraries in torch/lib, are NVIDIA's. Most are not open source. By
+using them you accept NVIDIA's terms: see the folder `licences` and https://docs.nvidia.com/cuda/eula/.
+
+"""
 
 
 def gather(target: Path, search_path: list[str] = sys.path) -> Path:
@@ -30,3 +59,47 @@ def gather(target: Path, search_path: list[str] = sys.path) -> Path:
                 shutil.copyfile(Path(str(file.locate())), target / file)
     licences.write(target, [licences.distribution(package) for package in packages])
     return target
+
+
+def gpu_folder(cache_tag: str) -> str:
+    """Return the GPU add-on's folder name for a Python such as "cpython-313"."""
+    return f"gpu-{__version__}-{cache_tag}"
+
+
+def gather_gpu(
+    target: Path, wheelhouse: Wheelhouse, torch_source: str | None, standard_library: Sequence[Path]
+) -> Path:
+    """Unpack the GPU add-on into `target`, and return it. The caller compiles it.
+
+    The frozen program has only the modules that the app imports, and little package metadata. The add-on
+    therefore has the whole standard library and every dependency, including those that the app also uses.
+
+    Args:
+        torch_source: See `Wheelhouse.fill`.
+        standard_library: The folders with the modules of the Python that froze the program.
+
+    Raises:
+        SetupError: A wheel cannot be downloaded.
+    """
+    print("Downloading and unpacking PyTorch; this takes several minutes.", flush=True)
+    wheels = wheelhouse.fill(GPU_PACKAGES, GPU_UNUSED_DEPENDENCIES, torch_source)
+    shutil.rmtree(target, ignore_errors=True)
+    for wheel in wheels:
+        with zipfile.ZipFile(wheel) as archive:
+            archive.extractall(target, [name for name in archive.namelist() if _is_needed(name)])
+    shutil.rmtree(wheelhouse.folder)
+    packages = sorted(distributions(path=[str(target)]), key=lambda package: package.name.lower())
+    has_cuda = any(target.glob("torch/lib/*torch_cuda.*"))
+    if not has_cuda:
+        print("This build of torch has no CUDA, so the add-on will use only the CPU.", flush=True)
+    components = [licences.distribution(package) for package in packages]
+    for folder in standard_library:
+        ignored = shutil.ignore_patterns(*STANDARD_LIBRARY_EXCLUDED)
+        shutil.copytree(folder, target, ignore=ignored, dirs_exist_ok=True)
+    licences.write(target, components, NVIDIA_NOTICE if has_cuda else "")
+    return target
+
+
+def _is_needed(name: str) -> bool:
+    is_metadata = name.partition("/")[0].endswith(".dist-info")
+    return is_metadata or not any(fnmatch(name, pattern) for pattern in GPU_EXCLUDED_FILES)

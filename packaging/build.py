@@ -4,7 +4,9 @@
     python packaging/build.py deb [--revision N]     build/lms-desktop_VERSION-N_ARCH.deb
     python packaging/build.py tutor [--revision N]   build/lms-desktop-tutor_VERSION-N_ARCH.deb
     python packaging/build.py windows                build/*_VERSION.msi, cross-built on Debian
-    python packaging/build.py release                build/release/, with everything to publish
+    python packaging/build.py gpu [--revision N]     build/lms-desktop-gpu_VERSION-N_ARCH.deb
+    python packaging/build.py gpu --windows --wheels SOURCE    build/lms-desktop-gpu_VERSION.zip
+    python packaging/build.py release                build/release/, with all but the GPU add-on
 
 Requires Python 3.11 to 3.13 with a shared libpython. If a build tool is missing, the project's `.venv` is set
 up first. The frozen app is rebuilt only if its sources have changed. Exits with 2 on failure.
@@ -19,6 +21,7 @@ import os
 import shutil
 import subprocess
 import sys
+import sysconfig
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -111,6 +114,20 @@ def build_addon(revision: int) -> Path:
     return deb.build_addon(addon.gather(FROZEN / addon.FOLDER), BUILD, revision, source_date())
 
 
+def build_gpu_addon(revision: int, torch_source: str | None) -> Path:
+    """Build the Debian package of the GPU add-on and return its path. See `Wheelhouse.fill`."""
+    import addon
+    import deb
+    from wheelhouse import Wheelhouse
+
+    target = FROZEN / addon.gpu_folder(sys.implementation.cache_tag)
+    standard_library = [Path(sysconfig.get_path("stdlib")), Path(sysconfig.get_config_var("DESTSHARED"))]
+    addon.gather_gpu(target, Wheelhouse(FROZEN / "wheels"), torch_source, standard_library)
+    # The status is ignored, because some wheels have files for a newer Python that they never import.
+    subprocess.run([sys.executable, *addon.COMPILE_OPTIONS, "-s", str(FROZEN), str(target)])
+    return deb.build_gpu_addon(target, BUILD, revision, source_date())
+
+
 def build_release(python_dir: Path | None, certificate: Path | None) -> list[Path]:
     """Build every file of a release and return their paths. The arguments are those of `windows.build`."""
     import addon
@@ -148,7 +165,7 @@ def prepare(command: str, arguments: list[str]) -> int | None:
     return bootstrap.run("python", __file__, *arguments)
 
 
-def main(arguments: list[str]) -> int:
+def parse(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="build.py", description=__doc__.partition("\n")[0])
     subparsers = parser.add_subparsers(dest="command", required=True)
     subparsers.add_parser("frozen", help="build a self-contained folder")
@@ -157,6 +174,11 @@ def main(arguments: list[str]) -> int:
     package.add_argument("--bundle", type=Path, metavar="DIR", help="package an existing frozen build")
     tutor = subparsers.add_parser("tutor", help="build the tutor add-on for Debian and Ubuntu")
     tutor.add_argument("--revision", type=int, default=1, metavar="N", help="package revision")
+    gpu = subparsers.add_parser("gpu", help="build the GPU add-on, by default for Debian and Ubuntu")
+    gpu.add_argument("--revision", type=int, default=1, metavar="N", help="package revision")
+    gpu.add_argument("--wheels", metavar="SOURCE", help="the folder or index URL to take torch from")
+    gpu.add_argument("--windows", action="store_true", help="build an archive for Windows, under Wine")
+    gpu.add_argument("--python", type=Path, metavar="DIR", help="the Python of the Windows installers")
     installer = subparsers.add_parser("windows", help="build both Windows installers under Wine")
     everything = subparsers.add_parser("release", help="build the wheel, all installers and their checksums")
     for command in (installer, everything):
@@ -164,6 +186,13 @@ def main(arguments: list[str]) -> int:
         command.add_argument("--certificate", type=Path, metavar="FILE", help="sign with this PKCS #12 file")
     installer.add_argument("--lock", action="store_true", help="only regenerate the wheel hashes")
     options = parser.parse_args(arguments)
+    if options.command == "gpu" and options.windows and not options.wheels:
+        gpu.error("--windows needs --wheels, because PyPI's torch for Windows has no CUDA")
+    return options
+
+
+def main(arguments: list[str]) -> int:
+    options = parse(arguments)
     try:
         if options.command == "release":
             install_packaging_tools()
@@ -179,6 +208,12 @@ def main(arguments: list[str]) -> int:
             artifacts = [deb.build(options.bundle or build_frozen(), BUILD, options.revision, source_date())]
         elif options.command == "tutor":
             artifacts = [build_addon(options.revision)]
+        elif options.command == "gpu" and options.windows:
+            import windows
+
+            artifacts = [windows.build_gpu_addon(options.python, options.wheels)]
+        elif options.command == "gpu":
+            artifacts = [build_gpu_addon(options.revision, options.wheels)]
         elif options.command == "release":
             artifacts = build_release(options.python, options.certificate)
         elif options.command == "windows":

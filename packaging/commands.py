@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 from bootstrap import SetupError
@@ -26,3 +27,9 @@ def run(*command: str, folder: Path | None = None, **environment: str) -> str:
     if result.returncode:
         raise SetupError(f"{Path(command[0]).name} failed: {(result.stderr or result.stdout).strip()}")
     return result.stdout.strip()
+
+
+def pip(*arguments: str, **environment: str) -> None:
+    """Run this Python's pip. Raises SetupError on failure."""
+    options = ("--quiet", "--disable-pip-version-check", "--no-input")
+    run(sys.executable, "-m", "pip", *arguments, *options, folder=None, **environment)

@@ -35,8 +35,11 @@ INSTALLED = {
     "ufw": "etc/ufw/applications.d/lms-desktop",
     "default": "etc/default/lms-desktop",
 }
+GPU_DROP_IN = "usr/lib/systemd/system/lms-desktop.service.d/gpu.conf"
 SCRIPTS = ("postinst", "prerm", "postrm")
 FROM_GLIBC = re.compile(r"(ld-linux|lib(c|m|dl|pthread|rt|resolv|util)\.so)")
+FROM_GPU_DRIVER = frozenset({"libcuda.so.1"})
+"""Not a dependency: the GPU add-on also runs on a CPU, and drivers are often installed without a package."""
 
 CONTROL = """\
 Package: {name}
@@ -58,6 +61,10 @@ learning management system for a computer lab that has no server
 ADDON = """\
 language models for LMS Desktop's tutor
  llama.cpp, for tutor answers on a CPU with AVX2. Needed only on the computer that hosts the tutor."""
+GPU_ADDON = """\
+GPU support for LMS Desktop's tutor
+ PyTorch, transformers and sentence-transformers, for tutor answers on an NVIDIA GPU, or else on the CPU.
+ Needed only on the computer that hosts the tutor. NVIDIA's driver must be installed separately."""
 COPYRIGHT = """\
 LMS Desktop is licensed under the Apache License 2.0: /usr/share/common-licenses/Apache-2.0
 
@@ -91,14 +98,36 @@ def build(bundle: Path, folder: Path, revision: int, date: int) -> Path:
 
 def build_addon(addon: Path, folder: Path, revision: int, date: int) -> Path:
     """Build the package of the tutor add-on. See `build`."""
-    root, name, version = _staging_folder(folder), f"{NAME}-tutor", f"{__version__}-{revision}"
-    shutil.copytree(addon, root / "opt" / NAME / addon.name)
+    name = f"{NAME}-tutor"
+    version = f"{__version__}-{revision}"
+    root = _stage_addon(addon, folder, name)
+    return _pack(root, name, version, _addon_depends(addon, version), ADDON, date)
+
+
+def build_gpu_addon(addon: Path, folder: Path, revision: int, date: int) -> Path:
+    """Build the package of the GPU add-on. See `build`."""
+    name = f"{NAME}-gpu"
+    version = f"{__version__}-{revision}"
+    root = _stage_addon(addon, folder, name)
+    (root / GPU_DROP_IN).parent.mkdir(parents=True)
+    shutil.copyfile(FILES / "gpu.conf", root / GPU_DROP_IN)
+    for script in ("postinst", "postrm"):
+        shutil.copyfile(FILES / "gpu-restart", root / "DEBIAN" / script)
+    return _pack(root, name, version, _addon_depends(addon, version), GPU_ADDON, date)
+
+
+def _stage_addon(addon: Path, folder: Path, name: str) -> Path:
+    root = _staging_folder(folder)
+    shutil.copytree(addon, root / "opt" / NAME / addon.name, copy_function=os.link)
     documents = root / "usr" / "share" / "doc" / name
     documents.mkdir(parents=True)
     shutil.copyfile(addon / licences.LIST, documents / "copyright")
     (root / "DEBIAN").mkdir()
-    dependencies = [f"{NAME} (= {version})", *library_dependencies(addon)]  # built for that version's Python
-    return _pack(root, name, version, dependencies, ADDON, date)
+    return root
+
+
+def _addon_depends(addon: Path, version: str) -> list[str]:
+    return [f"{NAME} (= {version})", *library_dependencies(addon)]  # built for that version's Python
 
 
 def _staging_folder(folder: Path) -> Path:
@@ -149,7 +178,7 @@ def library_dependencies(folder: Path) -> list[str]:
     """Return the packages that provide the unbundled libraries used by the binaries in `folder`."""
     binaries = elf.binaries(folder)
     bundled = {path.name for path in folder.rglob("*.so*")}
-    wanted = {name for path in binaries for name in elf.libraries(path)} - bundled
+    wanted = {name for path in binaries for name in elf.libraries(path)} - bundled - FROM_GPU_DRIVER
     needed = {name for name in wanted if not FROM_GLIBC.match(name)}
     known = licences.packages_of(needed)
     packages = {known.get(name) or guess_package(name) for name in needed}

@@ -80,8 +80,8 @@ def gather(bundle: Path, work: Path) -> None:
     write(bundle, components)
 
 
-def write(bundle: Path, components: Sequence[Component]) -> None:
-    """Write the list of components and their licence texts into `bundle`."""
+def write(bundle: Path, components: Sequence[Component], notice: str = "") -> None:
+    """Write the list of components, after any `notice`, and their licence texts into `bundle`."""
     shutil.rmtree(bundle / FOLDER, ignore_errors=True)
     for component in components:
         for number, text in enumerate(component.texts):
@@ -96,7 +96,7 @@ def write(bundle: Path, components: Sequence[Component]) -> None:
         f"{component.name:<{width}}  {component.version:<12}  {component.licence}\n"
         for component in components
     ]
-    (bundle / LIST).write_text(_HEADING + "".join(lines), "utf-8")
+    (bundle / LIST).write_text(_HEADING + notice + "".join(lines), "utf-8")
     index = [(part.name, part.version, part.licence, part.registry) for part in components]
     (bundle / FOLDER).mkdir(exist_ok=True)
     (bundle / FOLDER / _INDEX).write_text(json.dumps(index), "utf-8")

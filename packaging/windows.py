@@ -9,7 +9,6 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-import re
 import shutil
 import sys
 import tarfile
@@ -21,9 +20,10 @@ from pathlib import Path
 import addon
 import contents
 import msi
-from bootstrap import CONSTRAINTS, ROOT, SetupError
-from commands import require_program, run
+from bootstrap import ROOT, SetupError
+from commands import pip, require_program, run
 from packaging.utils import canonicalize_name
+from wheelhouse import Wheelhouse, pinned_versions
 from wine import Wine, windows_path
 
 from lms_desktop import __version__
@@ -71,14 +71,9 @@ def platform_options(version: str) -> list[str]:
     ]
 
 
-def pip(*arguments: str) -> None:
-    run(sys.executable, "-m", "pip", *arguments, "--quiet", "--disable-pip-version-check", "--no-input")
-
-
 def lock() -> Path:
     """Regenerate the wheel hashes for the versions in constraints.txt and return the file's path."""
-    pinned = dict(re.findall(r"^([\w-]+)==(\S+)$", CONSTRAINTS.read_text("utf-8"), re.MULTILINE))
-    versions: dict[str, str] = {canonicalize_name(name): version for name, version in pinned.items()}
+    versions = pinned_versions()
     names = contents.requirements(MARKERS, (*TOOLS, *addon.PACKAGES))
     if unpinned := names - set(versions):
         raise SetupError(f"constraints.txt lacks {', '.join(sorted(unpinned))}")
@@ -122,8 +117,7 @@ def build(python_dir: Path | None, certificate: Path | None, date: int) -> list[
         for program in BUNDLE.glob("*.exe"):
             sign(program, certificate)
     libraries = addon.gather(ADDON / addon.FOLDER, [str(PACKAGES)]) / "xllamacpp"
-    for runtime in ("msvcp140.dll", "vcomp140.dll"):  # the C++ and OpenMP runtimes are not on every Windows
-        shutil.copy(PACKAGES / "shiboken6" / runtime, libraries)
+    _copy_runtimes(libraries)
     installers = [
         msi.build(BUNDLE, HOME.parent / f"lms-desktop_{__version__}.msi", __version__, date),
         msi.build_addon(ADDON, HOME.parent / f"lms-desktop-tutor_{__version__}.msi", __version__, date),
@@ -132,6 +126,35 @@ def build(python_dir: Path | None, certificate: Path | None, date: int) -> list[
         for installer in installers:
             sign(installer, certificate)
     return installers
+
+
+def build_gpu_addon(python_dir: Path | None, torch_source: str) -> Path:
+    """Build the GPU add-on as a ZIP archive, because CUDA exceeds the 2 GB of an MSI's cabinet.
+
+    Args:
+        python_dir: The Python that the app is built with. See `build`.
+        torch_source: See `Wheelhouse.fill`.
+    """
+    python = prepare(python_dir)
+    version = _python_version()
+    markers = {**MARKERS, "python_version": version, "python_full_version": f"{version}.0"}
+    wheelhouse = Wheelhouse(HOME / "wheels", platform_options(version), markers)
+    target = HOME / addon.gpu_folder(f"cpython-{version.replace('.', '')}")
+    addon.gather_gpu(target, wheelhouse, torch_source, [python / "Lib"])
+    for extension in (*python.glob("*.pyd"), *python.glob("DLLs/*.pyd")):
+        shutil.copy(extension, target)
+    _copy_runtimes(target / "torch" / "lib")
+    with tempfile.TemporaryDirectory() as prefix, closing(Wine(Path(prefix))) as computer:
+        arguments = (*addon.COMPILE_OPTIONS, windows_path(target))
+        computer.run(str(python / "python.exe"), *arguments, timeout_s=FREEZE_TIMEOUT_S)
+    archive = HOME.parent / f"lms-desktop-gpu_{__version__}"
+    return Path(shutil.make_archive(str(archive), "zip", HOME, target.name))
+
+
+def _copy_runtimes(folder: Path) -> None:
+    """Copy the C++ and OpenMP runtimes, which are not on every Windows."""
+    for runtime in ("msvcp140.dll", "vcomp140.dll"):
+        shutil.copy(PACKAGES / "shiboken6" / runtime, folder)
 
 
 def sign(file: Path, certificate: Path) -> None:
@@ -165,10 +188,7 @@ def prepare(python_dir: Path | None) -> Path:
     else:
         shutil.copytree(python_dir, PYTHON)
     _enable_site_packages()
-    library = next(PYTHON.glob("python3[0-9]*.dll"), None)
-    if library is None:
-        raise SetupError(f"{python_dir} is not a Python for Windows folder: it has no python3xx.dll.")
-    version = f"3.{library.stem.removeprefix('python3')}"
+    version = _python_version()
     checked = ("--require-hashes", "-r", str(WHEELS))
     pip("install", *platform_options(version), "--no-compile", "--target", str(PACKAGES), *checked)
     for folder in models:
@@ -183,6 +203,14 @@ def prepare(python_dir: Path | None) -> Path:
     )
     marker.write_text(fingerprint, "ascii")
     return PYTHON
+
+
+def _python_version() -> str:
+    """Return the version of the prepared Python, such as "3.13"."""
+    library = next(PYTHON.glob("python3[0-9]*.dll"), None)
+    if library is None:
+        raise SetupError("--python must name a Python for Windows, but that folder has no python3xx.dll.")
+    return f"3.{library.stem.removeprefix('python3')}"
 
 
 def _unpack_embedded() -> None:

@@ -54,7 +54,7 @@ class OverlayRoot:
     def run(self, *command: str, status: int = 0) -> str:
         """Run a command as root in the overlay, check its exit status and return its output."""
         process = self.start(*command)
-        output, _ = process.communicate(timeout=100)
+        output, _ = process.communicate(timeout=300)
         assert process.returncode == status, f"{' '.join(command)}: {process.returncode}\n{output}"
         return output
 

@@ -22,10 +22,16 @@ from pypdf import PdfReader
 
 from lms_desktop import __version__
 from lms_desktop.client.files.pdf_conversion import convert_to_pdf
+from lms_desktop.client.machines.machines import ask_sample_question, load_overview
+from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.config import Provisioning
 from lms_desktop.demo.school import DemoSchool
+from lms_desktop.demo.tutoring import host_tutor
+from lms_desktop.protocol.local import TutorState
+from lms_desktop.protocol.tutor import CPU_DEVICE
+from lms_desktop.system.gpu import gpu_memory
 from lms_desktop.tutor.retrieval.reranker import find_reranker
 from tests.e2e.gradebook.test_gradebook import percents
 from tests.e2e.lab import create_classroom, read_single_file, submit_file
@@ -33,7 +39,10 @@ from tests.packaging import tutor_sample
 from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
 from tests.packaging.video_sample import assert_plays_video
+from tests.support.polling import eventually
 from tests.support.programs import EXPECTED_REPORT, write_class
+from tests.tutor.model_folders import write_scripted_gpt2
+from tests.tutor.scripted_gguf import write_scripted_gguf
 from tests.upgrade.lab import TOTAL, grade_late_work, wait_for_new_rules, wait_until_in_step
 from tests.upgrade.next_bundle import build_next_bundle
 from tests.upgrade.next_release import NEXT_VERSION
@@ -41,6 +50,7 @@ from tests.upgrade.next_release import NEXT_VERSION
 ROOT = Path(__file__).parents[2]
 BUILD = ROOT / "packaging" / "build.py"
 WHEELS_GLIBC = (2, 34)  # manylinux_2_34, required by PySide6, cryptography and PyNaCl
+GPU_BUILD_TIMEOUT_S = 1_800
 DATA = "var/lib/lms-desktop"
 LEGACY_POLKIT_FILE = "var/lib/polkit-1/localauthority/10-vendor.d/lms-desktop.pkla"
 ACCOUNTS = {f"etc/{name}" for name in ("passwd", "group", "shadow", "gshadow", "subuid", "subgid")}
@@ -59,10 +69,10 @@ pytestmark = [
 ]
 
 
-def build(*arguments: str) -> Path:
+def build(*arguments: str, timeout_s: float = 550) -> Path:
     environment = {**os.environ, "SOURCE_DATE_EPOCH": "1767225600"}
     command = [sys.executable, str(BUILD), *arguments]
-    result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=550)
+    result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=timeout_s)
     assert result.returncode == 0, result.stdout + result.stderr
     return Path(result.stdout.splitlines()[-1])
 
@@ -427,11 +437,8 @@ def test_installed_school_is_upgraded_to_the_next_release(
     shutil.move(build("deb", "--revision", "3", "--bundle", str(next_bundle)), packages / "next.deb")
     shutil.rmtree(next_bundle)
     install(root, "1.deb")
-    service = f'exec env -i /usr/bin/lms-desktop node "$@" --data /{DATA}'  # runs as the folder's owner
-    school = DemoSchool(tmp_path, ("A",), command=root.command("sh", "-c", service, "sh"))
+    school = installed_school(root, tmp_path)
     (node,) = school.nodes
-    node.folder.mkdir()
-    node.data.symlink_to(root.path / DATA)
 
     async def upgrade() -> None:
         room, file = await create_classroom(school), tmp_path / "essay.txt"
@@ -451,6 +458,71 @@ def test_installed_school_is_upgraded_to_the_next_release(
     with contextlib.closing(school):
         asyncio.run(upgrade())
     assert root.run("find", f"/{DATA}", "-not", "-user", "lms-desktop") == ""
+
+
+@pytest.mark.llm
+@pytest.mark.timeout(2 * GPU_BUILD_TIMEOUT_S)
+def test_installed_gpu_add_on_answers_through_transformers(
+    root: OverlayRoot, packages: Path, tmp_path: Path
+) -> None:
+    """This builds the real add-on, with CUDA, and installs it beside the tutor add-on."""
+    shutil.move(build("gpu", timeout_s=GPU_BUILD_TIMEOUT_S), packages / "gpu.deb")
+    shutil.move(build("tutor"), packages / "tutor.deb")
+    for package in ("1.deb", "tutor.deb", "gpu.deb"):
+        install(root, package)
+    (packages / "gpu.deb").unlink()
+    depends = root.run("dpkg-query", "-W", "-f", "${Depends}", "lms-desktop-gpu")
+    assert f"lms-desktop (= {__version__}-1)" in depends
+    assert "cuda" not in depends
+    assert list(root.path.glob("opt/lms-desktop/gpu-*/torch/lib/libtorch_cuda.so"))
+    assert "NVIDIA's terms" in root.run("cat", "/usr/share/doc/lms-desktop-gpu/copyright")
+    text = "The source may be a spring in the mountains."
+    write_scripted_gpt2(root.path / "tmp" / "safetensors", text)
+    write_scripted_gguf(root.path / "tmp" / "gguf", text)
+    root.run("chmod", "-R", "a+rX", "/tmp")
+    school = installed_school(root, tmp_path)
+
+    async def ask_both_models() -> None:
+        admin = await school.create()
+        await host_tutor(admin, school.nodes[0])
+        for model in ("safetensors", "gguf"):
+            await asyncio.to_thread(root.run, "lms-desktop", "tutor", "add-model", f"/tmp/{model}")
+            tutor = await wait_for_model(admin, model)
+            assert tutor.message == ""
+            assert tutor.device == CPU_DEVICE or gpu_memory()
+            answer = await ask_sample_question(admin, machine=tutor.number or 0)
+            assert answer.text == f"{text} [1]"
+
+    with contextlib.closing(school):
+        asyncio.run(ask_both_models())
+    root.run("dpkg", "--remove", "lms-desktop-gpu")
+    assert not [path for path in root.changes() if "/gpu-" in path or path.endswith("gpu.conf")]
+
+
+async def wait_for_model(admin: Session, model: str) -> TutorState:
+    """Return the state of the school's tutor once it generates with `model`, or reports a problem."""
+
+    async def loaded() -> list[TutorState]:
+        tutors = (await load_overview(admin)).tutors
+        running = [tutor for tutor in tutors if tutor.state != "unreachable"]
+        return [
+            tutor
+            for tutor in running
+            if tutor.message or (tutor.engine, tutor.model) == ("generative", model)
+        ]
+
+    (tutor,) = await eventually(loaded, timeout_s=300)
+    return tutor
+
+
+def installed_school(root: OverlayRoot, folder: Path) -> DemoSchool:
+    """Return a school of one node, which runs the installed program as the service's user."""
+    service = f'exec env -i /usr/bin/lms-desktop node "$@" --data /{DATA}'  # runs as the folder's owner
+    school = DemoSchool(folder, ("A",), command=root.command("sh", "-c", service, "sh"))
+    (node,) = school.nodes
+    node.folder.mkdir()
+    node.data.symlink_to(root.path / DATA)
+    return school
 
 
 def install(root: OverlayRoot, package: str) -> None:

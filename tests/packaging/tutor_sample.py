@@ -13,8 +13,10 @@ Run = Callable[..., tuple[int, str]]
 """Runs the installed program with arguments and returns (exit status, output)."""
 
 
-def add_model(run: Run, folder: Path, mapped_folder: str) -> None:
-    """Write the course and a GGUF model to `folder` and import the model.
+def add_model(
+    run: Run, folder: Path, mapped_folder: str, write_model: Callable[[Path, str], Path] = write_scripted_gguf
+) -> None:
+    """Write the course and a model that recites it to `folder` and import the model.
 
     `mapped_folder` is the same folder as the installed program sees it.
     """
@@ -22,7 +24,7 @@ def add_model(run: Run, folder: Path, mapped_folder: str) -> None:
     course.mkdir(parents=True)
     (course / "reefs.txt").write_text(f"Coral reefs\n\n{TEXT}\n", "utf-8")
     (folder / "questions.csv").write_text("question\nWhy do coral reefs bleach?\n", "utf-8")
-    write_scripted_gguf(folder / "reciter", TEXT)
+    write_model(folder / "reciter", TEXT)
     status, output = run("tutor", "add-model", f"{mapped_folder}/reciter", "--data", mapped_folder)
     assert status == 0, output
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import os
 import re
 import shutil
 import socket
@@ -11,6 +12,7 @@ import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -34,6 +36,7 @@ from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.video_sample import assert_plays_video
 from tests.support.polling import eventually
 from tests.support.programs import EXPECTED_REPORT, write_class
+from tests.tutor.model_folders import write_scripted_gpt2
 from tests.upgrade.lab import TOTAL, grade_late_work
 from tests.upgrade.next_bundle import build_next_bundle
 from tests.upgrade.next_release import NEXT_VERSION
@@ -319,10 +322,7 @@ def test_tutor_add_on_generates_answers(
         assert status == 0, log
     assert not (computer.programs / "addon" / old.name).exists()
 
-    def run(*arguments: str) -> tuple[int, str]:
-        result = computer.run(r"C:\Program Files\LMS Desktop\lms-desktop.exe", *arguments)
-        return result.returncode, result.stdout
-
+    run = partial(run_installed, computer)
     tutor_sample.add_model(run, tmp_path, windows_path(tmp_path))
     model, result = tutor_sample.ask(run, tmp_path, windows_path(tmp_path))
     assert model == "reciter"
@@ -435,3 +435,30 @@ async def wait_for_submission(classroom: Classroom) -> None:
         return [version.number for version in page.versions] == [1]
 
     await eventually(is_submitted)
+
+
+@pytest.mark.llm
+def test_gpu_add_on_answers_through_transformers(
+    release_files: list[Path], computer: Computer, options: str, tmp_path: Path
+) -> None:
+    """The add-on is built from PyPI's torch, which has no CUDA on Windows."""
+    index = os.environ.get("PIP_INDEX_URL", "https://pypi.org/simple")
+    command = [sys.executable, str(ROOT / "packaging" / "build.py"), "gpu", "--windows", "--wheels", index]
+    built = subprocess.run(command, capture_output=True, text=True, timeout=BUILD_TIMEOUT_S)
+    assert built.returncode == 0, built.stdout + built.stderr
+    assert "has no CUDA" in built.stdout
+    status, log = computer.msiexec(f"/i {windows_path(release_files[0])} {options}")
+    assert status == 0, log
+    shutil.unpack_archive(built.stdout.splitlines()[-1], computer.programs)
+
+    run = partial(run_installed, computer)
+    tutor_sample.add_model(run, tmp_path, windows_path(tmp_path), write_scripted_gpt2)
+    model, result = tutor_sample.ask(run, tmp_path, windows_path(tmp_path))
+    assert model == "reciter"
+    assert result["answer"].startswith("Reefs grow in warm and clear water. [1]")
+
+
+def run_installed(computer: Computer, *arguments: str) -> tuple[int, str]:
+    """Run the installed program and return its exit status and output."""
+    result = computer.run(r"C:\Program Files\LMS Desktop\lms-desktop.exe", *arguments)
+    return result.returncode, result.stdout

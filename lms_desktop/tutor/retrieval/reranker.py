@@ -209,7 +209,7 @@ class EnglishReranker:
 
 
 class SentenceTransformerReranker:
-    """`MULTILINGUAL` or `ENGLISH` on sentence-transformers, in float32 and on a GPU if there is one."""
+    """`MULTILINGUAL` or `ENGLISH` on sentence-transformers, in float32 and on a GPU with memory to spare."""
 
     def __init__(self, model: Path, calibration: Calibration) -> None:
         self._model = bert.load_with_torch("CrossEncoder", model, max_length=MAX_TOKENS)
