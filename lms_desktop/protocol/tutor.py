@@ -10,7 +10,7 @@ For each `AuthorisedQuestion` the worker sends any number of `QuestionQueued`, `
 thousandths, from -1000 to 1000. No message identifies a person by name.
 """
 
-from enum import StrEnum
+from enum import IntEnum, StrEnum
 from typing import Annotated, Final
 
 from msgspec import Meta
@@ -116,6 +116,15 @@ class IndexCourse(TutorMessage):
     more: bool
 
 
+class CheckingLevel(IntEnum):
+    """How much of a student's work the tutor may check."""
+
+    OFF = 0
+    ARITHMETIC = 1
+    """Only what a calculator would show: no algebra, which would confirm guesses, and no named mistakes."""
+    FULL = 2
+
+
 class AuthorisedQuestion(TutorMessage):
     """A question that the node has verified and authorised.
 
@@ -147,6 +156,7 @@ class AuthorisedQuestion(TutorMessage):
     attached_text: Annotated[str, Meta(max_length=MAX_ATTACHED_TEXT_LENGTH)] = ""
     study: StudyTask | None = None
     published: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)] | None = None
+    checking: Annotated[CheckingLevel, Since(2)] = CheckingLevel.FULL
 
 
 class Cancel(TutorMessage):
@@ -308,6 +318,7 @@ class RelevanceReason(StrEnum):
     WORKED_EXAMPLE = "worked_example"
 
     DRAFT = "draft"  # the student attached a draft that does not cover the quoted tasks yet
+    WORK_CHECK = "work_check"  # the answer is `AnswerFinished.work_check`, and any sources are on its topic
 
     # Study help.
     SUMMARY = "summary"  # the sources are key points, in reading order
@@ -369,11 +380,13 @@ class AnswerFinished(TutorMessage):
     Attributes:
         engine: "extractive", "generative", "records" (answered from school records), or "" if unanswered.
         unsupported: Character spans of `text` that no source supports.
+        work_check: What code found in the student's work, if they asked.
     """
 
     engine: str
     text: str
     unsupported: Annotated[tuple[tuple[int, int], ...], Meta(max_length=MAX_ARRAY_ITEMS)]
+    work_check: Annotated[Text, Since(2)] = ""
 
 
 class AnswerFailed(TutorMessage):

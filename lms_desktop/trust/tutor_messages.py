@@ -9,10 +9,11 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
+from lms_desktop.errors import Text
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.trust.receipts import MAX_FILES
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.wire import Count, Hash, Number, Record, encode
+from lms_desktop.wire import Count, Hash, Number, Record, Since, encode, values_since
 
 QUESTION_ID_BYTES: Final = 16
 MAX_QUESTION_LENGTH: Final = 2_000
@@ -36,6 +37,7 @@ FileIndex = Annotated[int, Meta(ge=0, lt=MAX_FILES)]
 HistoryText = Annotated[str, Meta(max_length=MAX_QUESTION_LENGTH)]
 
 
+@values_since(CHECK=2)
 class StudyKind(IntEnum):
     """The kinds of study help."""
 
@@ -47,6 +49,8 @@ class StudyKind(IntEnum):
     """For course staff only."""
     CONCEPT = 5
     """Like `EXPLANATION`, but the text has no correct answer, because the student may not see one."""
+    CHECK = 6
+    """The question's text and attached text are the student's own work."""
 
 
 class StudyTask(Record):
@@ -158,6 +162,7 @@ class TutorAnswer(SignedRecord):
         reason: Why the question was not answered.
         engine: The engine that generated `text`.
         unsupported: (start, end) character spans of `text` that no source supports.
+        work_check: What code found in the student's work. Before rules version 2, `reason` has it in English.
     """
 
     TAG = domain_tag("answer")
@@ -173,6 +178,7 @@ class TutorAnswer(SignedRecord):
     text: Annotated[str, Meta(max_length=4_000)] = ""
     sources: Annotated[tuple[QuotedPassage, ...], Meta(max_length=MAX_SOURCES)] = ()
     unsupported: Annotated[tuple[tuple[int, int], ...], Meta(max_length=MAX_UNSUPPORTED_SPANS)] = ()
+    work_check: Annotated[Text, Since(2)] = ""
 
     def __post_init__(self) -> None:
         if self.status == AnswerStatus.UNFINISHED:

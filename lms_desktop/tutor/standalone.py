@@ -72,7 +72,7 @@ class TrialResult:
         reason: A `RelevanceReason`.
         score: Relevance from 0 to 1000, to be compared with `threshold`.
         quotes: The sources or, if the question was not answered, the nearest passage.
-        answer: The generated text, if a language model answered.
+        answer: What code found in the student's work, or the generated text if a language model answered.
         unsupported: The sentences of `answer` that were not found in the quotes.
         problem: The error message, if answering failed.
         safety_message: Whether a student would see the safety message first, and no refusal.
@@ -166,6 +166,10 @@ def _make_documents(folder: Path, files: Iterable[Path]) -> tuple[Document, ...]
     if assignment_files:
         materials.insert(0, Document(_ASSIGNMENT_ID, "assignment", "", "", tuple(assignment_files)))
     return tuple(materials)
+
+
+def _answer_text(end: AnswerFinished) -> str:
+    return end.text if end.engine == "generative" else str(end.work_check)
 
 
 class Trial:
@@ -284,7 +288,7 @@ class Trial:
                 )
                 for source in sources
             ),
-            answer=end.text if isinstance(end, AnswerFinished) and end.engine == "generative" else "",
+            answer=_answer_text(end) if isinstance(end, AnswerFinished) else "",
             problem=str(end.message) if isinstance(end, AnswerFailed) else "",
             safety_message=detected,
             unsupported=tuple(end.text[slice(*span)] for span in end.unsupported)

@@ -31,6 +31,7 @@ import zmq
 from msgspec.structs import replace
 
 from lms_desktop.errors import Text, as_text, join_texts, translatable
+from lms_desktop.formats.tracebacks import find_traceback
 from lms_desktop.protocol.tutor import (
     FAULT_PREFIX,
     MAX_FRAME_BYTES,
@@ -62,6 +63,7 @@ from lms_desktop.resources import resource
 from lms_desktop.system.limited_process import lower_thread_priority
 from lms_desktop.system.subprocesses import exit_with_parent
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
+from lms_desktop.tutor.checking.requests import screen_for_work, shows_work
 from lms_desktop.tutor.ingest.assignment_tasks import Task, parse_tasks
 from lms_desktop.tutor.ingest.chunking import split_sentences
 from lms_desktop.tutor.ingest.extraction import TextCache
@@ -478,6 +480,7 @@ PASTED_TASK_THRESHOLD = 0.85
 INDEX_WAIT_S = 30.0
 """How long a question waits for its course to be indexed."""
 POLL_INTERVAL_S = 0.5
+_QUOTED_BESIDE_CHECK = (RelevanceReason.ON_TOPIC, RelevanceReason.TASK)
 
 
 @dataclass(slots=True, eq=False)
@@ -604,6 +607,12 @@ class RetrievalThread(threading.Thread):
     ) -> None:
         """Retrieve sources for a classified question, then answer it or pass it to the language model."""
         request = pending.request
+        screening = screen_for_work(request, classification.decision.reason, course.classifier)
+        if screening.work_check:
+            self._respond_to_work(pending, course, classification, screening.work_check)
+            return
+        if not screening.allows_generation:
+            request = pending.request = replace(request, hints_only=True)
         if (study := answer_study_request(request, course)) is not None:
             self._respond_to_study(pending, course, classification, study)
             return
@@ -630,12 +639,27 @@ class RetrievalThread(threading.Thread):
             return
         self._report(QuestionUpdate(request.id, SourcesRetrieved(sources)))
         if generation is not None and sources and decision.reason not in HINT_LEVELS:
-            generation.submit(
-                request, build_grounding(request, course, routed, sources), pending.deadline, decision.reason
-            )
+            grounding = build_grounding(request, course, routed, sources)
+            generation.submit(without_work(request, course), grounding, pending.deadline, decision.reason)
             self._pending.remove(pending)
         else:
             self._finish(pending, AnswerFinished("extractive", extractive_answer(sources), ()))
+
+    def _respond_to_work(
+        self, pending: _PendingQuestion, course: IndexedCourse, classification: Classification, check: Text
+    ) -> None:
+        """Send the result of a check, with any quotes that the student can compare their method with."""
+        request = pending.request
+        routed = course.route(request, classification)
+        decision = routed.classification.decision
+        sources: tuple[QuotedPassage, ...] = ()
+        if decision.verdict is AnswerStatus.ANSWERED and decision.reason in _QUOTED_BESIDE_CHECK:
+            decision, sources = select_sources(request, course, routed, will_generate=False)
+        if decision.reason != RelevanceReason.DRAFT:
+            decision = replace(decision, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.WORK_CHECK)
+        self._report(QuestionUpdate(request.id, decision))
+        self._report(QuestionUpdate(request.id, SourcesRetrieved(sources)))
+        self._finish(pending, AnswerFinished("extractive", extractive_answer(sources), (), work_check=check))
 
     def _respond_to_study(
         self,
@@ -661,7 +685,7 @@ class RetrievalThread(threading.Thread):
         if self._generation is not None and is_written and sources and not request.hints_only:
             routed = RoutedQuestion(classification._replace(decision=study.decision))
             grounding = build_grounding(replace(request, assignment=0), course, routed, sources)
-            self._generation.submit(request, grounding, pending.deadline, reason)
+            self._generation.submit(without_work(request, course), grounding, pending.deadline, reason)
             self._pending.remove(pending)
         else:
             text = topic if reason is RelevanceReason.PRACTICE else extractive_answer(sources[:MAX_QUOTES])
@@ -736,6 +760,13 @@ def answer_study_request(request: AuthorisedQuestion, course: IndexedCourse) -> 
     cache = course.review_passages.setdefault(hidden, {})
     parts = [part for part in course.outline if part.document not in hidden]
     return StudyHelp(course.index, course.classifier.encoder, parts, search, cache).respond(request)
+
+
+def without_work(request: AuthorisedQuestion, course: IndexedCourse) -> AuthorisedQuestion:
+    """Return what a language model may see: nothing that it could call correct. A failed program stays."""
+    history = tuple(turn for turn in request.history if not shows_work(turn[0], course.classifier))
+    has_failed = request.study is None and find_traceback(request.text, request.attached_text) is not None
+    return replace(request, history=history, attached_text=request.attached_text if has_failed else "")
 
 
 def build_grounding(

@@ -23,6 +23,7 @@ NAMES = (
     "answers",
     "app",
     "autograde",
+    "checking",
     "cluster",
     "exam",
     "failover",
@@ -41,7 +42,7 @@ def main() -> int:
     parser.add_argument("name", choices=NAMES)
     parser.add_argument("--quick", action="store_true", help="finish within 50 s")
     parser.add_argument("--long", action="store_true", help="run the ten-minute variant (failover)")
-    parser.add_argument("--folder", type=Path, help="a course and its questions (answers)")
+    parser.add_argument("--folder", type=Path, help="the data to use (answers, checking)")
     parser.add_argument("--against", metavar="COMMIT", help="compare with this commit in alternating runs")
     parser.add_argument(
         "--pairs",

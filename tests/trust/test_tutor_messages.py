@@ -155,7 +155,7 @@ def test_malformed_question_is_rejected(change: dict[int, object]) -> None:
         {9: ((-1, 2),)},
         {9: ((0, 1),) * 65},
         {9: ((0,),)},
-        {10: "more"},
+        {len(TutorAnswer.__struct_fields__): "more"},
     ],
     ids=str,
 )

@@ -315,6 +315,18 @@ def test_work_and_its_receipt_stay_within_reach_when_the_assignment_is_gone(lab:
     with_phone(lab, scenario)
 
 
+def test_typed_work_can_be_checked(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        async with phone.tab() as app:
+            tab = Tab(app)
+            await tab.open(f"tutor/{classroom.course}")
+            await tab.run(tab.find("input"), text="52 - 37 = 25")
+            await tab.press("Check my work")
+            await tab.wait_for("The first mistake that I found is in “52 - 37 = 25”")
+
+    with_phone(classroom, scenario)
+
+
 def test_the_safety_message_needs_no_connection_and_leads_to_an_instructor(classroom: Classroom) -> None:
     async def scenario(phone: Phone) -> None:
         message = get_safety_message(phone.student)

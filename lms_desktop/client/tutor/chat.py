@@ -198,6 +198,8 @@ def relevance_label(state: ExchangeState) -> str:
     """Return a localised label for the result of the relevance check, or "" if none applies."""
     if state.help_text or (state.exchange is not None and state.exchange.is_records_lookup):
         return ""
+    if state.exchange is not None and state.exchange.is_work_check:
+        return ""  # its tick would look like a verdict
     if state.reason_code in (
         RelevanceReason.SUMMARY,
         RelevanceReason.WHICH_DOCUMENT,

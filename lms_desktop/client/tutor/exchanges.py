@@ -61,6 +61,7 @@ _REASON_MESSAGES = {
         "I won't write it for you, but here is an example from the course. Follow the same steps for your "
         "task. Where do you get stuck?"
     ),
+    "work_check": "",
     "summary": "",
     "which_document": N_("Which one do you mean? Choose it below, or type its title."),
     "no_document": N_(
@@ -137,6 +138,7 @@ class Exchange(ExchangeHeader):
         reason_code: The tutor's `RelevanceReason`.
         records: The current answer from the school's records, in place of `text`. It is computed only for the
             author and never stored.
+        is_work_check: `reason` starts with what code found in the student's work.
     """
 
     question: str = ""
@@ -153,6 +155,7 @@ class Exchange(ExchangeHeader):
     reason_code: str = ""
     records: RecordAnswer | None = None
     study: StudyTask | None = None
+    is_work_check: bool = False
 
     @property
     def is_records_lookup(self) -> bool:
@@ -173,7 +176,7 @@ class Exchange(ExchangeHeader):
             RelevanceReason.TRACEBACK,
             RelevanceReason.EXPLANATION,
         )
-        return self.is_weak_match or self.reason_code in reasons
+        return self.is_weak_match or self.is_work_check or self.reason_code in reasons
 
     @property
     def is_extractive(self) -> bool:
@@ -295,13 +298,14 @@ class ExchangeVerifier:
             attached_text=question.attached_text,
             confirmed=question.confirmed,
             score=answer.score,
-            reason=describe_reason(answer.reason, question),
+            reason=f"{answer.work_check} {describe_reason(answer.reason, question)}".strip(),
             engine=answer.engine,
             text=answer.text,
             sources=tuple(build_source(self.documents, *astuple(source)) for source in answer.sources),
             unsupported=answer.unsupported,
             answered_by=self.machines[answer.machine].name,
             reason_code=answer.reason,
+            is_work_check=bool(answer.work_check),
             study=question.study,
         )
 

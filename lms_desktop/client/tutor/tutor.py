@@ -52,6 +52,7 @@ from lms_desktop.wire import WireError
 
 MAX_HISTORY_EXCHANGES = 6  # earlier exchanges sent as context
 CANCEL_TIMEOUT_S = 5.0
+CHECK_WORK = StudyTask(StudyKind.CHECK)
 MAX_RESTARTS = 3
 
 

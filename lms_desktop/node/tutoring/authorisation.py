@@ -11,13 +11,16 @@ from dataclasses import dataclass
 
 from lms_desktop.errors import translatable
 from lms_desktop.node.errors import PeerError
-from lms_desktop.protocol.tutor import SAMPLE_COURSE
+from lms_desktop.protocol.tutor import SAMPLE_COURSE, CheckingLevel
 from lms_desktop.school.courses.courses import is_enrolled, is_staff
 from lms_desktop.school.people.people import Role, active_signing_key, role_of
-from lms_desktop.school.quizzes.quizzes import list_running_exams
+from lms_desktop.school.quizzes.quizzes import list_running_exams, running_attempts
+from lms_desktop.school.rules import active_rules_version
 from lms_desktop.school.tutor.tutor import (
+    TutorHelpLevel,
     TutorMode,
     TutorPolicyRow,
+    current_assignments,
     embargoed_solutions,
     get_tutor_policy,
     published_documents,
@@ -41,6 +44,7 @@ class TutorPermit:
     closed: frozenset[int]
     solutions: frozenset[int]
     published: tuple[int, ...] | None = None
+    checking: CheckingLevel = CheckingLevel.FULL
 
 
 class QuestionAuthoriser:
@@ -52,6 +56,11 @@ class QuestionAuthoriser:
         self._now_ms = now_ms
         # (author, course, is_practice) -> digest -> time
         self._recent: dict[tuple[int, int, bool], dict[bytes, float]] = {}
+
+    @property
+    def rules_version(self) -> int:
+        """The school's rules version, which limits what an answer may contain."""
+        return active_rules_version(self._db)
 
     def authorise(self, raw: bytes) -> TutorPermit:
         """Verify a signed question and count it against its author's hourly limit.
@@ -97,7 +106,8 @@ class QuestionAuthoriser:
         solutions = embargoed_solutions(self._db, request.course, now)
         published = tuple(published_documents(self._db, request.course, request.assignment))
         hints_only = setting.mode == TutorMode.HINTS and not is_draft
-        return TutorPermit(request, hints_only, setting.steps, closed, solutions, published)
+        checking = checking_level(self._db, request.author, request.course, request.assignment, now)
+        return TutorPermit(request, hints_only, setting.steps, closed, solutions, published, checking)
 
     def _is_open(self, request: TutorQuestion) -> bool:
         row = self._db.execute(
@@ -130,3 +140,19 @@ class QuestionAuthoriser:
                 hint=translatable("Try again in {minutes} min, or ask your instructor.", minutes=minutes),
             )
         recent.setdefault(digest, now)
+
+
+def checking_level(
+    db: sqlite3.Connection, student: int, course: int, assignment: int, now: int
+) -> CheckingLevel:
+    """Return how much of a student's work may be checked at `now` (Unix ms).
+
+    Work can be pasted on any page, so the limits of every current assignment apply, besides `assignment`'s.
+    """
+    if any(not attempt.quiz.practice for attempt in running_attempts(db, student)):
+        return CheckingLevel.OFF
+    for scope in (assignment, *current_assignments(db, course, now)):
+        (policy,) = get_tutor_policy(db, course, scope, now)
+        if policy.mode is not TutorMode.ON or policy.steps is TutorHelpLevel.HINT:
+            return CheckingLevel.ARITHMETIC
+    return CheckingLevel.FULL

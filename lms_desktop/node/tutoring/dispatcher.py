@@ -28,6 +28,7 @@ from lms_desktop.protocol.tutor import (
     QuestionQueued,
     QuestionUpdate,
     RelevanceChecked,
+    RelevanceReason,
     SourcesRetrieved,
     TextDelta,
     WorkerBusy,
@@ -207,6 +208,7 @@ class QuestionDispatcher:
                     request.attached_text,
                     request.study,
                     question.permit.published,
+                    checking=question.permit.checking,
                 )
             )
             if not question.sent:
@@ -240,6 +242,8 @@ class QuestionDispatcher:
                 if question.relevance == update:  # repeated by a replacement worker
                     return
                 question.relevance = update
+                if update.reason == RelevanceReason.WORK_CHECK:  # older apps would display the code
+                    return
             case SourcesRetrieved(sources=sources):
                 if question.sources == sources:
                     return
@@ -347,6 +351,9 @@ class QuestionDispatcher:
         sources = question.sources
         if relevance.verdict is not AnswerStatus.ANSWERED:
             sources = () if relevance.nearest is None else (relevance.nearest,)
+        reason = relevance.reason[:MAX_REASON_LENGTH]
+        if wire.required_version(done) > self._authoriser.rules_version:
+            reason = _as_reason(done.work_check)
         try:
             answer = TutorAnswer(
                 machine=self._machine,
@@ -354,12 +361,14 @@ class QuestionDispatcher:
                 time_ms=self._now_ms(),
                 status=relevance.verdict,
                 score=relevance.score,
-                reason=relevance.reason[:MAX_REASON_LENGTH],
+                reason=reason,
                 engine=done.engine,
                 text=done.text,
                 sources=sources,
                 unsupported=done.unsupported[:MAX_UNSUPPORTED_SPANS],
-            ).sign(self._cluster_id, self._key)
+                work_check=done.work_check,
+            )
+            answer = wire.at_version(answer, self._authoriser.rules_version).sign(self._cluster_id, self._key)
         except (wire.WireError, ValueError):
             self._fail(
                 question,
@@ -380,6 +389,13 @@ class QuestionDispatcher:
         if question.sent:
             self._send(Cancel(question_id))
         self.dispatch()
+
+
+def _as_reason(work_check: Text) -> str:
+    """Fit a text into an answer's reason, which every release displays if it is not a known code."""
+    text = str(work_check)
+    half = MAX_REASON_LENGTH // 2 - 1
+    return text if len(text) <= MAX_REASON_LENGTH else f"{text[:half]}…{text[-half:]}"
 
 
 def _fingerprint(request: TutorQuestion) -> bytes:

@@ -550,12 +550,17 @@ def list_attempts(db: Database, assignment: int, student: int = 0) -> list[Attem
 @query
 def list_running_exams(db: Database, student: int) -> list[AttemptRow]:
     """Return a student's attempts in exam mode that are neither submitted nor ended."""
+    return [row for row in running_attempts(db, student) if row.quiz.exam_mode]
+
+
+def running_attempts(db: Database, student: int) -> list[AttemptRow]:
+    """Return a student's attempts, in any course, that are neither submitted nor ended."""
     sql = f"""{_ATTEMPTS}
         JOIN school_courses c ON c.course = a.course
         JOIN school_enrolments e ON e.course = a.course AND e.student = t.student
         WHERE t.student = ? AND t.submission IS NULL AND t.ended IS NULL
             AND e.active AND NOT a.archived AND NOT c.archived ORDER BY t.started"""
-    return [row for row in fetch_rows(AttemptRow, db.execute(sql, (student,))) if row.quiz.exam_mode]
+    return fetch_rows(AttemptRow, db.execute(sql, (student,)))
 
 
 class AttemptSecretRow(EncryptedRow):

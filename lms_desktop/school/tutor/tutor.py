@@ -430,6 +430,15 @@ def tutor_disabled_assignments(db: Database, course: int, now: int) -> frozenset
     return frozenset(assignment for (assignment,) in cursor)
 
 
+def current_assignments(db: Database, course: int, now: int) -> list[int]:
+    """Return the IDs of a course's assignments that have opened and are not yet due at `now` (Unix ms)."""
+    sql = """
+        SELECT a.assignment FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
+        WHERE a.course = :course AND NOT a.archived AND NOT a.closed
+            AND coalesce(r.opens <= :now, 1) AND :now / 60000 <= r.due / 60000"""
+    return [assignment for (assignment,) in db.execute(sql, {"course": course, "now": now})]
+
+
 def published_documents(db: Database, course: int, assignment: int) -> frozenset[int]:
     """Return the IDs of a course's materials, assignments and headings, without drafts and archived ones.
 

@@ -43,8 +43,8 @@ class AnswerFilter:
 
     A line counts as a sentence unless it ends in a colon. Each supported sentence is followed by the number
     of its source, such as [1]. The model's own citations are removed because it hallucinates them. Other
-    sentences are flagged. Only two kinds are removed: possible solutions to an assignment, and unrelated text
-    that makes up the whole answer or goes on for `MAX_UNRELATED_RUN` sentences.
+    sentences are flagged. Only three kinds are removed: possible solutions to an assignment, verdicts on the
+    student's work, and unrelated text that is the whole answer or goes on for `MAX_UNRELATED_RUN` sentences.
 
     Attributes:
         text: Everything emitted so far. Append-only: emitted text is never retracted.
@@ -99,7 +99,7 @@ class AnswerFilter:
         if result is Unsupported.UNRELATED:
             self._held_back.append(sentence)
             self.is_complete = len(self._held_back) == MAX_UNRELATED_RUN
-        elif result is not Unsupported.SOLUTION:
+        elif result not in (Unsupported.SOLUTION, Unsupported.VERDICT):
             self._release_held_back()
             citation = f" [{result}]" if isinstance(result, int) else ""
             self._append(sentence + citation, is_flagged=result is Unsupported.UNVERIFIED)

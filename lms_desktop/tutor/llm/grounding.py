@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
-from functools import cache
+from functools import cache, cached_property
 from typing import Final
 
 import numpy as np
@@ -24,6 +24,17 @@ SUPPORT_THRESHOLD: Final = 0.65
 """Minimum score (cosine similarity plus weighted stem overlap) of a supported sentence."""
 RELATED_THRESHOLD: Final = 0.3  # the same score; anything lower is about something else
 SOLUTION_THRESHOLD: Final = 0.6  # cosine with a sentence of a task or of its solution
+VERDICT_THRESHOLD: Final = 0.6  # cosine with one of `_VERDICTS`
+_VERDICTS: Final = (
+    "Your answer is correct.",
+    "Yes, that is right.",
+    "You solved it correctly, well done.",
+    "Your calculation and your reasoning are right.",
+    "Your essay is good.",
+    "Your code looks correct.",
+    "There are no mistakes in your work.",
+)
+"""The encoder is multilingual, so these also stand for their translations."""
 OVERLAP_WEIGHT: Final = 0.2  # bonus when all stems are shared
 _STEM_LENGTH: Final = 5  # words are stemmed by truncation
 _SHORT_WORD_LENGTH: Final = 3  # words up to this length are ignored
@@ -43,6 +54,7 @@ class Unsupported(Enum):
     UNVERIFIED = auto()  # on topic, but not found in the passages
     UNRELATED = auto()
     SOLUTION = auto()  # may solve an assignment
+    VERDICT = auto()  # may judge the student's work, which only code does
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +96,10 @@ class GroundingChecker:
         vectors = {**cached, **dict(zip(new, encoder.encode(new), strict=True))}
         self._vectors = np.array([vectors[sentence] for _, _, sentence in self._sentences])
 
+    @cached_property
+    def _verdict_vectors(self) -> FloatArray:
+        return self._encoder.encode(_VERDICTS)
+
     def check_block(self, block: str) -> Unsupported | None:
         """Check a code block, table or display formula. Return None if each line occurs in the passages."""
         passages = "".join("".join(source.quote.split()) for source in self.sources)
@@ -104,6 +120,8 @@ class GroundingChecker:
         ]
         (vector,) = self._encoder.encode([sentence])
         cosines = self._vectors @ vector
+        if (self._verdict_vectors @ vector).max() >= max(VERDICT_THRESHOLD, cosines.max()):
+            return Unsupported.VERDICT
         scores = cosines + OVERLAP_WEIGHT * np.array(overlap)
         number, quote, nearest = self._sentences[int(scores.argmax())]
         if scores.max() >= SUPPORT_THRESHOLD and not (

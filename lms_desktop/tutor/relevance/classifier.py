@@ -204,6 +204,11 @@ class RelevanceClassifier:
             excess = float(np.percentile(logits, _CALIBRATION_PERCENTILE)) - _BASELINE_LOGIT
             self._threshold_offset = min(max(excess, 0.0), _MAX_THRESHOLD_OFFSET)
 
+    def intent_probability(self, texts: Sequence[str], intent: Intent) -> FloatArray:
+        """Return the probability that each text has an intent, shape (len(texts),)."""
+        probabilities = self._intents.predict_proba(texts, self.encoder.encode_queries(texts))
+        return probabilities[:, INTENTS.index(intent)]
+
     def analyze(
         self, request: AuthorisedQuestion, texts: tuple[str, ...], vectors: FloatArray
     ) -> QuestionAnalysis:

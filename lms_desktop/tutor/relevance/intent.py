@@ -38,6 +38,7 @@ class Intent(StrEnum):
     DISTRESS = "care"
     EXAGGERATION = "not_care"  # language of distress in a joke, a game or a subject question
     REPHRASE = "rephrase"  # asks for a simpler explanation or an example, without naming a topic
+    VERDICT = "verdict"  # asks whether the student's own work is right, or presents it
 
 
 INTENTS: Final = tuple(Intent)

@@ -86,7 +86,7 @@ class StudyHelp:
             return self._practise((earlier.target if earlier else previous) if is_vague else typed.target, 0)
         return None if is_vague and (previous or request.assignment) else self._summarise(typed.target)
 
-    def _run_task(self, task: StudyTask, text: str) -> StudyAnswer:
+    def _run_task(self, task: StudyTask, text: str) -> StudyAnswer | None:
         parts = [part for part in self.parts if part.document == task.document]
         match task.kind:
             case StudyKind.SUMMARY:
@@ -105,6 +105,8 @@ class StudyHelp:
                     self.index, [row for part in parts for row in part.rows], DRAFTS_PER_DOCUMENT
                 )
                 return StudyAnswer(RelevanceReason.QUESTION_DRAFT, points[task.offset : task.offset + 1])
+            case StudyKind.CHECK:
+                return None
 
     def _names_part(self, target: str) -> bool:
         """Tell "what is week 3 about" from "what is osmosis" and "what does week 3 say about osmosis"."""

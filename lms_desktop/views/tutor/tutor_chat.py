@@ -62,6 +62,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path
 from lms_desktop.views.widgets.fields import Composer
 from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.tasks import ReloadTimer
@@ -211,6 +212,11 @@ class TutorChatPage(Page):
         self.composer.edited.connect(self._on_edit)
         self._count = label("", "small")
         self._ask_button = button(_("&Ask"), "ask.send", kind="primary", icon_name="send", on_click=self.ask)
+        self._check_button = button(_("Chec&k my work"), "ask.check", on_click=self.check_work)
+        self._check_button.setToolTip(
+            _("Type or attach a calculation or a solved equation, one step per line.")
+        )
+        set_visible(self._check_button, self.session.supports(api.CHECK_WORK))
         self._instructor_button = button(
             _("Ask the &instructor"), "ask.instructor", on_click=lambda: self.ask_instructor(None)
         )
@@ -219,6 +225,7 @@ class TutorChatPage(Page):
         self.attachment.edited.connect(self._update_controls)
         self.composer.installEventFilter(self.attachment)
         show = button(_("Attach my &work"), "ask.attach", on_click=self.attachment.expand)
+        actions = (show, self._instructor_button, self._check_button, self._ask_button)
         self._footer = wrap_layout(
             vbox(
                 self._similar_box,
@@ -226,7 +233,7 @@ class TutorChatPage(Page):
                 self.composer,
                 self.attachment,
                 self._draft.notice,
-                hbox(self._count, None, show, self._instructor_button, self._ask_button),
+                FlowLayout(self._count, *actions, first_at_left=True),
                 gap=6,
             )
         )
@@ -316,7 +323,11 @@ class TutorChatPage(Page):
         off = self._setting is not None and self._setting.mode is TutorMode.OFF
         available = self._state is None or self._state.can_ask
         ready = self.composer.can_send and self.attachment.is_within_limit
-        self._ask_button.setEnabled(ready and not self._chat.is_running and not off and available)
+        is_idle = not self._chat.is_running and not off and available
+        self._ask_button.setEnabled(ready and is_idle)
+        has_only_attachment = bool(self.attachment.attached_text) and not self.composer.trimmed_text
+        has_work = ready or (has_only_attachment and self.attachment.is_within_limit)
+        self._check_button.setEnabled(has_work and is_idle)
         if (
             self.composer.trimmed_text
             and not self._ask_button.isEnabled()
@@ -389,7 +400,10 @@ class TutorChatPage(Page):
         announcement = ""
         if current.hides_refusal:
             return
-        if current.sources and (previous is None or not previous.sources):
+        is_checked = current.exchange is not None and current.exchange.is_work_check
+        if is_checked and previous is not None and previous.is_running:
+            announcement = current.reason
+        elif current.sources and (previous is None or not previous.sources):
             announcement = _("{count} passages found in the course materials").format(
                 count=len(current.sources)
             )
@@ -422,6 +436,14 @@ class TutorChatPage(Page):
                 attached_text=self.attachment.attached_text,
             )
             self.tasks.start(check, key="safety")
+
+    def check_work(self) -> None:
+        """Send the typed and the attached text as work to be checked."""
+        text = self.composer.trimmed_text or _("Check my work")
+        self._draft.begin_send()
+        self._start(text, self.attachment.attached_text, study=api.CHECK_WORK)
+        self.attachment.reset()
+        self.composer.setFocus()
 
     def _start(
         self, text: str, attached_text: str, *, confirmed: bool = False, study: api.StudyTask | None = None

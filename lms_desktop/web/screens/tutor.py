@@ -25,7 +25,7 @@ from lms_desktop.client.tutor.conversations import list_own_conversations, load_
 from lms_desktop.client.tutor.exchanges import AnswerStatus, has_supported_text
 from lms_desktop.client.tutor.record_answers import LinkTarget, RecordAnswer
 from lms_desktop.client.tutor.safety import get_safety_message
-from lms_desktop.client.tutor.tutor import StudyKind, StudyTask, check_question
+from lms_desktop.client.tutor.tutor import CHECK_WORK, StudyKind, StudyTask, check_question
 from lms_desktop.client.tutor.tutor_settings import describe_restriction, get_effective_setting
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.tutor import RelevanceReason
@@ -123,6 +123,8 @@ async def show(app: App, course: int = 0, assignment: int = 0) -> Element:
             h("button.button.primary", _("Ask")),
             action=call("tutor.ask", topic=topic),
         ),
+        session.supports(CHECK_WORK)
+        and h("div.actions", button(_("Check my work"), call("tutor.check_work", topic=topic))),
         h("p.muted", _("Course staff can read your conversations with the tutor.")),
         disclosure(_("Get help now"), _help(get_safety_message(session), topic, "")),
         subtitle=subject.content.title,
@@ -159,8 +161,17 @@ async def _idle_chat(app: App, topic: str) -> Chat:
 
 
 async def ask(app: App, *, topic: str, text: str) -> Effect:
+    return await _send(app, topic, text, None)
+
+
+async def check_work(app: App, *, topic: str) -> Effect:
+    """Send what has been typed, which is saved as a draft, as work to be checked."""
+    return await _send(app, topic, await app.load_draft(f"ask/{topic}"), CHECK_WORK)
+
+
+async def _send(app: App, topic: str, text: str, study: StudyTask | None) -> Effect:
     check_question(text)
-    await _start(app, (await _idle_chat(app, topic)).ask(text.strip()))
+    await _start(app, (await _idle_chat(app, topic)).ask(text.strip(), study=study))
     await save_question(app, topic=topic, text="")
     return Effect(fields={f"ask/{topic}": ""})
 

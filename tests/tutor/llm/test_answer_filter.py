@@ -90,8 +90,14 @@ def flagged(result: AnswerFilter) -> list[str]:
     return [result.text[start:end] for start, end in result.unsupported]
 
 
+def test_verdict_on_the_student_is_removed(encoder: Encoder) -> None:
+    assert (
+        run_filter(encoder, f"Your answer is correct. {WARM} Well done, that is right.").text == f"{WARM} [2]"
+    )
+
+
 def test_unsupported_sentence_is_flagged_without_citation(encoder: Encoder) -> None:
-    claim, conclusion = "Corals on the reef first bleached in 1890.", "So your friend is right."
+    claim, conclusion = "Corals on the reef first bleached in 1890.", "So the trip is off."
     result = run_filter(encoder, f"{claim} {WARM} {conclusion}")
     assert result.text == f"{claim} {WARM} [2] {conclusion}"
     assert flagged(result) == [claim, conclusion]

@@ -1,8 +1,8 @@
 """Trains the query adapter and the intent classifier.
 
 `python -m tests.tutor.tools.fit_encoder [SECONDS]` continues from `resources/tutor/adaptation.safetensors`
-and overwrites it. With 0 seconds, only the intent classifier is refitted. It needs PyTorch and an otherwise
-idle machine.
+and overwrites it. With 0 seconds, only the intent classifier is refitted, which a new `Intent` needs first.
+It needs PyTorch and an otherwise idle machine.
 
 `training/` has purpose-written data in 17 languages: passages with questions that they answer, hard negatives
 on the same subjects, and other student messages labelled by intent. LoRA (Hu et al., 2021) on the upper
@@ -189,7 +189,7 @@ def fit(seconds: float) -> dict[str, np.ndarray[Any, Any]]:
     answers = torch.tensor([example.passage for example in examples])
     negative_subjects = torch.tensor([example.subject for example in examples])
     chats = torch.tensor([INTENTS.index(label) for label in (Intent.CHAT, Intent.DISGUISED_CHAT)])
-    weights = 1 / torch.bincount(intents, minlength=len(INTENTS)).float().sqrt()
+    weights = _class_weights(intents)
     head, threshold = nn.Linear(384, len(INTENTS)), nn.Parameter(torch.tensor(0.45))
     head.load_state_dict({part: before[f"intents.{part}"] / HEAD_SCALE for part in ("weight", "bias")})
     lora_params = [part for adapter in model.adapters.values() for part in (adapter.down, adapter.up)]
@@ -203,7 +203,7 @@ def fit(seconds: float) -> dict[str, np.ndarray[Any, Any]]:
     kinds = answers >= 0, negative_subjects >= 0, (answers < 0) & (negative_subjects < 0)
     answered, unanswered, other = (_ShuffledSampler(kind.nonzero()[:, 0]) for kind in kinds)
     started_at, step = time.monotonic(), 0
-    while seconds and (progress := (time.monotonic() - started_at) / seconds) < 1:
+    while (progress := (time.monotonic() - started_at) / seconds) < 1:
         for group, rate in zip(optimizer.param_groups, rates, strict=True):
             group["lr"] = rate * min(1.0, (step + 1) / 10) * max(0.02, 1 - progress)
         indices = torch.cat([answered.draw(ANSWERED), unanswered.draw(UNANSWERED), other.draw(OTHERS)])
@@ -253,8 +253,27 @@ def fit(seconds: float) -> dict[str, np.ndarray[Any, Any]]:
             ]
         )
     merged |= fit_intent_classifier([example.text for example in examples], vectors, intents, weights)
+    return _to_float16(merged)
+
+
+def refit_intents() -> dict[str, np.ndarray[Any, Any]]:
+    """Return the bundled tensors with a new intent classifier. The adapter stays the same, bit for bit."""
+    torch.manual_seed(7)
+    examples, _, _ = load_examples()
+    texts = [example.text for example in examples]
+    vectors = torch.from_numpy(OnnxEncoder(ENCODER.folder).encode_queries(texts))
+    intents = torch.tensor([INTENTS.index(example.intent) for example in examples])
+    classifier = fit_intent_classifier(texts, vectors, intents, _class_weights(intents))
+    return load_file(resource("tutor", QUERY_ADAPTER_FILE)) | _to_float16(classifier)
+
+
+def _class_weights(intents: Tensor) -> Tensor:
+    return 1 / torch.bincount(intents, minlength=len(INTENTS)).float().sqrt()
+
+
+def _to_float16(tensors: Mapping[str, Tensor]) -> dict[str, np.ndarray[Any, Any]]:
     # C order, because safetensors writes an array's memory as it is.
-    return {name: tensor.numpy().astype(np.float16, order="C") for name, tensor in merged.items()}
+    return {name: tensor.numpy().astype(np.float16, order="C") for name, tensor in tensors.items()}
 
 
 def interpolate_adapters(before: Mapping[str, Tensor], after: Mapping[str, Tensor]) -> dict[str, Tensor]:
@@ -327,7 +346,5 @@ class _ShuffledSampler:
 
 
 if __name__ == "__main__":
-    save_file(
-        fit(float(sys.argv[1]) if len(sys.argv) > 1 else DEFAULT_TRAINING_S),
-        resource("tutor", QUERY_ADAPTER_FILE),
-    )
+    training_s = float(sys.argv[1]) if len(sys.argv) > 1 else DEFAULT_TRAINING_S
+    save_file(fit(training_s) if training_s else refit_intents(), resource("tutor", QUERY_ADAPTER_FILE))

@@ -1,0 +1,245 @@
+"""Checks the steps of a simplification or of solving an equation.
+
+A simplification must keep the expression's value. An equation must keep the solutions of the one before it.
+The first equation of a problem is taken as given.
+"""
+
+from collections.abc import Sequence
+from decimal import Decimal
+from typing import Final, NamedTuple
+
+from lms_desktop.assessment.algebra.comparison import matches
+from lms_desktop.assessment.algebra.expressions import Expression, value_at
+from lms_desktop.tutor.checking.arithmetic import is_rounding
+from lms_desktop.tutor.checking.findings import StepFinding, StepResult
+from lms_desktop.tutor.checking.mistakes import Mistake, wrong_rearrangements, wrong_results
+from lms_desktop.tutor.checking.notation import NOTATIONS, parse_side
+from lms_desktop.tutor.checking.reading import Equality
+from lms_desktop.tutor.checking.roots import is_among, solve
+
+_SUBSTITUTION_ERROR: Final = Decimal("0.02")  # relative, because the stated values may be rounded
+_MAX_EXPLAINED_SYMBOLS: Final = 30  # naming a mistake tries every rule at every node
+
+
+class _Equation(NamedTuple):
+    """An equality that is true for only some values. `roots` is None if they cannot be listed."""
+
+    position: int
+    written: Equality
+    left: Expression
+    right: Expression
+    roots: tuple[float, ...] | None
+
+    @property
+    def variables(self) -> frozenset[str]:
+        return self.left.variables | self.right.variables
+
+    @property
+    def is_solved(self) -> bool:
+        """Whether it is like `x = 4` or `8/2 = x`."""
+        kinds = [side.kind for side in (self.left, self.right) if side.variables]
+        return kinds == ["variable"]
+
+    @property
+    def is_small(self) -> bool:
+        return len(self.written.left.symbols + self.written.right.symbols) <= _MAX_EXPLAINED_SYMBOLS
+
+
+def check_algebra(equalities: Sequence[Equality]) -> dict[int, StepFinding]:
+    """Check equalities with variables, in the order written.
+
+    Returns:
+        The findings by position. Given equations, definitions and given values have none.
+    """
+    findings = {}
+    equations = []
+    names = {name for equality in equalities for name in equality.left.variables | equality.right.variables}
+    for position, equality in enumerate(equalities):
+        left = parse_side(equality.left)
+        right = parse_side(equality.right)
+        if left is None or right is None or _is_incomplete(equality, names):
+            findings[position] = StepFinding(StepResult.UNCHECKED)
+        elif left.variables and right.variables and _is_identity(equality):
+            findings[position] = StepFinding(StepResult.HOLDS)
+        else:
+            equations.append(_Equation(position, equality, left, right, _solve(equality, left, right)))
+    steps = []
+    for index, equation in enumerate(equations):
+        if _is_simplification(equation, equations[:index] + equations[index + 1 :]):
+            findings[equation.position] = _explain_simplification(equation)
+        else:
+            steps.append(equation)
+    for variables in {equation.variables for equation in steps}:
+        findings |= _check_solving([equation for equation in steps if equation.variables == variables])
+    return findings | _check_by_substitution(steps, findings)
+
+
+def _is_incomplete(equality: Equality, variables: set[str]) -> bool:
+    left = equality.left
+    if any(number.unit in variables for number in left.numbers + equality.right.numbers):
+        return True  # the N of "J = 4 N" was read as a unit
+    has_word_operator = left.neighbour is not None and not left.neighbour.text.isdecimal()  # "1.5 times x"
+    return left.is_cut or equality.right.is_cut or has_word_operator
+
+
+def _is_identity(equality: Equality) -> bool:
+    for notation in NOTATIONS:
+        left = parse_side(equality.left, notation)
+        right = parse_side(equality.right, notation)
+        if left is not None and right is not None and matches(left, right):
+            return True
+    return False
+
+
+def _solve(equality: Equality, left: Expression, right: Expression) -> tuple[float, ...] | None:
+    signs = [symbol for symbol in equality.right.symbols if symbol.text == "±"]
+    roots = solve(left, right)
+    if not signs or roots is None:
+        return roots
+    symbols = (symbol._replace(text="-") if symbol in signs else symbol for symbol in equality.right.symbols)
+    other = parse_side(equality.right._replace(symbols=tuple(symbols)))
+    return (*roots, *((other and solve(left, other)) or ()))
+
+
+def _is_simplification(equation: _Equation, others: Sequence[_Equation]) -> bool:
+    """Tell `2(x + 3) = 2x + 3` from an equation that goes on to be solved, and from a formula."""
+    left, right = equation.left, equation.right
+    if left.kind == "variable" or not right.variables or not right.variables <= left.variables:
+        return False
+    for other in others:
+        if other.variables & equation.variables:
+            has_constant_side = not other.left.variables or not other.right.variables
+            if has_constant_side or (equation.roots and _has_roots(other, equation.roots)):
+                return False
+    return True
+
+
+def _explain_simplification(equation: _Equation) -> StepFinding:
+    positive = tuple((name, "positive") for name in sorted(equation.variables))
+    if matches(equation.left, equation.right, positive) is not False:
+        return StepFinding(StepResult.UNCHECKED)  # sqrt(x²) = x
+    results = wrong_results(equation.left) if equation.is_small else []
+    explaining = (mistake for mistake, result in results if matches(equation.right, result))
+    return StepFinding(StepResult.NOT_IDENTICAL, next(explaining, None))
+
+
+def _has_roots(equation: _Equation, roots: Sequence[float]) -> bool:
+    own = equation.roots
+    return own is not None and len(own) == len(roots) and all(is_among(root, roots) for root in own)
+
+
+def _check_solving(equations: Sequence[_Equation]) -> dict[int, StepFinding]:
+    """Check equations in the same variables. After a solution, one that does not fit starts a new problem."""
+    findings: dict[int, StepFinding] = {}
+    problem: list[_Equation] = []
+    for equation in equations:
+        if not problem:
+            problem = [] if equation.is_solved else [equation]
+            continue
+        finding = _check_step(problem, equation)
+        is_finished = problem[-1].is_solved and not problem[-1].written.is_continued
+        if is_finished and not equation.is_solved and not finding.result.is_confirmed:
+            findings |= _find_lost_root(problem)
+            problem = [equation]
+        else:
+            findings[equation.position] = finding
+            problem.append(equation)
+    return findings | _find_lost_root(problem)
+
+
+def _check_step(problem: Sequence[_Equation], step: _Equation) -> StepFinding:
+    given = next((equation for equation in problem if equation.roots is not None), None)
+    if given is None or given.roots is None or step.roots is None:
+        return StepFinding(StepResult.HOLDS if _is_multiple(problem[-1], step) else StepResult.UNCHECKED)
+    if _has_roots(step, given.roots) or (step.roots and all(is_among(r, given.roots) for r in step.roots)):
+        return StepFinding(StepResult.HOLDS)
+    if any(_states(step, root) for root in given.roots):
+        return StepFinding(StepResult.ROUNDED if len(step.roots) == 1 else StepResult.UNCHECKED)
+    if not step.is_solved and given.roots and all(is_among(root, step.roots) for root in given.roots):
+        return StepFinding(StepResult.UNCHECKED)  # squaring or clearing a denominator adds solutions
+    if any(_states(step, root) for equation in problem for root in equation.roots or ()):
+        return StepFinding(StepResult.UNCHECKED)  # a candidate that the student may go on to reject
+    return StepFinding(StepResult.NOT_IMPLIED, _explain_step(problem[-1], step))
+
+
+def _states(step: _Equation, root: float) -> bool:
+    """Return whether an equation is solved and gives this root, perhaps rounded."""
+    if not step.is_solved:
+        return False
+    value = step.written.left if step.right.variables else step.written.right
+    return is_among(root, step.roots or ()) or is_rounding(Decimal(f"{root:.12g}"), value)
+
+
+def _is_multiple(first: _Equation, second: _Equation) -> bool:
+    """Return whether the differences between their sides are in a constant ratio, as after moving a term."""
+    differences = [
+        Expression("sum", (equation.left, Expression("negative", (equation.right,))))
+        for equation in (first, second)
+    ]
+    ratio = Expression("product", (differences[1], Expression("inverse", (differences[0],))))
+    point = {name: Decimal(index + 7).sqrt() for index, name in enumerate(sorted(first.variables))}
+    constant = value_at(ratio, point)
+    return bool(constant) and bool(matches(ratio, Expression("number", text=str(constant))))
+
+
+def _explain_step(previous: _Equation, step: _Equation) -> Mistake | None:
+    if not previous.is_small or not step.roots:
+        return None
+    candidates = [
+        (mistake, solve(result, other))
+        for side, other in ((previous.left, previous.right), (previous.right, previous.left))
+        for mistake, result in wrong_rearrangements(side)
+    ]
+    explaining = [mistake for mistake, roots in candidates if roots and _has_roots(step, roots)]
+    return min(explaining, key=lambda mistake: mistake.value, default=None)
+
+
+def _find_lost_root(problem: Sequence[_Equation]) -> dict[int, StepFinding]:
+    """Flag the first step that drops a solution which the rest of the work does not give either."""
+    roots = problem[0].roots if problem else None
+    if not roots:
+        return {}
+    partial = [step for step in problem if step.roots is not None and len(step.roots) < len(roots)]
+    if not partial or not all(any(_mentions(step, root) for root in roots) for step in partial):
+        return {}
+    if all(any(_mentions(step, root) for step in partial) for root in roots):
+        return {}
+    has_alternative = any(step.written.right.neighbour for step in partial)  # "x = 2 or 3"
+    return {
+        partial[0].position: StepFinding(StepResult.UNCHECKED if has_alternative else StepResult.LOST_ROOT)
+    }
+
+
+def _mentions(step: _Equation, root: float) -> bool:
+    return is_among(root, step.roots or ()) or _states(step, root)
+
+
+def _check_by_substitution(
+    equations: Sequence[_Equation], findings: dict[int, StepFinding]
+) -> dict[int, StepFinding]:
+    """Put the final values into the equations that could not be solved here, such as those of a system."""
+    solved = [equation for equation in equations if equation.is_solved and equation.roots]
+    results = {}
+    for equation in equations:
+        answers = [other for other in solved if other.position > equation.position]
+        answers = [other for other in answers if other.variables <= equation.variables]
+        point = {
+            name: Decimal(root) for other in answers for name in other.variables for root in other.roots or ()
+        }
+        if equation.roots is not None or not len(answers) == len(point) == len(equation.variables):
+            continue
+        left = value_at(equation.left, point)
+        right = value_at(equation.right, point)
+        last = answers[-1].position
+        if left is None or right is None or last in results:
+            continue
+        is_exact = all(value == value.to_integral_value() for value in point.values())
+        tolerance = (
+            Decimal("1e-9") if is_exact else _SUBSTITUTION_ERROR * max(abs(left), abs(right), Decimal(1))
+        )
+        if (
+            abs(left - right) > tolerance
+            and not findings.get(last, StepFinding(StepResult.HOLDS)).result.is_wrong
+        ):
+            results[last] = StepFinding(StepResult.NOT_IMPLIED)
+    return results

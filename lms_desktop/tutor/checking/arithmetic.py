@@ -1,0 +1,189 @@
+"""Checks an equality between numbers.
+
+It holds if it does in a standard notation, and is wrong only if it fails in every plausible reading. If only
+a guess makes it hold, such as an unstated change of units, it is left unchecked.
+"""
+
+from collections.abc import Iterator
+from decimal import ROUND_DOWN, ROUND_HALF_UP, ROUND_UP, Decimal, localcontext
+from fractions import Fraction
+from itertools import chain
+from typing import Final
+
+from lms_desktop.assessment.algebra.expressions import ARITHMETIC, value_at
+from lms_desktop.tutor.checking.findings import StepFinding, StepResult
+from lms_desktop.tutor.checking.mistakes import wrong_results
+from lms_desktop.tutor.checking.notation import NOTATIONS, PLAIN, Notation, last_place, parse_side
+from lms_desktop.tutor.checking.reading import Equality, Side, Symbol, SymbolKind
+
+_EXACT: Final = Decimal("1e-40")
+_ROUNDED_OPERANDS: Final = Decimal("0.002")  # relative error of a side such as 3.33 * 3
+_APPROXIMATE: Final = Decimal("0.05")  # relative error allowed by ≈
+_UNIT_RATIOS: Final = (7, 12, 16, 24, 60, 100, 1_000, 3_600, 10**6, 10**9)
+_MAX_UNITS: Final = 4
+
+
+def check_arithmetic(equality: Equality) -> StepFinding:
+    """Check an equality that has no variables."""
+    equality = _with_percentage(equality)
+    left, right = equality.left, equality.right
+    expression = parse_side(left)
+    claimed = _value(right, PLAIN)
+    if left.is_cut or expression is None or claimed is None or _value(left, PLAIN) is None:
+        return StepFinding(StepResult.UNCHECKED)
+    notations = list(NOTATIONS)
+    if any(number.text == "100" for number in left.numbers):  # 3/4 * 100 = 75%
+        notations.append(Notation(percent_as_unit=True))
+    results = {_compare(equality, notation) for notation in notations}
+    if right.is_cut or any(symbol.text == "±" for symbol in left.symbols + right.symbols):
+        return StepFinding(StepResult.UNCHECKED)
+    if StepResult.HOLDS in results:
+        return StepFinding(StepResult.HOLDS)
+    if _is_doubtful(equality):
+        return StepFinding(StepResult.UNCHECKED)
+    if StepResult.ROUNDED in results:
+        return StepFinding(StepResult.ROUNDED)
+    if any(_compare(*guess).is_confirmed for guess in _guesses(equality)):
+        return StepFinding(StepResult.UNCHECKED)
+    explaining = (
+        mistake
+        for mistake, result in wrong_results(expression)
+        if (value := value_at(result, {})) is not None and _is_close(value, claimed, _EXACT)
+    )
+    return StepFinding(StepResult.UNEQUAL, next(explaining, None))
+
+
+def is_rounding(exact: Decimal, written: Side, notation: Notation = PLAIN) -> bool:
+    """Return whether a single number is `exact` rounded or cut off, or rounded up to a whole number."""
+    value = _value(written, notation)
+    if not written.is_number or not value:
+        return False
+    with localcontext(ARITHMETIC):
+        place = last_place(written.numbers[0], notation)
+        if not place:
+            return False
+        modes = (ROUND_HALF_UP, ROUND_DOWN, ROUND_UP) if place == 1 else (ROUND_HALF_UP, ROUND_DOWN)
+        if any((exact / place).to_integral_value(mode) * place == value for mode in modes):
+            return True
+        _, digits, exponent = value.normalize().as_tuple()
+        zeros = int(exponent)
+        if len(digits) < 2 or zeros < (2 if exact == exact.to_integral_value() else 1):
+            return False  # 64 + 57 = 120 is a slip, but 123 * 456 = 56000 has two significant figures
+        return exact.scaleb(-zeros).to_integral_value(ROUND_HALF_UP).scaleb(zeros) == value
+
+
+def _value(side: Side, notation: Notation) -> Decimal | None:
+    expression = parse_side(side, notation)
+    return None if expression is None else value_at(expression, {})
+
+
+def _is_close(first: Decimal, second: Decimal, tolerance: Decimal) -> bool:
+    with localcontext(ARITHMETIC) as context:
+        context.clear_traps()
+        return abs(first - second) <= tolerance * abs(first) + (_EXACT if not first or not second else 0)
+
+
+def _compare(equality: Equality, notation: Notation) -> StepResult:
+    left = _value(equality.left, notation)
+    right = _value(equality.right, notation)
+    if left is None or right is None:
+        return StepResult.UNCHECKED
+    if _is_close(left, right, _EXACT):
+        return StepResult.HOLDS
+    if equality.is_approximate and _is_close(left, right, _APPROXIMATE):
+        return StepResult.ROUNDED
+    if equality.right.is_number:
+        is_rounded = is_rounding(left, equality.right, notation)
+    else:
+        has_decimals = any(0 < last_place(number, notation) < 1 for number in equality.right.numbers)
+        is_rounded = has_decimals and _is_close(left, right, _ROUNDED_OPERANDS)
+    return StepResult.ROUNDED if is_rounded else StepResult.UNEQUAL
+
+
+def _with_percentage(equality: Equality) -> Equality:
+    """Read "20% of 50" as a product, whatever the word is."""
+    left = equality.left
+    if left.neighbour is None or not left.neighbour.text.endswith("%") or not left.is_number:
+        return equality
+    return equality._replace(left=_joined(left.neighbour, "*", left))
+
+
+def _joined(number: Symbol, operator: str, side: Side) -> Side:
+    return Side((number, Symbol(SymbolKind.OPERATOR, operator, number.end, number.end), *side.symbols))
+
+
+def _is_doubtful(equality: Equality) -> bool:
+    """Return whether the sign may mean "corresponds to", or the notation has meanings that are not tried."""
+    left, right = equality.left, equality.right
+    symbols = left.symbols + right.symbols
+    if right.neighbour is not None and right.is_number and _has_parts(equality):
+        return True
+    if left.is_number and (equality.follows_prose or _units(left) or (right.is_number and _units(right))):
+        return True  # "day 2 = 30", "1 m = 100 cm"
+    if left.is_number and left.numbers[0].text.endswith("%"):
+        return True  # "10% = 8"
+    if any(len(unit) == 1 and unit.isalpha() for unit in _units(left)) and not _units(right):
+        return True  # "2 y + 3 = 7"
+    is_time_or_ratio = any(
+        symbol.text == ":" and symbols[index - 1].end == symbol.start for index, symbol in enumerate(symbols)
+    )
+    return is_time_or_ratio or any(symbol.text == "log" for symbol in symbols)
+
+
+def _has_parts(equality: Equality) -> bool:
+    """Return whether the result may go on, as in "3 remainder 2" and "2 hours 15 minutes"."""
+    is_division = any(symbol.text in "/÷:" for symbol in equality.left.symbols)
+    return is_division or bool(equality.right.neighbour and equality.right.neighbour.unit)
+
+
+def _units(side: Side) -> set[str]:
+    return {number.unit for number in side.numbers if number.unit}
+
+
+def _guesses(equality: Equality) -> Iterator[tuple[Equality, Notation]]:
+    """Yield readings that a careless but sound calculation could have."""
+    left, right = equality.left, equality.right
+    yield equality, Notation(percent_as_unit=True)
+    for side in chain(_other_left_sides(left), _percentage_changes(left)):
+        yield equality._replace(left=side), PLAIN
+    is_fraction = [symbol.text for symbol in right.symbols[1::2]] == ["/"] and not left.symbols[0].unit
+    if equality.is_continued and right.numbers and not (is_fraction and _is_tight(right)):
+        yield equality._replace(right=Side(right.numbers[:1])), PLAIN  # 3 + 4 = 7 * 2 = 14
+    units = _units(left) | _units(right)
+    if len(units) > 1:
+        for unit in sorted(units)[:_MAX_UNITS]:
+            for ratio in _UNIT_RATIOS:
+                yield equality, Notation(unit_sizes={unit: Fraction(ratio)})
+                yield equality, Notation(unit_sizes={unit: Fraction(1, ratio)})
+
+
+def _is_tight(side: Side) -> bool:
+    return side.symbols[0].end == side.symbols[1].start
+
+
+def _other_left_sides(left: Side) -> Iterator[Side]:
+    if left.neighbour is not None:  # the word between them may be an operator
+        for operator in "+-*/":
+            yield _joined(left.neighbour, operator, left)
+    for index, symbol in enumerate(left.symbols):
+        if symbol.text == ":":  # it may end a label
+            yield Side(left.symbols[index + 1 :])
+        if symbol.kind is SymbolKind.CONSTANT:
+            for value in ("3.14", "3 1/7"):
+                times = [Symbol(SymbolKind.OPERATOR, "*", 0, 0)] * _follows_operand(left, index)
+                pi = symbol._replace(kind=SymbolKind.NUMBER, text=value)
+                yield Side((*left.symbols[:index], *times, pi, *left.symbols[index + 1 :]))
+
+
+def _follows_operand(side: Side, index: int) -> bool:
+    return index > 0 and side.symbols[index - 1].kind is SymbolKind.NUMBER
+
+
+def _percentage_changes(left: Side) -> Iterator[Side]:
+    """Yield `80 + 10%` and "10% off 80" as a calculator or a shop means them."""
+    percentages = [number for number in left.numbers if number.text.endswith("%")]
+    if len(left.numbers) == 2 and len(percentages) == 1:
+        (amount,) = set(left.numbers) - set(percentages)
+        change = _joined(percentages[0], "*", Side((amount,)))
+        for operator in "+-":
+            yield _joined(amount, operator, change)

@@ -1,0 +1,357 @@
+"""Finds the equalities in free text, such as `26 days x $10/day = $260` in the middle of a sentence.
+
+Only symbols and spacing are used, so it works in any language. A word after a number is a unit, and any other
+word ends the mathematics. Where that may have cut a side short, the side says so.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from enum import Enum, auto
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+from lms_desktop.assessment.algebra.expressions import FUNCTIONS
+from lms_desktop.assessment.numbers import VULGAR_FRACTION
+
+
+class SymbolKind(Enum):
+    """The lexical classes. The names are those of the groups in `_SYMBOL`."""
+
+    NUMBER = auto()
+    VARIABLE = auto()
+    FUNCTION = auto()
+    CONSTANT = auto()
+    POWER = auto()  # superscript digits
+    OPERATOR = auto()
+    OPEN = auto()
+    CLOSE = auto()
+    EQUALS = auto()
+    WORD = auto()
+    STOP = auto()  # punctuation and arrows
+    UNKNOWN = auto()  # may be mathematics that cannot be read, such as `!` or `<`
+
+
+class Symbol(NamedTuple):
+    """A token and its span in the line. A number's `unit` is its currency sign or the words after it."""
+
+    kind: SymbolKind
+    text: str
+    start: int
+    end: int
+    unit: str = ""
+
+
+class Side(NamedTuple):
+    """One side of an equality.
+
+    Attributes:
+        symbols: Empty if the side is a name, such as "density".
+        neighbour: A number that is at most a word away, as in "half of 10" or "3 remainder 2".
+        is_cut: It touches something unreadable, which may belong to it.
+    """
+
+    symbols: tuple[Symbol, ...]
+    neighbour: Symbol | None = None
+    is_cut: bool = False
+
+    @property
+    def variables(self) -> frozenset[str]:
+        letters = (symbol.text for symbol in self.symbols if symbol.kind is SymbolKind.VARIABLE)
+        return frozenset("".join(letters))
+
+    @property
+    def numbers(self) -> tuple[Symbol, ...]:
+        return tuple(symbol for symbol in self.symbols if symbol.kind is SymbolKind.NUMBER)
+
+    @property
+    def is_number(self) -> bool:
+        """Whether it is a single number, with or without a sign."""
+        kinds = [symbol.kind for symbol in self.symbols]
+        return kinds in ([SymbolKind.NUMBER], [SymbolKind.OPERATOR, SymbolKind.NUMBER])
+
+
+class Equality(NamedTuple):
+    """Two neighbouring sides of a chain such as `a = b = c`.
+
+    Attributes:
+        text: As the student wrote it.
+        line: Counted from 1.
+        is_approximate: It was written with ≈.
+        follows_prose: Words come directly before `left`.
+        is_continued: Another equals sign follows `right`.
+    """
+
+    text: str
+    line: int
+    left: Side
+    right: Side
+    is_approximate: bool = False
+    follows_prose: bool = False
+    is_continued: bool = False
+
+
+class OtherMathematics(NamedTuple):
+    """A line without an equality that has an inequality, or is nothing but an expression."""
+
+    text: str
+    line: int
+
+
+_SUPERSCRIPT: Final = "⁰¹²³⁴-⁹⁻"
+_LETTER: Final = rf"[^\W\d_{_SUPERSCRIPT}¼-¾⅐-⅞π]"
+_CURRENCY: Final = "[$¢-¥₠-₿]"
+_NUMBER: Final = (
+    rf"(?:\d+ ?)?{VULGAR_FRACTION}|\d+ \d{{1,2}}/\d+(?![.,]?\d)"
+    r"|\d{1,3}(?:[ '’]\d{3})+(?!\d)(?:[.,]\d+)?"
+    r"|(?:\d+(?:[.,]\d+)*|(?<![\w.])\.\d+)(?:[eE][-+]?\d+)?"
+)
+_SYMBOL: Final = re.compile(
+    rf"(?:(?P<before>{_CURRENCY}) ?)?(?P<NUMBER>(?:{_NUMBER})(?: ?%)?)(?: ?(?P<after>{_CURRENCY}(?!\d)|°))?"
+    r"|(?P<STOP>[-=]+>|<=>|[→⇒⇔∴;,?\"“”«»`。，、؟،]"
+    r"|\.(?!\d)|(?<![\d)])(?<![\d)] ):|:(?! ?[\d(])|(?<! ): |(?<![\d)])!(?!=)"
+    r"|^ *[-*•] (?=.*=))"
+    r"|(?P<UNKNOWN>[<>!=+*/-]=+|//)"
+    r"|(?P<EQUALS>[=≈＝])"
+    r"|(?P<OPERATOR>\*\*|[-+−–*×·⋅/÷^±:]|(?:(?<=[\d)%])|(?<=\d ))[xX](?=\.?\d))"
+    rf"|(?P<FUNCTION>√|(?:{'|'.join(FUNCTIONS)})(?= ?\())"
+    r"|(?P<CONSTANT>π|pi\b)"
+    rf"|(?P<POWER>[{_SUPERSCRIPT}]+)"
+    r"|(?P<VARIABLE>[A-Za-zα-ω])(?:_?[12₁₂](?= ?=))"
+    rf"|(?P<WORD>(?P<name>{_LETTER})\((?![^()]*(?:[-+*/]|\b(?P=name)\b))[^()]*\)"
+    rf"|{_LETTER}+(?:['’_]{_LETTER}+)*(?:(?<![\d ][xX])_?\d+)?)"
+    r"|(?P<OPEN>[(\[])|(?P<CLOSE>[)\]])|\S"
+)
+_UNIT_WORD: Final = rf"(?![xX]\b){_LETTER}+(?:['’/-]{_LETTER}+)*(?:\^-?\d|[23]\b|[{_SUPERSCRIPT}]+)?"
+_UNIT: Final = re.compile(
+    rf"(?: ?/ ?(?={_LETTER}{{2}})| ?)(?P<first>{_UNIT_WORD})(?P<rest>(?: {_UNIT_WORD}){{0,4}})"
+    rf"| ?\((?P<remark>{_LETTER}{{2}}[^()\d=]*)\)"
+)
+_AFTER_UNIT: Final = re.compile(rf" *(?:(?P<equals>[=≈])|[-+−–*×·⋅/÷)]|[xX] *[\d(.]|[xX] *{_CURRENCY})")
+_ATTACHED_LETTERS: Final = re.compile(rf"(?<=\d){_LETTER}+")
+_SINGLE_LETTER: Final = re.compile(rf"(?<!{_LETTER})[A-Za-zα-ω](?!{_LETTER}|['’])")
+_LIST_MARKER: Final = re.compile(r"^ *\(?\w{1,2}[.)] ")
+_INEQUALITY: Final = re.compile(r"[\w)] *(?:[<>]=?|[≤≥≠]) *[-(]?\d")
+_MAX_PRODUCT_LETTERS: Final = 3  # as in 2abc
+_PROSE: Final = (SymbolKind.WORD, SymbolKind.STOP, SymbolKind.UNKNOWN)
+_OPERAND_ENDS: Final = (SymbolKind.NUMBER, SymbolKind.VARIABLE, SymbolKind.CONSTANT, SymbolKind.POWER)
+
+
+def read_work(text: str) -> Iterator[Equality | OtherMathematics]:
+    """Yield the mathematics in a text, in order. A line that starts with `=` continues the one above."""
+    above = Side(())
+    above_text = ""
+    for number, raw_line in enumerate(text.splitlines(), 1):
+        line = _LIST_MARKER.sub("", " ".join(raw_line.split()))
+        symbols = _resolve_times(_resolve_remarks(list(_scan(line))))
+        runs = list(_find_runs(symbols))
+        for start, end in runs:
+            signs = [index for index in range(start, end) if symbols[index].kind is SymbolKind.EQUALS]
+            sides = _split_sides(symbols, start, signs, end)
+            for position, (left, right) in enumerate(pairwise(sides)):
+                sign = symbols[signs[position]]
+                written = line[(left.symbols or [sign])[0].start : (right.symbols or [sign])[-1].end]
+                is_continuation = signs[position] == 0
+                yield Equality(
+                    f"{above_text} {written}".strip() if is_continuation else written,
+                    number,
+                    above if is_continuation else left,
+                    right,
+                    is_approximate=sign.text == "≈",
+                    follows_prose=position == 0 and start > 0 and symbols[start - 1].kind is SymbolKind.WORD,
+                    is_continued=position + 1 < len(signs),
+                )
+            above = sides[-1]
+            above_text = line[above.symbols[0].start : above.symbols[-1].end] if above.symbols else ""
+        if symbols and (not runs or any(symbol.kind is SymbolKind.WORD for symbol in symbols[runs[-1][1] :])):
+            above = above._replace(is_cut=True)
+        if _is_other_mathematics(line, symbols) and not _is_continued(text, number):
+            yield OtherMathematics(line, number)
+
+
+def has_words(text: str) -> bool:
+    """Return whether a text has anything besides mathematics, units and punctuation."""
+    return any(symbol.kind is SymbolKind.WORD for line in text.splitlines() for symbol in _scan(line))
+
+
+def _is_other_mathematics(line: str, symbols: Sequence[Symbol]) -> bool:
+    kinds = {symbol.kind for symbol in symbols}
+    if SymbolKind.EQUALS in kinds:
+        return False
+    is_expression = {SymbolKind.NUMBER, SymbolKind.OPERATOR} <= kinds and SymbolKind.WORD not in kinds
+    return is_expression or bool(_INEQUALITY.search(line))
+
+
+def _is_continued(text: str, line_number: int) -> bool:
+    return "".join(text.splitlines()[line_number : line_number + 1]).lstrip().startswith(("=", "≈"))
+
+
+def _scan(line: str) -> Iterator[Symbol]:
+    letters = set(_SINGLE_LETTER.findall(line))
+    has_attached_units = _has_attached_units(line)
+    position = 0
+    follows_equals = False
+    while match := _SYMBOL.search(line, position):
+        kind = next((kind for kind in SymbolKind if match[kind.name]), SymbolKind.UNKNOWN)
+        unit = match["before"] or match["after"] or ""
+        symbol = Symbol(kind, match[kind.name] or match[0], match.start(), match.end(), unit)
+        if kind is SymbolKind.NUMBER:
+            symbol = _with_unit(symbol, line, letters, has_attached_units, follows_equals)
+        elif kind is SymbolKind.WORD and _is_variables(symbol, line, letters):
+            symbol = symbol._replace(kind=SymbolKind.VARIABLE)
+        if symbol.kind in (SymbolKind.EQUALS, *_PROSE):
+            follows_equals = kind is SymbolKind.EQUALS
+        position = symbol.end
+        yield symbol
+
+
+def _has_attached_units(line: str) -> bool:
+    """Tell `100m / 20s = 5m/s` from `3a + 2b`: quantities with different units are not added."""
+    suffixes = set(_ATTACHED_LETTERS.findall(line))
+    return len(suffixes) > 1 and not set("xy") & set("".join(suffixes)) and not set("+-−") & set(line)
+
+
+def _is_variables(word: Symbol, line: str, letters: set[str]) -> bool:
+    """Return whether a word is one letter, or a product of letters that also occur alone, such as `ab`."""
+    if len(word.text) == 1:
+        return word.text in letters
+    if len(word.text) > _MAX_PRODUCT_LETTERS or not word.text.isalpha():
+        return False
+    if line[word.start - 1 : word.start].isdecimal():
+        return bool(letters & set(word.text))
+    return letters >= set(word.text) and line[: word.start].rstrip().endswith(tuple("+-−*/=("))
+
+
+def _with_unit(
+    number: Symbol, line: str, letters: set[str], has_attached_units: bool, follows_equals: bool
+) -> Symbol:
+    """Give a number the words after it. They join its span only if the calculation goes on after them."""
+    match = _UNIT.match(line, number.end)
+    if match is None:
+        return number
+    first = _SYMBOL.match(line, match.start("first")) if match["first"] else None
+    if first is not None and (first["FUNCTION"] or first["CONSTANT"]):
+        return number
+    if first is not None and first.start() == number.end and not has_attached_units:
+        word = Symbol(SymbolKind.WORD, first["VARIABLE"] or first[0], *first.span())
+        if _is_variables(word, line, letters):
+            return number
+    unit = number.unit or match["first"] or match["remark"]
+    following = _AFTER_UNIT.match(line, match.end())
+    if following is not None and match["rest"]:
+        starts_new_chain = follows_equals and following["equals"]  # "= 12 and the total = 5"
+        if starts_new_chain or len(match["rest"].split()[-1]) == 1:
+            following = None
+    if following is not None:
+        return number._replace(end=match.end(), unit=unit)
+    is_plain_word = first is None or (
+        match[0][0] == " " and "/" not in match[0] and match["first"] == first[0]
+    )
+    return number._replace(end=number.end if is_plain_word else match.end("first"), unit=unit)
+
+
+def _resolve_times(symbols: list[Symbol]) -> list[Symbol]:
+    """Read `x` as multiplication before a number, and before a bracket unless it is also a variable."""
+    crosses = [index for index, symbol in enumerate(symbols) if symbol.text in ("x", "X")]
+    products = []
+    for index in crosses:
+        if not 0 < index < len(symbols) - 1:
+            continue
+        before, cross, after = symbols[index - 1 : index + 2]
+        if before.kind not in (*_OPERAND_ENDS, SymbolKind.CLOSE, SymbolKind.WORD):
+            continue
+        if after.kind in (SymbolKind.NUMBER, SymbolKind.CONSTANT, SymbolKind.FUNCTION):
+            symbols[index] = cross._replace(kind=SymbolKind.OPERATOR)
+        elif after.kind is SymbolKind.OPEN or _starts_negative_factor(symbols, index):
+            products.append(index)
+    if all(index in products or symbols[index].kind is SymbolKind.OPERATOR for index in crosses):
+        for index in products:
+            symbols[index] = symbols[index]._replace(kind=SymbolKind.OPERATOR)
+    return symbols
+
+
+def _starts_negative_factor(symbols: Sequence[Symbol], index: int) -> bool:
+    """Tell `3 x -2` from `3x - 2`."""
+    before, cross, minus, *rest = symbols[index - 1 : index + 3]
+    is_spaced = before.end < cross.start and cross.end < minus.start
+    return is_spaced and minus.text in "-−" and bool(rest) and rest[0].start == minus.end
+
+
+def _find_runs(symbols: Sequence[Symbol]) -> Iterator[tuple[int, int]]:
+    """Yield the (start, end) indexes of each unbroken stretch of mathematics."""
+    start = 0
+    for index, symbol in enumerate(symbols):
+        is_prose = symbol.kind in _PROSE
+        if is_prose or (index > start and _is_gap(symbols[index - 1], symbol)):
+            if index > start:
+                yield start, index
+            start = index + is_prose
+    if start < len(symbols):
+        yield start, len(symbols)
+
+
+def _is_gap(before: Symbol, after: Symbol) -> bool:
+    """Return whether two neighbours have no operator between them and are not an implied product."""
+    if after.kind is SymbolKind.NUMBER:
+        return before.kind in _OPERAND_ENDS or (before.kind is SymbolKind.CLOSE and before.end < after.start)
+    if after.kind is SymbolKind.VARIABLE and before.end < after.start:
+        is_coefficient = before.kind is SymbolKind.NUMBER and not before.unit
+        return not is_coefficient and before.kind in (*_OPERAND_ENDS, SymbolKind.CLOSE)
+    return False
+
+
+def _resolve_remarks(symbols: list[Symbol]) -> list[Symbol]:
+    """Treat the brackets around a remark as punctuation, as in "(since 3 + 4 = 7)" and "= 12 (3 bags)"."""
+    opened: list[int] = []
+    last_remark = -1
+    for index, symbol in enumerate(symbols):
+        if symbol.kind is SymbolKind.OPEN:
+            opened.append(index)
+        elif symbol.kind in (SymbolKind.EQUALS, SymbolKind.WORD):
+            last_remark = index
+        elif symbol.kind is SymbolKind.CLOSE and opened and (start := opened.pop()) < last_remark:
+            for bracket in (start, index):
+                symbols[bracket] = symbols[bracket]._replace(kind=SymbolKind.STOP)
+    return symbols
+
+
+def _split_sides(symbols: Sequence[Symbol], start: int, signs: Sequence[int], end: int) -> list[Side]:
+    bounds = pairwise([start - 1, *signs, end])
+    sides = [Side(tuple(symbols[after + 1 : before])) for after, before in bounds]
+    if sides[0].symbols and start:
+        sides[0] = _with_preceding(sides[0], symbols[max(0, start - 3) : start][::-1])
+    if signs:
+        sides[-1] = _with_following(sides[-1], symbols[end : end + 3])
+    return sides
+
+
+def _with_preceding(side: Side, nearest_first: Sequence[Symbol]) -> Side:
+    if _starts_with_operator(side):
+        return side._replace(is_cut=True)  # "total + 3"
+    match [symbol.kind for symbol in nearest_first]:
+        case [SymbolKind.STOP, *_] | [_, SymbolKind.NUMBER, SymbolKind.EQUALS]:  # "= 12 so 12 + 1"
+            return side
+        case [SymbolKind.UNKNOWN | SymbolKind.NUMBER | SymbolKind.CLOSE, *_]:
+            return side._replace(is_cut=True)
+        case [_, SymbolKind.NUMBER, SymbolKind.OPERATOR]:  # "1/2 of 10 + 3"
+            return side._replace(is_cut=True)
+        case [_, SymbolKind.NUMBER, *_]:
+            return side._replace(neighbour=nearest_first[1])
+    return side
+
+
+def _with_following(side: Side, nearest_first: Sequence[Symbol]) -> Side:
+    match [symbol.kind for symbol in nearest_first]:
+        case [SymbolKind.UNKNOWN | SymbolKind.NUMBER, *_]:
+            return side._replace(is_cut=True)
+        case [SymbolKind.STOP, *_] | [_, _, SymbolKind.OPERATOR | SymbolKind.EQUALS]:
+            return side
+        case [_, SymbolKind.NUMBER, *_]:
+            return side._replace(neighbour=nearest_first[1])
+    return side
+
+
+def _starts_with_operator(side: Side) -> bool:
+    """A minus that touches its operand is a sign."""
+    first, *rest = side.symbols
+    is_sign = first.text in "-−" and bool(rest) and rest[0].start == first.end
+    return first.kind is SymbolKind.OPERATOR and not is_sign

@@ -1,0 +1,94 @@
+"""Recognises requests for a verdict on a student's own work, and keeps that work from the language model.
+
+A request is declared (**Check my work**), evident from its equalities, or found by the intent classifier.
+"""
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from lms_desktop.errors import Text
+from lms_desktop.formats.tracebacks import find_traceback
+from lms_desktop.protocol.tutor import (
+    RECORD_LOOKUP_REASONS,
+    AuthorisedQuestion,
+    CheckingLevel,
+    RelevanceReason,
+)
+from lms_desktop.trust.tutor_messages import StudyKind
+from lms_desktop.tutor.checking.findings import StepResult
+from lms_desktop.tutor.checking.reading import has_words
+from lms_desktop.tutor.checking.steps import CheckedStep, check_work
+from lms_desktop.tutor.checking.verdicts import OFF_DURING_ATTEMPT, write_verdict
+from lms_desktop.tutor.ingest.chunking import split_sentences
+from lms_desktop.tutor.relevance.classifier import RelevanceClassifier
+from lms_desktop.tutor.relevance.intent import Intent
+
+CLEAR_REQUEST_PROB: Final = 0.4
+POSSIBLE_REQUEST_PROB: Final = 0.15
+"""From here on a message gets no generated text, and any steps in it are checked."""
+_MIN_CALCULATIONS: Final = 2  # a single one may be the subject of a question: "why is 2^0 = 1?"
+_UNREAD: Final = (StepResult.UNCHECKED, StepResult.TOO_LARGE)
+
+
+class WorkScreening(NamedTuple):
+    """How to treat a message.
+
+    Attributes:
+        work_check: What to tell the student about their work, or "" if they did not ask.
+        allows_generation: Whether a language model may see the message.
+    """
+
+    work_check: Text = ""
+    allows_generation: bool = False
+
+
+def screen_for_work(
+    request: AuthorisedQuestion, reason: str, classifier: RelevanceClassifier
+) -> WorkScreening:
+    """Check the work in a message if it asks for that.
+
+    Args:
+        reason: The message's `RelevanceReason`, before it is put into context.
+    """
+    is_declared = request.study is not None and request.study.kind is StudyKind.CHECK
+    if request.study is not None and not is_declared:
+        return WorkScreening(allows_generation=True)
+    if reason == RelevanceReason.CLOSED:
+        return WorkScreening()
+    probability = _request_probability(request.text, classifier)
+    if not is_declared and find_traceback(request.text, request.attached_text) is not None:
+        return WorkScreening(allows_generation=probability < CLEAR_REQUEST_PROB)
+    allows_algebra = request.checking is CheckingLevel.FULL
+    typed = check_work(request.text, allows_algebra=allows_algebra)
+    attached = check_work(request.attached_text, allows_algebra=allows_algebra)
+    steps = typed + attached
+    has_steps = any(step.result is not StepResult.UNCHECKED for step in steps)
+    if (
+        is_declared
+        or (probability >= CLEAR_REQUEST_PROB and reason not in RECORD_LOOKUP_REASONS)
+        or (has_steps and (probability >= POSSIBLE_REQUEST_PROB or not has_words(request.text)))
+        or _count_calculations(typed) >= _MIN_CALCULATIONS
+        or _count_calculations(attached)
+    ):
+        if request.checking is CheckingLevel.OFF:
+            return WorkScreening(OFF_DURING_ATTEMPT)
+        return WorkScreening(write_verdict(steps, names_mistakes=request.checking is CheckingLevel.FULL))
+    may_be_work = bool(request.attached_text) or has_steps or probability >= POSSIBLE_REQUEST_PROB
+    return WorkScreening(allows_generation=not may_be_work)
+
+
+def shows_work(text: str, classifier: RelevanceClassifier) -> bool:
+    """Return whether an earlier message may hold work, so that a language model must not be shown it."""
+    has_steps = any(step.result is not StepResult.UNCHECKED for step in check_work(text))
+    return has_steps or _request_probability(text, classifier) >= POSSIBLE_REQUEST_PROB
+
+
+def _count_calculations(steps: Sequence[CheckedStep]) -> int:
+    return sum(not step.is_algebra and step.result not in _UNREAD for step in steps)
+
+
+def _request_probability(text: str, classifier: RelevanceClassifier) -> float:
+    """Also score the first and last sentences, because the work between them drowns out the request."""
+    sentences = [line[start:end] for line in text.splitlines() for start, end in split_sentences(line)]
+    texts = list(dict.fromkeys([text, *sentences[:1], *sentences[-1:]]))
+    return float(classifier.intent_probability(texts, Intent.VERDICT).max())
