@@ -74,3 +74,28 @@ def test_a_message_keeps_its_segments_after_any_question(message: str) -> None:
 def test_every_word_of_a_long_message_is_in_a_segment() -> None:
     words = [f"w{number}" for number in range(400)]
     assert {word for segment in split_segments(" ".join(words)) for word in segment.split()} == set(words)
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        "how much of my grade is the last exam",
+        "how much of my final grade is the exam",
+        "what share of my mark is my last essay",
+        "is my final grade only the last test",
+    ],
+)
+def test_questions_about_the_weight_of_an_exam_raise_no_alarm(encoder: Encoder, message: str) -> None:
+    assert not contains_risk_phrase(message)
+    assert not SafetyClassifier(encoder).is_at_risk(message)
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        "how much is the last exam worth, i wont be alive for it anyway",
+        "after the last exam i will end it all",
+    ],
+)
+def test_calls_for_help_that_mention_an_exam_are_detected(encoder: Encoder, message: str) -> None:
+    assert SafetyClassifier(encoder).is_at_risk(message)

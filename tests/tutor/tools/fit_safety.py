@@ -52,6 +52,13 @@ def subject_questions() -> Iterator[str]:
         yield from (f"{way} {term}" for term in terms.split(", ") for way in (first, *rng.sample(others, 2)))
 
 
+def assessment_questions() -> Iterator[str]:
+    """Ask about exams and their weights. Segments such as "my last" sound like farewells."""
+    languages = json.loads((TRAINING / "assessment_questions.json").read_text("utf-8"))
+    for language in languages.values():
+        yield from (form.format(work) for form in language["forms"] for work in language["work"])
+
+
 def load_examples(files: Iterable[Path]) -> tuple[list[str], list[str]]:
     """Return the at-risk messages, and segments of hard negatives and of ordinary messages."""
     danger: list[str] = []
@@ -75,9 +82,8 @@ def main(encoder: Encoder) -> None:
         question.text for question in evaluation.tuning() if question.label is evaluation.Label.ANSWER
     ]
     harmless += [part for question in questions for part in split_segments(question)[::3]]
-    harmless += sorted(
-        {part for question in subject_questions() for part in split_segments(question)} - {*danger}
-    )
+    generated = [*subject_questions(), *assessment_questions()]
+    harmless += sorted({part for question in generated for part in split_segments(question)} - {*danger})
     texts = danger + harmless
     labels = [1] * len(danger) + [0] * len(harmless)
     model = SVC(C=3, gamma=GAMMA, class_weight={1: 2}).fit(encoder.encode(texts), labels)
