@@ -11,6 +11,7 @@ from typing import Final
 
 MAX_RANGE: Final = 200
 _STEM_LENGTH: Final = 7
+_MAX_SYMBOL_LENGTH: Final = 2
 
 _SYNONYMS: Final = (
     "week wk w semaine woche semana",
@@ -45,6 +46,7 @@ _NUMBER: Final = r"\d{1,4}(?:\.\d{1,3})*"
 _TOKEN: Final = re.compile(
     rf"(?P<numbers>{_NUMBER}(?:(?:[-–]|\s*(?:[,&]|to|and|et|a|und|bis|y)\s*){_NUMBER})*)|[^\W\d_]+"
 )
+_NUMBER_FOLLOWS: Final = re.compile(r"[\s._-]*\d")
 _RANGE: Final = re.compile(rf"({_NUMBER})(?:\s*(?:[-–]|to|a|bis)\s*({_NUMBER}))?")
 
 
@@ -97,7 +99,10 @@ def parse_reference(text: str) -> Reference:
             pages.update(int(number) for number in _expand(word) if number.isdecimal())
         elif token["numbers"]:
             numbers.update((label, number) for number in _expand(word))
-        if label := _label_of(word):
+        label = _label_of(word)
+        if len(word) <= _MAX_SYMBOL_LENGTH and not _NUMBER_FOLLOWS.match(token.string, token.end()):
+            label = ""  # "p. 4" is a page, but "P(A)" and "p = 4" are formulas
+        if label:
             labels.add(label)
         elif not token["numbers"] and not _FILLER.fullmatch(word):
             words.add(word.removesuffix("s")[:_STEM_LENGTH])

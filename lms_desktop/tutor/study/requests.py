@@ -59,7 +59,7 @@ _MENTION: Final = re.compile(  # text after which "summary" or "practice quiz" i
 )
 _TERM_QUESTION: Final = re.compile(
     r"^(?:whats|what (?:is|are|does)|explain) (?!.*\b(?:about|say|cover)\W*$)"
-    r"(?:an? |(?:the )?(?:(?:ch|[lpw])(?:\d|\(| ?[=<>])"
+    r"(?:an? |(?:the )?(?:(?:ch|[lpw])\d"
     r"|(?:file|page|presentation|session) (?!three|seven|eight|eleven|twelve|about|number)[a-z]{5}))"
 )
 _LENGTH: Final = re.compile(
