@@ -26,7 +26,7 @@ from lms_desktop.documents.office.conversion import (
 from lms_desktop.documents.office.package import OfficePackage
 from lms_desktop.documents.office.reader import paginate, read_sections
 from lms_desktop.documents.text.encoding import decode_text
-from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK, TEXT_ATTACHMENT
+from lms_desktop.documents.text.layout import CELL_MARK, TEXT_ATTACHMENT, without_code_marks
 from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.resources import resource
 from lms_desktop.system.limited_process import WALL_CLOCK_FACTOR
@@ -139,7 +139,7 @@ def _typeset_text(sections: Sequence[str], title: str, notice: str) -> bytes:
     for number, section in enumerate(sections):
         if number:
             typesetter.new_page()
-        text = section.replace(CODE_MARK, "").replace(CELL_MARK, "  |  ")
+        text = without_code_marks(section).replace(CELL_MARK, "  |  ")
         typesetter.add_text(typeset.make_printable(text, code=False))
     typesetter.finish()
     return bytes(output.data().data())

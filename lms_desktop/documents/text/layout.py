@@ -1,7 +1,8 @@
 """Layout text: the format in which every kind of document reaches the tutor.
 
 It is plain text with blank lines between paragraphs. A line of code starts with `CODE_MARK`, and each table
-cell with `CELL_MARK`. Both count as whitespace, so search and embeddings see only the words.
+cell with `CELL_MARK`. In a line that a program printed, `OUTPUT_MARK` follows `CODE_MARK`. All three count as
+whitespace, so search and embeddings see only the words.
 Each line of a transcript starts with `TIME_MARK`, its offset in milliseconds and a space.
 """
 
@@ -14,6 +15,9 @@ from typing import Final, NamedTuple
 CODE_MARK: Final = "\x1e"
 CELL_MARK: Final = "\x1f"
 TIME_MARK: Final = "\x1d"
+OUTPUT_MARK: Final = "\x1c"
+LAYOUT_VERSION: Final = 2
+"""Raise it when the same file gives a different text, so that computers read their courses again."""
 TEXT_ATTACHMENT: Final = "lms-desktop-text.json"
 """The file embedded in an office document's PDF preview that holds the layout text of each page."""
 MONOSPACE_FONT: Final = re.compile(
@@ -22,6 +26,7 @@ MONOSPACE_FONT: Final = re.compile(
 
 _SUPERSCRIPTS: Final = dict(zip("0123456789+-−–=()ni", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻⁻⁼⁽⁾ⁿⁱ", strict=True))
 _SUBSCRIPTS: Final = dict(zip("0123456789+-−–=()ni", "₀₁₂₃₄₅₆₇₈₉₊₋₋₋₌₍₎ₙᵢ", strict=True))
+_NUMBER: Final = re.compile(r"\d+(?:\.\d+)?")
 _ORDINAL_OR_SYMBOL: Final = re.compile(r"st|nd|rd|th|e|er|re|ère|ème|[^\w+−–-]*")
 _CODE_PUNCTUATION: Final = re.compile(r"[={}<>\[\]$#*_]|\w\(|;$|\b[A-Z]{3,} ")
 _STATEMENT: Final = re.compile(
@@ -37,10 +42,25 @@ class Line(NamedTuple):
     is_monospace: bool = False
 
 
-def code_block(code: str) -> str:
-    """Mark every line as code, removing the indentation that all have in common."""
+def code_block(code: str, *, is_output: bool = False) -> str:
+    """Mark every line as code, removing the indentation that all have in common.
+
+    In an interactive Python session, output runs from a prompt to the next blank line, as in doctest.
+    """
     lines = textwrap.dedent(code.replace("\xa0", " ").expandtabs(4)).strip("\n").split("\n")
-    return "\n".join(CODE_MARK + line.rstrip() for line in lines)
+    marked = []
+    follows_prompt = False
+    for line in map(str.rstrip, lines):
+        is_prompt = line.lstrip().startswith((">>>", "...") if follows_prompt else ">>>")
+        follows_prompt = is_prompt or (follows_prompt and bool(line))
+        is_printed = is_output or (follows_prompt and not is_prompt)
+        marked.append(CODE_MARK + OUTPUT_MARK * is_printed + line)
+    return "\n".join(marked)
+
+
+def without_code_marks(layout: str) -> str:
+    """Return layout text in which code and output are ordinary lines."""
+    return layout.replace(CODE_MARK, "").replace(OUTPUT_MARK, "")
 
 
 def table_row(cells: Iterable[str]) -> str:
@@ -61,7 +81,7 @@ def script(text: str, *, raised: bool) -> str:
 
 def parenthesize(term: str) -> str:
     """Put parentheses around a term unless it is one number or character."""
-    return term if len(term) < 2 or term.isdecimal() else f"({term})"
+    return term if len(term) < 2 or _NUMBER.fullmatch(term) else f"({term})"
 
 
 def join_lines(lines: Sequence[Line], separator: str = "\n") -> str:

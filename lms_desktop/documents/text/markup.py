@@ -7,7 +7,6 @@ from typing import Any, Final
 
 from lms_desktop.documents.text.layout import (
     CELL_MARK,
-    CODE_MARK,
     TIME_MARK,
     Line,
     code_block,
@@ -15,6 +14,7 @@ from lms_desktop.documents.text.layout import (
     parenthesize,
     script,
     table_row,
+    without_code_marks,
 )
 from lms_desktop.formats.csv_table import csv_reader
 from lms_desktop.formats.file_types import FileType, file_type
@@ -66,7 +66,7 @@ def read_markdown(text: str) -> str:
 def message_to_plain_text(text: str) -> str:
     """Return an answer or quote without its Markdown, keeping lines, indentation, bullets and TeX."""
     html = re.sub(r"</?code\b[^>]*>", "", markdown_to_html(text, is_message=True))
-    lines = _read_html(html).replace(CODE_MARK, "").split("\n")
+    lines = without_code_marks(_read_html(html)).split("\n")
     return "\n".join(line.removeprefix(CELL_MARK).replace(CELL_MARK, " | ") for line in lines)
 
 
@@ -120,7 +120,7 @@ def _read_notebook(notebook: dict[str, Any]) -> Iterator[str]:
             if output["output_type"] == "error":
                 text = f"{output['ename']}: {output['evalue']}"
             if 0 < len(text) <= _MAX_OUTPUT_CHARS and "\x1b" not in text and not _OBJECT_REPR.fullmatch(text):
-                yield code_block(text)
+                yield code_block(text, is_output=True)
 
 
 def parse_html(html: str) -> Any:
@@ -151,7 +151,8 @@ def read_element(element: Any) -> str:
         case "pre":
             for line_break in element.iter("br"):
                 line_break.text = "\n"
-            return f"\n\n{code_block(element.text_content())}\n\n"
+            is_output = bool(element.xpath("samp | code[@class='language-output']"))
+            return f"\n\n{code_block(element.text_content(), is_output=is_output)}\n\n"
         case "code" | "kbd" if element.text_content().strip():
             return f"`{element.text_content()}`"
         case "table" if not element.xpath(".//pre | .//table"):  # otherwise it only lays out the page

@@ -7,8 +7,9 @@ from typing import Any, Final
 
 from pypdfium2 import raw
 
+from lms_desktop.documents.text.glyphs import Glyph, font_name
 from lms_desktop.documents.text.layout import MONOSPACE_FONT, Line, join_lines, script, table_row
-from lms_desktop.documents.text.reading_order import Glyph, font_name, read_glyphs
+from lms_desktop.documents.text.reading_order import read_glyphs
 
 _MAX_ANALYSED_CHARS: Final = 20_000  # per page
 _MIN_TABLE_ROWS: Final = 3
@@ -55,7 +56,7 @@ def _split_lines(glyphs: list[Glyph]) -> list[_TextLine]:
         if (
             _MIN_SCRIPT_SHIFT * size < abs(shift) < _MAX_SCRIPT_SHIFT * size
             and abs(advance) < _COLUMN_GAP * size
-            and not glyph.is_fraction
+            and not glyph.is_compound
             and _SCRIPT_BASE.match(lines[-1].last.char)
             and glyph.size < _MAX_SCRIPT_SIZE * lines[-1].last.size
         ):
@@ -77,7 +78,8 @@ def _split_lines(glyphs: list[Glyph]) -> list[_TextLine]:
                 lines[-1].cells[-1] += space
             lines[-1].cells[-1] += char
             lines[-1].last, baseline = glyph, glyph.baseline
-        previous_x, previous_level = glyph.left, level
+        previous_x = glyph.right - _CHAR_WIDTH * size if glyph.is_compound else glyph.left
+        previous_level = level
     if shifted:
         lines[-1].cells[-1] += _format_script(shifted, previous_level)
     return lines

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import msgspec
 
+from lms_desktop.documents.text.layout import LAYOUT_VERSION
 from lms_desktop.formats.file_types import file_extension, is_indexable
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, Document, DocumentFile, DocumentStatus, IndexCourse
@@ -26,6 +27,7 @@ from lms_desktop.trust.receipts import FileEntry
 from lms_desktop.wire import encode
 
 FILE = "indexed.json"
+VERSION_FILE = "layout-version"
 _PART_BYTES = MAX_FRAME_BYTES // 2
 DISK_RESERVE_BYTES = 1 << 30
 """Disk space left for the ledger. A file that does not fit waits until others are deleted."""
@@ -52,6 +54,7 @@ class CourseLibrary:
         self._texts = folder / "text"
         remove_folder(self._files, ignore_errors=True)
         self._files.mkdir(parents=True, exist_ok=True)
+        _discard_outdated_text(folder)
         self._indexed = _load_statuses(folder / FILE)
 
     def courses(self) -> list[int]:
@@ -174,6 +177,26 @@ def _split_into_messages(course: int, documents: Sequence[Document]) -> tuple[In
         size += document_size
     last = len(parts) - 1
     return tuple(IndexCourse(course, 0, tuple(part), position < last) for position, part in enumerate(parts))
+
+
+def delete_index(folder: Path) -> None:
+    """Delete the index and the extracted text from the tutor's data folder. No worker may be running."""
+    for path in folder.glob("index.db*"):
+        remove(path, missing_ok=True)
+    remove_folder(folder / "text", ignore_errors=True)
+
+
+def _discard_outdated_text(folder: Path) -> None:
+    """Have the courses read again if another release extracted their text."""
+    marker = folder / VERSION_FILE
+    version = str(LAYOUT_VERSION).encode()
+    try:
+        if not marker.exists() or read(marker) != version:
+            delete_index(folder)
+            remove(folder / FILE, missing_ok=True)
+            filesystem.write_atomically(marker, version, 0o600)
+    except OSError as error:  # the old text still answers questions
+        _log.warning("Cannot discard the tutor's outdated index: %s", error)
 
 
 def _load_statuses(path: Path) -> dict[int, dict[str, DocumentStatus]]:

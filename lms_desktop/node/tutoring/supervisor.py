@@ -22,6 +22,7 @@ from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.transport.authenticator import Authenticator
 from lms_desktop.node.transport.sockets import Context
+from lms_desktop.node.tutoring.library import delete_index
 from lms_desktop.node.tutoring.worker_process import WorkerProcess
 from lms_desktop.protocol.tutor import (
     FAULT_PREFIX,
@@ -32,7 +33,6 @@ from lms_desktop.protocol.tutor import (
     WorkerCommand,
     WorkerReport,
 )
-from lms_desktop.system import filesystem
 
 POLL_INTERVAL_S = 0.2
 PING_INTERVAL_S = 1.0
@@ -171,7 +171,7 @@ class WorkerSupervisor:
             if self._index_cleared is not None:
                 cleared, self._index_cleared = self._index_cleared, None
                 try:
-                    await asyncio.to_thread(_delete_index, self._folder)
+                    await asyncio.to_thread(delete_index, self._folder)
                     cleared.set_result(None)
                 except OSError as error:
                     cleared.set_exception(error)
@@ -279,10 +279,3 @@ class WorkerSupervisor:
                 self._changed.clear()
         except TimeoutError:
             return
-
-
-def _delete_index(folder: Path) -> None:
-    """Delete the index and the extracted text."""
-    for path in folder.glob("index.db*"):
-        filesystem.remove(path, missing_ok=True)
-    filesystem.remove_folder(folder / "text", ignore_errors=True)

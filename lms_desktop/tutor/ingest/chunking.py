@@ -19,7 +19,7 @@ from dataclasses import dataclass, field, replace
 from itertools import accumulate, groupby, pairwise
 from typing import Final, TypeAlias
 
-from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK, TIME_MARK
+from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK, OUTPUT_MARK, TIME_MARK
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.quoting import excerpt, slice_layout, to_markdown, visible_offsets
 
@@ -178,7 +178,7 @@ class Passage:
         file: The number of the file among the document's attachments.
         layout: `text` with its original whitespace, which records code, tables and paragraphs.
         times_ms: For subtitles, the offset in the recording at which each sentence starts.
-        non_answers: Indices of the sentences that are review questions, objectives or contents.
+        non_answers: Indices of the sentences that explain nothing (see `mark_non_answers`).
     """
 
     document: int
@@ -198,8 +198,24 @@ class Passage:
 
     def sentences_with_lines(self) -> list[str]:
         """Return the sentences with their line breaks. A short heading is the first line of its sentence."""
-        text = "\n".join(filter(None, map(normalize_whitespace, (self.layout or self.text).split("\n"))))
+        text = self._text_with_lines()
         return [text[start:end] for start, end in self.sentences]
+
+    def continued_lines(self) -> list[bool]:
+        """Return whether each sentence starts in the middle of a line."""
+        text = self._text_with_lines()
+        return [text[:start].endswith(" ") for start, _ in self.sentences]
+
+    def _text_with_lines(self) -> str:
+        return "\n".join(filter(None, map(normalize_whitespace, (self.layout or self.text).split("\n"))))
+
+    def is_code(self, start: int, end: int, *, only_output: bool = False) -> bool:
+        """Return whether all of `text[start:end]` is in a code block, or is what a program printed."""
+        mark = CODE_MARK + OUTPUT_MARK * only_output
+        if mark not in self.layout:
+            return False
+        lines = excerpt(self.layout, self.text, start, end).split("\n")
+        return all(line.startswith(mark) for line in lines if line.strip())
 
     def markdown(self, start: int, end: int) -> str:
         """Format `text[start:end]` as a quote, with its code blocks, lists and tables."""

@@ -1,23 +1,28 @@
 """Finds the sentences that name a topic without explaining it: review questions, objectives and contents.
 
-They resemble a student's question more than its answer does, so every ranker favours them.
+They resemble a student's question more than its answer does, so every ranker favours them. So do the options
+of a multiple-choice question, most of which are false, headings with nothing under them, and program output.
 """
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence, Set
 from dataclasses import replace
-from itertools import groupby
+from itertools import groupby, pairwise
+from statistics import median_low
 from typing import Final
 
 from lms_desktop.tutor.ingest.chunking import Passage
 
 _MAX_SETUP_SENTENCES: Final = 4  # statements in a row within an exercise; more mean that the exercises ended
+_MAX_OPTION_DISTANCE: Final = 8  # sentences from a question to its first option, and between options
 
 _QUESTION: Final = re.compile(r"[?؟？][\"'”»)\s]*$|_{4}")
 _LIST_ITEM: Final = re.compile(r"[•◦▪‣⁃●○■□➢✓*·–—\uf0a7\uf0b7-]\s|\(?\d+(?:\.\d+)*[.)]?\s")
 _OPTION: Final = re.compile(r"\W*[A-Ea-e1-5][.):]\s")
-_SECOND_OPTION: Final = re.compile(r"(?:^|[\s(])[Bb][.):]\s")
-_HEADER_ABOVE_OPTION: Final = re.compile(r".*\n[A-Ea-e][.)]\s")
+_OPTION_LETTERS: Final = ("abcdef", "ABCDEF", "أبجده", "कखगघ")
+_LETTER_MARKER: Final = re.compile(r"(?:^\W{0,3}|\s\()([^\W\d_])[.):]\s|\s([^\W\d_])\)\s", re.MULTILINE)
+_ASKS: Final = re.compile(r"[?؟？](?!\w)|_{4}")
+_HEADING: Final = re.compile(r"(?:[\d.]+ )?[^\W\d_][^\d.,:;=%!?。।]{0,100}")
 _ITEM_START: Final = r"(?:[A-Z][\w ]{0,18}\n)?\W*(?:\w{1,3}[.)]\s+)?"
 _INSTRUCTION: Final = re.compile(
     rf"{_ITEM_START}(?:Describe|Explain|Discuss|Understand|Distinguish|Summari[sz]e|Compare and contrast"
@@ -73,7 +78,14 @@ def mark_non_answers(passages: Iterable[Passage]) -> Iterator[Passage]:
         file = list(group)
         sentences = [sentence for passage in file for sentence in passage.sentences_with_lines()]
         pages = [passage.page for passage in file for _ in passage.sentences]
-        marked = {*_find_overviews(sentences, pages), *_find_exercises(sentences, pages)}
+        spans = [(passage, *span) for passage in file for span in passage.sentences]
+        prose = [
+            "" if passage.is_code(start, end) else sentence
+            for sentence, (passage, start, end) in zip(sentences, spans, strict=True)
+        ]
+        continues_line = [flag for passage in file for flag in passage.continued_lines()]
+        marked = {*_find_overviews(prose, pages), *_find_exercises(prose)}
+        marked.update(_find_options(prose, pages, continues_line))
         for order in (range(len(sentences)), range(len(sentences))[::-1]):
             for index in order:
                 beside = {index - 1, index + 1} & marked
@@ -81,6 +93,12 @@ def mark_non_answers(passages: Iterable[Passage]) -> Iterator[Passage]:
                     not is_question(sentences[other]) for other in beside
                 ):
                     marked.add(index)
+        marked.update(list(_find_bare_headings(prose, pages, marked)))
+        marked.update(
+            index
+            for index, (passage, start, end) in enumerate(spans)
+            if passage.is_code(start, end, only_output=True)
+        )
         first = 0
         for passage in file:
             indices = range(len(passage.sentences))
@@ -105,8 +123,70 @@ def _find_overviews(sentences: Sequence[str], pages: Sequence[int]) -> Iterator[
             yield index
 
 
-def _find_exercises(sentences: Sequence[str], pages: Sequence[int]) -> Iterator[int]:
-    """Yield questions and their options and, under a heading, the statements that set them up."""
+def _find_options(
+    sentences: Sequence[str], pages: Sequence[int], continues_line: Sequence[bool]
+) -> Iterator[int]:
+    """Yield each list of options a, b, c that follows a question, from that question on."""
+    question = None
+    index = 0
+    while index < len(sentences):
+        sentence = sentences[index]
+        if question is not None and (
+            index - question > _MAX_OPTION_DISTANCE
+            or pages[index] > pages[question] + 1
+            or _END_OF_EXERCISES.search(sentence)
+        ):
+            question = None
+        if _ASKS.search(sentence):
+            question = index
+        if question is not None and (end := _end_of_options(sentences, index)):
+            while end < len(sentences) and continues_line[end]:
+                end += 1
+            yield from range(question, end)
+            question = None
+            index = end
+        else:
+            index += 1
+
+
+def _end_of_options(sentences: Sequence[str], first: int) -> int | None:
+    """Return the index after the list of options that starts in a sentence, or None if none does."""
+    letters = _letter_markers(sentences[first])
+    alphabet = next((alphabet for alphabet in _OPTION_LETTERS if letters[:1] == [alphabet[0]]), "")
+    starts: list[int] = []
+    index = first
+    while alphabet and index < len(sentences) and index - max(starts, default=first) <= _MAX_OPTION_DISTANCE:
+        letters = _letter_markers(sentences[index])
+        if starts and alphabet[0] in letters:
+            break
+        for letter in letters:
+            if alphabet[len(starts) :].startswith(letter):
+                starts.append(index)
+        index += 1
+    if len(starts) < 2:
+        return None
+    lengths = [after - before for before, after in pairwise(starts)]
+    return min(starts[-1] + max(1, median_low(lengths)), index)  # the last option is as long as most others
+
+
+def _letter_markers(sentence: str) -> list[str]:
+    return [match[1] or match[2] for match in _LETTER_MARKER.finditer(sentence)]
+
+
+def _find_bare_headings(sentences: Sequence[str], pages: Sequence[int], marked: Set[int]) -> Iterator[int]:
+    """Yield the headings that have only non-answers under them. A single question may introduce an answer."""
+    for index, sentence in enumerate(sentences[:-1]):
+        is_page_start = index == 0 or pages[index - 1] != pages[index]
+        starts_section = is_page_start or index - 1 in marked or sentences[index - 1].endswith(".")
+        is_answered = pages[index + 2 : index + 3] == [pages[index]] and index + 2 not in marked
+        first_line, _, rest = sentence.partition("\n")
+        is_heading = _HEADING.fullmatch(sentence) and len(rest) < len(first_line)
+        if starts_section and is_heading and index + 1 in marked and not is_answered:
+            yield index
+
+
+def _find_exercises(sentences: Sequence[str]) -> Iterator[int]:
+    """Yield questions and their numbered options and, under a heading, the statements that set them up."""
     is_in_exercises = is_multiple_choice = False
     last = -2  # the latest sentence that was yielded
     for index, sentence in enumerate(sentences):
@@ -115,19 +195,8 @@ def _find_exercises(sentences: Sequence[str], pages: Sequence[int]) -> Iterator[
         if _EXERCISES.search(sentence):
             is_in_exercises, last = True, index - 1
         elif is_question(sentence) or _INSTRUCTION.match(sentence):
-            following = "\n".join(sentences[index + 1 : index + 4])
-            is_multiple_choice = "of the following" in sentence or bool(_SECOND_OPTION.search(following))
-        elif (
-            last == index - 1
-            and (is_in_exercises or is_multiple_choice)
-            and (
-                _OPTION.match(sentence)
-                or (
-                    pages[index] != pages[last]
-                    and _HEADER_ABOVE_OPTION.match("\n".join(sentences[index : index + 2]))
-                )
-            )
-        ):
+            is_multiple_choice = "of the following" in sentence
+        elif last == index - 1 and (is_in_exercises or is_multiple_choice) and _OPTION.match(sentence):
             pass
         elif not (is_in_exercises and _IMPERATIVE.match(sentence)):
             continue

@@ -5,7 +5,7 @@ import textwrap
 from itertools import groupby
 from typing import Final
 
-from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK
+from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK, without_code_marks
 
 MAX_MARKDOWN_CHARS: Final = 800  # the limit of `QuotedPassage.quote`
 
@@ -78,7 +78,7 @@ def _format(layout: str) -> str:
 
 
 def _format_code(lines: list[str]) -> str:
-    code = textwrap.dedent("\n".join(re.sub(r"\s", " ", line) for line in lines))
+    code = textwrap.dedent("\n".join(re.sub(r"\s", " ", without_code_marks(line)) for line in lines))
     fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", code))])
     return f"{fence}\n{code}\n{fence}"
 

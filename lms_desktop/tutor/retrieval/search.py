@@ -96,12 +96,15 @@ def select_quotes(hits: Sequence[Hit], limit: int = MAX_QUOTES) -> tuple[QuotedP
     """Return up to `limit` distinct quotes from the hits, in rank order.
 
     A quote is a run of whole sentences around a passage's best sentence, formatted as Markdown. Its text
-    has at most `MAX_QUOTE_CHARS` characters; a longer sentence is truncated at a word boundary.
+    has at most `MAX_QUOTE_CHARS` characters; a longer sentence is truncated at a word boundary. A passage
+    that has only non-answers gives no quote.
     """
     sources: list[QuotedPassage] = []
     for hit in hits:
         if len(sources) == limit:
             break
+        if not quotable_sentences(hit.passage):
+            continue
         new = _extract_quote(hit)
         if new.quote and not any(
             new.quote in source.quote or source.quote in new.quote for source in sources
@@ -166,8 +169,8 @@ def _answer_weights(hit: Hit, texts: Sequence[str], quotable: Collection[int]) -
 def _extract_quote(hit: Hit) -> QuotedPassage:
     """Quote the run of sentences, within one section, that is likeliest to hold the answer."""
     passage, spans = hit.passage, hit.passage.sentences
-    quotable = quotable_sentences(passage) or range(len(spans))
-    explanations = [index for index in quotable if index not in passage.non_answers] or quotable
+    quotable = quotable_sentences(passage)
+    explanations = [index for index in quotable if index not in passage.non_answers]
     texts = passage.sentences_with_lines()
     weights = _answer_weights(hit, texts, quotable)
     headings = [

@@ -128,7 +128,12 @@ def _question_spans(page: Passage) -> Iterator[tuple[re.Match[str], int]]:
     """
     marked = _RUN_ON_LIST.sub(lambda run: run[0].replace("? ", "?\n"), mark_breaks(page.layout))
     blocks = list(_BLOCK.finditer(marked.replace("?\n", f"?{BLOCK_BREAK}")))
+    blocks = [block for block in blocks if not page.is_code(*block.span())]
     is_question = [bool(_QUESTION.search(block["text"])) for block in blocks]
+    is_entry = [
+        asks and bool(block["marker"] or _ONLY_QUESTIONS.fullmatch(block["text"]))
+        for block, asks in zip(blocks, is_question, strict=True)
+    ]
     is_under_heading, end = False, 0
     for position, block in enumerate(blocks):
         if block.start() < end:
@@ -141,9 +146,8 @@ def _question_spans(page: Passage) -> Iterator[tuple[re.Match[str], int]]:
             continue
         options = _options(blocks[position + 1 :])
         end = (options or [block])[-1].end()
-        is_listed = sum(is_question[max(0, position - 1) : position + 2]) > 1 and (
-            block["marker"] or _ONLY_QUESTIONS.fullmatch(text)
-        )
+        neighbours = is_question if block["marker"] else is_entry  # a heading may be followed by a question
+        is_listed = is_entry[position] and sum(neighbours[max(0, position - 1) : position + 2]) > 1
         is_incomplete = _NEEDS_CONTEXT.search(text) or (_NEEDS_OPTIONS.search(text) and not options)
         if (is_under_heading or options or is_listed) and len(text) in _QUESTION_CHARS and not is_incomplete:
             yield block, end
@@ -153,7 +157,8 @@ def _options(blocks: Sequence[re.Match[str]]) -> list[re.Match[str]]:
     """Return the leading blocks that are marked a, b, c or 1, 2, 3, if there are at least three."""
     options = []
     for block, markers in zip(blocks, ("aA1", "bB2", "cC3", "dD4", "eE"), strict=False):
-        if not re.match(rf"\W{{0,3}}[{markers}][.):]\s[^?]*$", block[0]):
+        marker = re.match(rf"\W{{0,3}}([{markers}])[.):]\s", block[0])
+        if marker is None or (marker[1].isdecimal() and "?" in block[0]):  # numbered questions are a list
             break
         options.append(block)
     return options if len(options) >= 3 else []

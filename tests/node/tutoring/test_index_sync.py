@@ -2,6 +2,8 @@
 
 import asyncio
 import shutil
+import sqlite3
+from contextlib import closing
 from hashlib import sha256
 from pathlib import Path
 
@@ -179,3 +181,20 @@ def _record(request: WorkerCommand, requests: list[IndexCourse]) -> bool:
     assert isinstance(request, IndexCourse)
     requests.append(request)
     return True
+
+
+def test_text_that_another_release_extracted_is_read_again(tmp_path: Path) -> None:
+    store = temporary_store(tmp_path / "blobs", reserve_bytes=0)
+    folder = tmp_path / "tutor"
+    files = [folder / "text" / "cached.json", folder / "index.db", folder / "indexed.json"]
+
+    def survivors() -> list[Path]:
+        files[0].parent.mkdir(parents=True, exist_ok=True)
+        for file in files:
+            file.write_text("{}")
+        with closing(sqlite3.connect(":memory:")) as db:
+            CourseLibrary(db, store, folder)
+        return [file for file in files if file.exists()]
+
+    assert survivors() == []
+    assert survivors() == files

@@ -1,9 +1,13 @@
 """Telling review questions, objectives and contents from explanations."""
 
+import json
+
 import pytest
 
+from lms_desktop.documents.text.markup import read_text_document
 from lms_desktop.tutor.ingest.chunking import chunk_page
 from lms_desktop.tutor.ingest.non_answers import mark_non_answers
+from lms_desktop.tutor.retrieval.search import Hit, select_quotes
 
 EXPLANATION = "Water moves towards the more concentrated solution."
 
@@ -55,3 +59,55 @@ def test_steps_and_answers_after_a_question_remain(answer: str) -> None:
 def test_objectives_do_not_swallow_the_rest_of_a_syllabus(marker: str, rest: str) -> None:
     objectives = f"Course objectives\n\nStudents will be able to:\n\n{marker}Use a microscope safely"
     assert explanations(f"{objectives}\n\n{rest}") == " ".join(rest.split())
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "What moves in osmosis? Choose the best answer.\n\n(a) Salt moves in.\n(b) Nothing moves at all.",
+        "Which claim holds?\n\nA. Salt moves in. The cell then bursts open.\n\n"
+        "B. Nothing moves at all. The cell keeps its size.",
+        "Does salt cross the membrane? Look at the table first.\n\n(a) Yes, all of it (b) No, none of it",
+        "ما الذي ينتقل في الخاصية الأسموزية؟\n\n"
+        "أ) ينتقل الملح إلى داخل الخلية.\n\nب) لا ينتقل أي شيء على الإطلاق.",
+        "Osmosis in plant cells\n\nWhat moves in osmosis?\n\na) Salt moves in.\nb) Nothing moves at all.",
+    ],
+    ids=["instruction", "long options", "one line", "Arabic", "heading"],
+)
+def test_options_and_their_heading_are_not_explanations(text: str) -> None:
+    assert explanations(f"{text}\n\n{EXPLANATION}") == EXPLANATION
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "There are two ways into a cell.\n\n(a) Diffusion needs no energy.\n(b) Active transport needs it.",
+        "Solution\n\n(a) The cell swells in water.\n(b) The cell shrinks in brine.",
+    ],
+)
+def test_lettered_lists_that_are_not_options_remain(text: str) -> None:
+    question = "What happens to the cell?\n\n" * text.startswith("Solution")
+    assert explanations(question + text) == " ".join(text.split())
+
+
+def test_a_heading_above_a_question_and_its_answer_remains() -> None:
+    heading = "Osmosis in living plant cells"
+    assert explanations(f"{heading}\n\nWhat moves in osmosis?\n\n{EXPLANATION}") == f"{heading} {EXPLANATION}"
+
+
+def test_program_output_is_not_an_explanation() -> None:
+    cell = {
+        "cell_type": "code",
+        "source": "print(guess) # is this the right way round?",
+        "outputs": [{"output_type": "stream", "text": "Salt moves towards the weaker solution."}],
+    }
+    notebook = json.dumps({"cells": [cell, {"cell_type": "markdown", "source": EXPLANATION}]})
+    assert explanations(read_text_document("a.ipynb", notebook)) == f"{cell['source']} {EXPLANATION}"
+    fence = f"```output\nSalt moves towards the weaker solution.\n```\n\n{EXPLANATION}"
+    assert explanations(read_text_document("a.md", fence)) == EXPLANATION
+
+
+def test_a_passage_of_options_gives_no_quote() -> None:
+    page = "What moves in osmosis?\n\na) Salt moves into the cell.\nb) Nothing moves at all."
+    (passage,) = mark_non_answers(chunk_page(1, 1, page))
+    assert select_quotes([Hit(passage, 0.9, (0.9,) * len(passage.sentences))]) == ()

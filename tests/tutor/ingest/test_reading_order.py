@@ -84,3 +84,48 @@ Red blood cells have none.
         (724_000, "Muscle cells have thousands of them."),
         (3_600_000, "Red blood cells have none."),
     ]
+
+
+def draw_fraction(canvas: Canvas, top: str, bottom: str, centre: float, width: float) -> None:
+    canvas.drawCentredString(centre, 508, top)
+    canvas.line(centre - width / 2, 503, centre + width / 2, 503)
+    canvas.drawCentredString(centre, 490, bottom)
+
+
+@pytest.mark.parametrize("is_painted_last", [False, True])
+def test_stacked_fractions_keep_their_bar_in_any_font(is_painted_last: bool) -> None:
+    canvas = Canvas(io.BytesIO())
+    steps = [
+        lambda: canvas.drawString(72, 560, "Density is mass per volume."),
+        lambda: canvas.drawRightString(190, 500, "density ="),
+        lambda: canvas.drawString(310, 500, "= 3"),
+        lambda: canvas.drawString(72, 440, "A dense body sinks."),
+    ]
+    steps.insert(4 if is_painted_last else 2, lambda: draw_fraction(canvas, "total mass", "20", 250, 100))
+    for step in steps:
+        step()
+    assert read_lines(canvas.getpdfdata()) == [
+        "Density is mass per volume.",
+        "density = (total mass)/20 = 3",
+        "A dense body sinks.",
+    ]
+
+
+def test_a_root_in_a_fraction_keeps_its_extent() -> None:
+    canvas = Canvas(io.BytesIO())
+    canvas.drawRightString(220, 500, "error =")
+    canvas.drawCentredString(250, 508, "s")
+    canvas.line(230, 503, 270, 503)
+    canvas.drawRightString(240, 489, "√")
+    canvas.line(240, 500, 266, 500)
+    canvas.drawString(240, 489, "n + 1")
+    assert read_lines(canvas.getpdfdata()) == ["error = s/(√(n + 1))"]
+
+
+@pytest.mark.parametrize(("height", "width"), [(506.5, 42), (503, 120)], ids=["underline", "table rule"])
+def test_other_lines_are_not_fractions(height: float, width: float) -> None:
+    canvas = Canvas(io.BytesIO())
+    canvas.drawCentredString(250, 508, "Volume")
+    canvas.line(250 - width / 2, height, 250 + width / 2, height)
+    canvas.drawCentredString(250, 492, "20")
+    assert read_lines(canvas.getpdfdata()) == ["Volume", "20"]

@@ -33,6 +33,12 @@ TEXTS = {
         "4. Why do gases diffuse quickly in alveoli?\n5. What does mitosis do?\n"
         "6. What does the diaphragm do?"
     ),
+    "Input.md": (
+        "# Waiting or asking?\n\nThe input function waits for a line. Why would a program wait?\n\n"
+        "```\n>>> reply = input(prompt)\nWould you like to type some more input?\n"
+        "Can you repeat that please?\n```\n\nWhich prompt asks for a number?\n\n"
+        "A. What is your name, please?\n\nB. How old are you this year?\n\nC. Where do you go to school?"
+    ),
     "Heart.txt": (
         "1. How many chambers has the heart?\n2. What do valves do?\n\nAnswers. (1) Four. (2) Stop backflow."
     ),
@@ -144,6 +150,7 @@ def test_unknown_name_is_not_replaced_by_another(course: Course, text: str) -> N
         "summarise the football match",
         "summarise world war 2",
         *("what is CH4", "explain p53", "what is L2?", "what does p = 1 mean", "what is a cell file"),
+        *("P(A)=0.5 and P(B)=0.4, what is P(A and B)", "if W = 20 and L = 4, what is P"),
         *("explain the two sample test", "are flashcards good for memory", "were they allowed to practise?"),
         *("can i retake the practice quiz", "what is my score on the practice test"),
         *("help me with the review question about osmosis", "can the doctor test me for diabetes"),
@@ -219,3 +226,9 @@ def test_options_on_the_next_page_are_not_explanations(course: Course) -> None:
 
 def test_summary_skips_the_labels_of_diagrams(course: Course) -> None:
     assert [source.page for source in ask(course, "summarise kidneys").sources] == [1, 2, 3, 10, 11, 12]
+
+
+def test_headings_options_and_program_output_are_not_asked_as_questions(course: Course) -> None:
+    (question,) = ask(course, "quiz me on input").sources[::2]
+    assert question.quote.startswith("Which prompt asks for a number?")
+    assert question.quote.endswith("Where do you go to school?")
