@@ -85,3 +85,12 @@ def test_without_the_reranker_the_tutor_answers_and_says_how_to_get_it(
     assert "loses its shape" in result.quotes[0].quote
     (warning,) = trial.problems
     assert "tutor get minilm" in warning
+
+
+def test_textbook_is_found_in_the_syllabus(tmp_path: Path) -> None:
+    (folder := tmp_path / "course").mkdir()
+    (folder / "Syllabus.txt").write_text("The textbook is Cells and Tissues, by Okafor and Lind.")
+    (folder / "Slides.txt").write_text("We need a stain to see cells. This example is from the textbook.")
+    with closing(Trial(load_trial_course(folder), tmp_path, None)) as trial:
+        trial.build_index(lambda done, total: None)
+        assert "Okafor" in trial.ask(TrialQuestion("what is the textbook")).quotes[0].quote

@@ -14,7 +14,7 @@ from tests.e2e.scenario.submission_steps import MIA, YUSUF, ZOFIA
 from tests.e2e.scenario.tutor_steps import QUESTION, ask, wait_for_tutor
 
 OFF_TOPIC = "Who is going to win the football on Saturday?"
-BORDERLINE = "How do trees store data?"  # Near the subject. A named topic that the course lacks is declined.
+BORDERLINE = "How do trees store data?"  # near the subject, but not in the course
 TO_INSTRUCTOR = "I see that it never ends, but not which of the two lines I should change."
 FROM_ZOFIA = "May we write the trace by hand and photograph it?"
 

@@ -154,6 +154,7 @@ def test_english_reranker_is_the_last_resort_until_a_later_download(
 
 
 @pytest.mark.llm
+@pytest.mark.filterwarnings("ignore")  # torch's tracer warns about itself and the model
 def test_quantized_export_of_the_real_model_passes_the_probes(
     mirror: Mirror, monkeypatch: pytest.MonkeyPatch
 ) -> None:
