@@ -9,6 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from lms_desktop.formats.words import detect_language
 from lms_desktop.protocol.tutor import AuthorisedQuestion, RelevanceChecked, RelevanceReason
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.retrieval.evidence import Evidence
@@ -38,7 +39,9 @@ def check_coverage(
         return decision
     if evidence.logit > calibration.answers:
         return replace(decision, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.ON_TOPIC)
-    if evidence.logit < calibration.unrelated and len(question.split()) <= _MAX_SEARCH_WORDS:
+    is_english = detect_language(question) == "en"
+    unrelated = calibration.unrelated if is_english else calibration.unrelated_non_english
+    if evidence.logit < unrelated and len(question.split()) <= _MAX_SEARCH_WORDS:
         return replace(
             decision,
             verdict=AnswerStatus.BORDERLINE,

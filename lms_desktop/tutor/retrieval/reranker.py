@@ -40,17 +40,19 @@ class Calibration(NamedTuple):
         answers: Above it, a text answers the question.
         certain: Above it, a text answers even what looks like a follow-up or a lookup of school records.
         unrelated: Below it, a text is about something else, unless the question is informally worded.
+        unrelated_non_english: The same for a question in another language.
         is_multilingual: If not, text in other languages than English scores as unrelated.
     """
 
     answers: float
     certain: float
     unrelated: float
+    unrelated_non_english: float
     is_multilingual: bool
 
 
-MMARCO_CALIBRATION: Final = Calibration(-0.45, 1.0, -2.23, is_multilingual=True)
-MS_MARCO_CALIBRATION: Final = Calibration(1.0, 4.0, -2.5, is_multilingual=False)
+MMARCO_CALIBRATION: Final = Calibration(-0.45, 1.0, -2.23, -1.5, is_multilingual=True)
+MS_MARCO_CALIBRATION: Final = Calibration(1.0, 4.0, -2.5, -2.5, is_multilingual=False)
 
 
 class Reranker(Protocol):
