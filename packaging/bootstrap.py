@@ -1,7 +1,7 @@
 """Set up LMS Desktop from a source folder, then run the demo or the tests.
 
     python3 packaging/bootstrap.py demo [ARGS]         start a school on this computer
-    python3 packaging/bootstrap.py demo --model gpt2   also generate answers (or smollm2, smollm3)
+    python3 packaging/bootstrap.py demo --model NAME   also generate answers, with smollm3, smollm2 or gpt2
     python3 packaging/bootstrap.py demo --web          also serve the students' web page
     python3 packaging/bootstrap.py test [ARGS]         run lint, type checks and the quick test tier
     python3 packaging/bootstrap.py test --integration  run the other process, cluster and UI tests
@@ -384,11 +384,13 @@ def set_up(extras: frozenset[str], tier: str = "quick") -> None:
 
 
 def demo_extras(arguments: list[str]) -> frozenset[str]:
-    """Return the extras that the demo's --model needs: llama.cpp for GGUF, and otherwise transformers."""
+    """Return the extras that the demo's --model needs: llama.cpp if it can, and otherwise transformers."""
     parser = argparse.ArgumentParser(prog="bootstrap.py demo", add_help=False)
     parser.add_argument("--model", default="")
     model = parser.parse_known_args(arguments)[0].model
-    return frozenset({"tutor" if "gguf" in model.lower() else "gpu"} if model else ())
+    if not model:
+        return frozenset()
+    return frozenset({"tutor" if model.startswith("smollm") or "gguf" in model.lower() else "gpu"})
 
 
 def demo(arguments: list[str]) -> int:

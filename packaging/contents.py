@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from lms_desktop.tutor.retrieval.bert import SearchModel
 
 ROOT = Path(__file__).resolve().parents[1]
-UNUSED_DEPENDENCIES = frozenset({"fsspec", "hf-xet"})
-"""Declared by huggingface_hub, but not needed for downloads over HTTP."""
+UNUSED_DEPENDENCIES = frozenset({"fsspec", "hf-xet", "requests"})
+"""Declared by huggingface_hub or gguf, but not needed to download over HTTP or to convert local files."""
 
 SANDBOX_BUILD_DEPENDENCIES = frozenset({"componentize-py", "pytest"})
 """Needed only to build the sandbox's image, which installers include ready-made."""

@@ -48,7 +48,6 @@ TOOLS = (
     "pytest-timeout",
     "pytest-xdist",
     "hypothesis",
-    "gguf",
 )
 """Needed to freeze and test the app under Wine."""
 VERSIONS = ("3.11", "3.12", "3.13")

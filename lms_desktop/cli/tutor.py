@@ -26,7 +26,7 @@ from lms_desktop.tutor.llm import download, model_setup, model_store
 from lms_desktop.tutor.llm.loader import missing_requirement
 from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo
 from lms_desktop.tutor.llm.remote import activate_endpoint, probe_endpoint, read_endpoint_config
-from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, MINILM, PinnedModel
+from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, MINILM, PinnedModel, QuantizedModel
 from lms_desktop.tutor.retrieval.bert import SearchModel
 from lms_desktop.tutor.retrieval.encoder import ENCODER, EncoderError
 from lms_desktop.tutor.retrieval.reranker import RERANKERS
@@ -173,11 +173,30 @@ def get_model(source: str, tutor_dir: Path, mirror: str = "") -> ModelInfo:
     if info := model_setup.activate_if_intact(source, tutor_dir):
         return info
     model = model_setup.resolve(source, mirror)
-    progress = _announce_download(model, mirror)
-    try:
-        return model_setup.install(model, tutor_dir, mirror=mirror, progress=progress)
-    finally:
-        progress.finish()
+    with contextlib.closing(_ConsoleObserver(mirror)) as observer:
+        return model_setup.install(model, tutor_dir, mirror=mirror, observer=observer)
+
+
+class _ConsoleObserver(model_setup.InstallObserver):
+    """Shows one progress line for each step."""
+
+    def __init__(self, mirror: str) -> None:
+        self._mirror = mirror
+        self._line: _ProgressLine | None = None
+
+    def downloading(self, model: PinnedModel) -> "_ProgressLine":
+        self.close()
+        self._line = _announce_download(model, self._mirror)
+        return self._line
+
+    def converting(self, model: QuantizedModel) -> "_ProgressLine":
+        self.close()
+        self._line = _ProgressLine(_("Converting {name}").format(name=model.name))
+        return self._line
+
+    def close(self) -> None:
+        if self._line is not None:
+            self._line.finish()
 
 
 def _announce_download(model: PinnedModel, mirror: str) -> "_ProgressLine":

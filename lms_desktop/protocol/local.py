@@ -777,7 +777,7 @@ class ModelState(Extensible):
 
     Attributes:
         inventory: As of the latest successful job, or None before the first.
-        done: The bytes downloaded, out of `total`.
+        done: The bytes downloaded, or written if `converting`, out of `total`.
     """
 
     inventory: ModelInventory | None = None
@@ -787,6 +787,7 @@ class ModelState(Extensible):
     done: int = 0
     total: int = 0
     error: Text = ""
+    converting: Annotated[bool, Since(2)] = False
 
 
 class GetModelState(Request[ModelState]):

@@ -9,7 +9,7 @@ from typing import Annotated, Final
 from msgspec import Meta
 
 from lms_desktop.errors import Text
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Record, Since
 
 MAX_SOURCE_LENGTH: Final = 300
 ModelSource = Annotated[str, Meta(max_length=MAX_SOURCE_LENGTH)]
@@ -54,10 +54,11 @@ class ModelInventory(Record, tag=True):
 
 
 class ModelProgress(Record, tag=True):
-    """A download's progress. The files are being verified once `done` equals `total`."""
+    """The progress of a download or a conversion. The files are being verified once `done` equals `total`."""
 
     done: int
     total: int
+    converting: Annotated[bool, Since(2)] = False
 
 
 class ModelJobFailed(Record, tag=True):

@@ -42,12 +42,23 @@ class PinnedModel:
 
 
 @dataclass(frozen=True, slots=True)
-class GgufRelease:
-    """A quantized model whose revision and hash are looked up on the Hub. `size` is an estimate in bytes."""
+class QuantizedModel:
+    """A model in the GGUF format, which is either downloaded or converted from its original weights.
 
-    name: str
-    source: str
+    Attributes:
+        published: The publisher's GGUF file, as a source for `download.look_up`.
+        quantization: The ggml type of the converted weights.
+        size: The approximate size of either file in bytes, rounded up.
+    """
+
+    original: PinnedModel
+    published: str
+    quantization: str
     size: int
+
+    @property
+    def name(self) -> str:
+        return self.original.name
 
 
 GPT2: Final = PinnedModel(
@@ -244,15 +255,13 @@ SMOLLM3: Final = PinnedModel(
     parameters=3_075_000_000,
 )
 """SmolLM3, 3 billion parameters (Bakouch et al. 2025; Apache 2 licence)."""
-_LANGUAGE_MODELS: Final[tuple[PinnedModel | GgufRelease, ...]] = (
-    GgufRelease("smollm3-gguf", "ggml-org/SmolLM3-3B-GGUF:Q4_K_M", 1_900_000_000),
-    GgufRelease("smollm2-gguf", "HuggingFaceTB/SmolLM2-1.7B-Instruct-GGUF:Q4_K_M", 1_100_000_000),
-    GgufRelease("smollm2-360m-gguf", "HuggingFaceTB/SmolLM2-360M-Instruct-GGUF:Q8_0", 390_000_000),
-    SMOLLM3,
-    SMOLLM2,
-    SMOLLM2_SMALL,
-    GPT2,
+LANGUAGE_MODELS: Final = {model.name: model for model in (SMOLLM3, SMOLLM2, SMOLLM2_SMALL, GPT2)}
+_QUANTIZED_MODELS: Final = (
+    QuantizedModel(SMOLLM3, "ggml-org/SmolLM3-3B-GGUF:Q4_K_M", "Q4_0", 1_920_000_000),
+    QuantizedModel(SMOLLM2, "HuggingFaceTB/SmolLM2-1.7B-Instruct-GGUF:Q4_K_M", "Q4_0", 1_100_000_000),
+    QuantizedModel(SMOLLM2_SMALL, "HuggingFaceTB/SmolLM2-360M-Instruct-GGUF:Q8_0", "Q8_0", 390_000_000),
 )
-LANGUAGE_MODELS: Final = {model.name: model for model in _LANGUAGE_MODELS}
+QUANTIZED_MODELS: Final = {model.name: model for model in _QUANTIZED_MODELS}
+"""The versions of `LANGUAGE_MODELS` that llama.cpp can run."""
 SEARCH_MODELS_FOLDER: Final = Path(sys.prefix, "share", "lms-desktop", "models")
 """Holds the encoder and reranker by name, for all users of this installation, also in a frozen build."""

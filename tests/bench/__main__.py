@@ -29,6 +29,7 @@ NAMES = (
     "failover",
     "gateway",
     "llm",
+    "llm_memory",
     "relevance",
     "rush",
     "safety",
@@ -45,6 +46,12 @@ def main() -> int:
     parser.add_argument("--folder", type=Path, help="the data to use (answers, checking)")
     parser.add_argument("--against", metavar="COMMIT", help="compare with this commit in alternating runs")
     parser.add_argument(
+        "--against-python",
+        default=sys.executable,
+        metavar="FILE",
+        help="run COMMIT with this Python, if it needs other packages",
+    )
+    parser.add_argument(
         "--pairs",
         type=int,
         help=f"pairs of runs for --against (default {PAIRS}, or {PAIRS_QUICK} with --quick)",
@@ -59,7 +66,9 @@ def main() -> int:
         options += [f"--folder={arguments.folder.resolve()}"] if arguments.folder else []
         pairs = arguments.pairs or (PAIRS_QUICK if arguments.quick else PAIRS)
         try:
-            comparison = compare(arguments.name, arguments.against, *options, pairs=pairs)
+            comparison = compare(
+                arguments.name, arguments.against, *options, pairs=pairs, python=arguments.against_python
+            )
         except MeasurementError as error:
             print(error, file=sys.stderr)
             return 1

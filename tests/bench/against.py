@@ -109,35 +109,40 @@ def format_metric(value: float) -> str:
     return f"{value:,.0f}" if abs(value) >= 100 else f"{value:,.3f}"
 
 
-def compare(name: str, commit: str, *options: str, pairs: int) -> Comparison:
-    """Run a benchmark `pairs` times on this build and on `commit`. Raises `MeasurementError`."""
+def compare(name: str, commit: str, *options: str, pairs: int, python: str = sys.executable) -> Comparison:
+    """Run a benchmark `pairs` times on this build, and with `python` on `commit`.
+
+    Raises:
+        MeasurementError: A run failed.
+    """
     with baseline_worktree(commit) as baseline:
         run_pair = _run_interleaved if _turns_script(name, ROOT).exists() else _run_pair
         results: list[Pair] = []
         for number in range(1, pairs + 1):
             try:
-                results += run_pair(baseline, name, options)
+                results += run_pair(baseline, python, name, options)
             except MeasurementError as error:
                 if number > 1 or error.build != baseline:
                     raise
                 print(f"{commit} is measured by its own benchmark, which may differ", flush=True)
                 shutil.rmtree(baseline / "tests")
                 _git(baseline, "checkout", "--", "tests")
-                results += run_pair(baseline, name, options)
+                results += run_pair(baseline, python, name, options)
             print(f"pair {number} of {pairs} is done", flush=True)
     return Comparison.from_pairs(results)
 
 
-def _run_pair(baseline: Path, name: str, options: Sequence[str]) -> list[Pair]:
+def _run_pair(baseline: Path, python: str, name: str, options: Sequence[str]) -> list[Pair]:
     """Run the whole benchmark once on each build."""
-    before = _run(baseline, name, options)
-    return [(_run(ROOT, name, options), before)]
+    before = _run(baseline, python, name, options)
+    return [(_run(ROOT, sys.executable, name, options), before)]
 
 
-def _run_interleaved(baseline: Path, name: str, options: Sequence[str]) -> list[Pair]:
+def _run_interleaved(baseline: Path, python: str, name: str, options: Sequence[str]) -> list[Pair]:
     """Run all turns of both builds, randomising the order within each pair."""
     commands = {
-        build: (sys.executable, "-P", str(_turns_script(name, build)), *options) for build in (ROOT, baseline)
+        ROOT: (sys.executable, "-P", str(_turns_script(name, ROOT)), *options),
+        baseline: (python, "-P", str(_turns_script(name, baseline)), *options),
     }
     with contextlib.ExitStack() as stack:
         logs = {build: stack.enter_context(tempfile.TemporaryFile()) for build in commands}
@@ -214,11 +219,11 @@ def _compile(build: Path) -> None:
     subprocess.run(command, cwd=build, env=environment(build), check=False)
 
 
-def _run(build: Path, name: str, options: Sequence[str]) -> dict[str, float]:
+def _run(build: Path, python: str, name: str, options: Sequence[str]) -> dict[str, float]:
     """Run a benchmark once in `build` and return its metrics."""
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder, "figures.json")
-        command = (sys.executable, "-m", "tests.bench", name, *options, "--json", str(file))
+        command = (python, "-m", "tests.bench", name, *options, "--json", str(file))
         result = subprocess.run(
             command, cwd=build, env=environment(build), stdout=PIPE, stderr=subprocess.STDOUT
         )

@@ -13,6 +13,8 @@ from types import ModuleType
 
 import pytest
 
+from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, QUANTIZED_MODELS
+
 ROOT = Path(__file__).parents[2]
 SCRIPT = ROOT / "packaging" / "bootstrap.py"
 
@@ -137,6 +139,8 @@ def test_demo_installs_the_backend_of_its_model(bootstrap: ModuleType) -> None:
     assert bootstrap.demo_extras(["--materials", "gguf"]) == set()
     assert bootstrap.demo_extras(["--headless", "--model", "gpt2"]) == {"gpu"}
     assert bootstrap.demo_extras(["--model=owner/Model-GGUF"]) == {"tutor"}
+    for name in LANGUAGE_MODELS:
+        assert bootstrap.demo_extras(["--model", name]) == {"tutor" if name in QUANTIZED_MODELS else "gpu"}
 
 
 @pytest.mark.parametrize("gpu_bytes", [0, 8 << 30])

@@ -9,6 +9,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
+from lms_desktop.tutor.model_catalog import PinnedFile, PinnedModel
+
 REPOSITORY = "school/small"
 REVISION = "0" * 40
 
@@ -19,6 +21,7 @@ class Mirror(ThreadingHTTPServer):
     Attributes:
         requests: The file name and Range header of each download.
         seen: The path and headers of every request.
+        forbidden: The names of files that are listed, but refused with status 403.
         flowing: While it is clear, downloads stall before their last byte.
     """
 
@@ -32,6 +35,7 @@ class Mirror(ThreadingHTTPServer):
         self.drop_after = self.drops_left = 0
         self.status = 200
         self.redirects = False
+        self.forbidden: set[str] = set()
         self.requests: list[tuple[str, str]] = []
         self.seen: list[str] = []
         self.flowing = threading.Event()
@@ -49,6 +53,15 @@ def serve(folder: Path) -> Iterator[Mirror]:
             server.shutdown()
 
 
+def pin_model(mirror: Mirror) -> PinnedModel:
+    """Return a model pinned to the mirror's current files."""
+    files = []
+    for path in sorted(mirror.folder.iterdir()):
+        raw = path.read_bytes()
+        files.append(PinnedFile(path.name, len(raw), hashlib.sha256(raw).hexdigest()))
+    return PinnedModel("small", REPOSITORY, REVISION, tuple(files))
+
+
 class _Handler(BaseHTTPRequestHandler):
     server: Mirror
 
@@ -57,6 +70,8 @@ class _Handler(BaseHTTPRequestHandler):
         mirror.seen.append(f"{self.path}\n{self.headers}")
         if mirror.status != 200 or REPOSITORY not in self.path:
             self.send_error(404 if mirror.status == 200 else mirror.status)
+        elif self.path.rsplit("/", 1)[1] in mirror.forbidden:
+            self.send_error(403)
         elif self.path.startswith("/api/"):
             config = mirror.folder / "config.json"
             info = {

@@ -7,7 +7,7 @@ from string import ascii_lowercase
 import gguf
 import numpy as np
 
-from tests.tutor.tools.convert_gguf import add_hyperparameters, save
+from lms_desktop.tutor.llm.conversion import add_hyperparameters
 
 CHAT_TEMPLATE = "{% for message in messages %}{{ message['role'] }}: {{ message['content'] }}\n{% endfor %}"
 
@@ -58,5 +58,8 @@ def write_scripted_gguf(folder: Path, text: str) -> Path:
         writer.add_tensor(f"{name}.weight", np.ones(width, np.float32))
     for name in ("attn_q", "attn_k", "attn_v", "attn_output", "ffn_gate", "ffn_up", "ffn_down"):
         writer.add_tensor(f"blk.0.{name}.weight", np.zeros_like(one_hot))
-    save(writer)
+    writer.write_header_to_file()
+    writer.write_kv_data_to_file()
+    writer.write_tensors_to_file()
+    writer.close()
     return folder

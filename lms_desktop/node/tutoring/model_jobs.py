@@ -93,8 +93,8 @@ class ModelJobs:
                 match msgspec.json.decode(line, type=ModelReport):
                     case ModelInventory() as inventory:
                         self._state = replace(self._state, inventory=inventory)
-                    case ModelProgress(done, total):
-                        self._state = replace(self._state, done=done, total=total)
+                    case ModelProgress(done, total, converting):
+                        self._state = replace(self._state, done=done, total=total, converting=converting)
                     case ModelJobFailed(message):
                         self._state = replace(self._state, error=message)
             return await asyncio.to_thread(process.wait)

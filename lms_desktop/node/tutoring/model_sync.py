@@ -61,6 +61,15 @@ class ModelSync:
         except (OSError, ValueError):
             return None
 
+    @property
+    def selection(self) -> tuple[str | None, int]:
+        """`active` and when it was installed, in nanoseconds or 0. Changes if the model is replaced."""
+        name = self.active
+        try:
+            return name, (self._models / (name or "") / CHECKSUMS_FILE).stat().st_mtime_ns
+        except (OSError, ValueError):
+            return name, 0
+
     def tick(self) -> None:
         """Start a download if no model is selected. Call this once a second on a GPU host."""
         if self.active is None and self._hosts() and (self._task is None or self._task.done()):

@@ -114,7 +114,7 @@ class TutorService:
         self._balance_task: asyncio.Task[None] | None = None
         self._host_seen_at = time.monotonic()
         self._used_at = self._host_seen_at - IDLE_TIMEOUT_S
-        self._model = self._model_sync.active
+        self._model = self._model_sync.selection
         self._tick_task: asyncio.Task[None] | None = None
         server.register(local.GetTutorState, self._get_tutor_state)
         server.register(local.GetIndexStatus, self._get_index_status)
@@ -421,8 +421,8 @@ class TutorService:
             self.dispatcher.release_all()
 
     def _watch_model(self) -> None:
-        """Restart the worker between questions if the selected model changed."""
-        model = self._model_sync.active
+        """Restart the worker between questions if another model was selected, or the model was replaced."""
+        model = self._model_sync.selection
         if not self.is_host:
             self._model, self.dispatcher.paused = model, False
             return

@@ -28,6 +28,10 @@ _SAFETENSORS: Final = re.compile(r"model(-\d+-of-\d+)?\.safetensors")
 _SINGLE_GGUF: Final = re.compile(r"(?!.*(mmproj|-\d+-of-\d+))\w[\w.-]*\.gguf", re.ASCII)
 
 
+class DownloadInterruptedError(ModelError):
+    """The connection, the server or the disk failed, so another attempt may succeed."""
+
+
 def hub_url(mirror: str = "") -> str:
     """Return the URL of the Hub or its mirror. Raises `ModelError` unless it is HTTP or HTTPS."""
     base = (mirror or os.environ.get("HF_ENDPOINT") or HUB_URL).rstrip("/")
@@ -89,11 +93,11 @@ def download_files(
         ModelError: The server is unreachable, a file does not match its hash, or the disk is full.
     """
     folder.mkdir(parents=True, exist_ok=True)
-    paths = {file: folder / (model_store.GGUF_FILE if model.is_gguf else file.name) for file in model.files}
+    paths = _local_paths(model, folder)
     for stale in set(folder.iterdir()) - {path for file, path in paths.items() if file.sha256}:
         if stale.is_file():  # it may belong to another revision, and no hash would reveal that
             filesystem.remove(stale)
-    model_store.check_disk_space(folder, model.name, model.size - sum(map(_file_size, paths.values())))
+    model_store.check_disk_space(folder, model.name, missing_bytes(model, folder))
 
     def report() -> None:
         if progress is not None:
@@ -111,6 +115,15 @@ def download_files(
             raise ModelError(
                 translatable("Checksum mismatch for {name}. The file was deleted. Try again.", name=file.name)
             )
+
+
+def missing_bytes(model: PinnedModel, folder: Path) -> int:
+    """Return how much of a model remains to be downloaded into `folder`."""
+    return model.size - sum(map(_file_size, _local_paths(model, folder).values()))
+
+
+def _local_paths(model: PinnedModel, folder: Path) -> dict[PinnedFile, Path]:
+    return {file: folder / (model_store.GGUF_FILE if model.is_gguf else file.name) for file in model.files}
 
 
 def _download_file(
@@ -137,6 +150,7 @@ def _download_file(
             expected_size=file.size,
             tqdm_class=lambda **_options: contextlib.nullcontext(SimpleNamespace(update=before_write)),
         )
+        filesystem.fsync(output)
 
 
 def _select_files(repository: str, names: Sequence[str], variant: str) -> list[str]:
@@ -191,9 +205,7 @@ def _hub(repository: str, mirror: str) -> Iterator[Any]:
         yield HfApi(base, token=(not mirror and os.environ.get("HF_TOKEN")) or False)
     except (httpx2.HTTPError, httpx2.InvalidURL, OSError, ValueError, KeyError, TypeError) as error:
         status = error.response.status_code if isinstance(error, errors.HfHubHTTPError) else None
-        if getattr(error, "errno", None) == errno.ENOSPC:
-            message = translatable("The disk is full. Free up space and try again to resume the download.")
-        elif status in (401, 403, 404):
+        if status in (401, 403, 404):
             message = translatable(
                 "{name} is not available from {url} (status {status}). Check the name. A private or gated "
                 "model needs an access token in HF_TOKEN.",
@@ -201,6 +213,9 @@ def _hub(repository: str, mirror: str) -> Iterator[Any]:
                 url=base,
                 status=status,
             )
+            raise ModelError(message) from error
+        if getattr(error, "errno", None) == errno.ENOSPC:
+            message = translatable("The disk is full. Free up space and try again to resume the download.")
         else:
             message = translatable(
                 "Could not download {name} from {url} ({reason}). Check the connection and try again to "
@@ -209,7 +224,7 @@ def _hub(repository: str, mirror: str) -> Iterator[Any]:
                 url=base,
                 reason=f"HTTP {status}" if status else str(error).partition("\n")[0][:200],
             )
-        raise ModelError(message) from error
+        raise DownloadInterruptedError(message) from error
     finally:
         constants.HF_HUB_OFFLINE = was_offline
 

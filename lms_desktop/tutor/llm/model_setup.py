@@ -1,6 +1,7 @@
 """Recommends and installs language models, for the command line, the demo and the node's model jobs."""
 
 import contextlib
+import errno
 import shutil
 from collections.abc import Sequence
 from dataclasses import replace
@@ -11,7 +12,7 @@ import psutil
 from filelock import FileLock, Timeout
 
 from lms_desktop.errors import Text, as_text, join_texts, translatable
-from lms_desktop.i18n import N_
+from lms_desktop.i18n import N_, format_decimal
 from lms_desktop.protocol.models import (
     ModelAction,
     ModelInventory,
@@ -20,10 +21,17 @@ from lms_desktop.protocol.models import (
     ModelProgress,
     ModelReport,
 )
+from lms_desktop.system import filesystem
 from lms_desktop.system.gpu import gpu_memory
 from lms_desktop.tutor.llm import download, loader, model_store
 from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo, ProgressCallback
-from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, GgufRelease, PinnedModel
+from lms_desktop.tutor.model_catalog import (
+    LANGUAGE_MODELS,
+    QUANTIZED_MODELS,
+    PinnedModel,
+    QuantizedModel,
+    file_sha256,
+)
 
 _DESCRIPTIONS = {
     "smollm3": N_(
@@ -33,22 +41,42 @@ _DESCRIPTIONS = {
     "smollm2-360m": N_("SmolLM2 360M. For computers with little memory. Often wrong. English only."),
     "gpt2": N_("GPT-2. For demonstrations only: it does not follow instructions."),
 }
-_UNTESTED_DOWNLOAD = N_("This download has not been tested; the same model was tested in another file.")
-_CPU_PREFERENCE = ("smollm3-gguf", "smollm2-gguf", "smollm2-360m-gguf", "smollm2-360m")
+_CPU_PREFERENCE = ("smollm3", "smollm2", "smollm2-360m")
 _GPU_PREFERENCE = ("smollm3", "smollm2")
+# Subfolders of the staging folder, which itself holds the original weights
+_PUBLISHED_FOLDER = ".published"
+_CONVERTED_FOLDER = ".converted"
 
 
-def resolve(source: str, mirror: str = "") -> PinnedModel:
-    """Return the files of a catalogue model or a repository (see `download.look_up`).
+class InstallObserver:
+    """Is told when a step of `install` begins, and returns the callback for its progress, if any."""
+
+    def downloading(self, model: PinnedModel) -> ProgressCallback | None:
+        """The files of `model` are about to be downloaded and verified."""
+        return None
+
+    def converting(self, model: QuantizedModel) -> ProgressCallback | None:
+        """The original weights of `model` are about to be converted."""
+        return None
+
+
+def resolve(source: str, mirror: str = "") -> PinnedModel | QuantizedModel:
+    """Return this machine's version of a catalogue model, or a repository's files (see `download.look_up`).
 
     Raises:
         ModelError: The model was not found, or this machine lacks the backend or the memory to run it.
     """
-    model = LANGUAGE_MODELS.get(source) or download.look_up(source, mirror)
+    model = _choose_version(source) if source in LANGUAGE_MODELS else download.look_up(source, mirror)
     check_runnable(_estimate(model))
-    if isinstance(model, GgufRelease):
-        return replace(download.look_up(model.source, mirror), name=model.name)
     return model
+
+
+def _choose_version(name: str) -> PinnedModel | QuantizedModel:
+    """Return a catalogue model's original weights if transformers can run them here, else its GGUF file."""
+    original = LANGUAGE_MODELS[name]
+    if _find_problem(_estimate(original)):
+        return QUANTIZED_MODELS.get(name, original)
+    return original
 
 
 def check_runnable(info: ModelInfo) -> None:
@@ -60,33 +88,134 @@ def check_runnable(info: ModelInfo) -> None:
     model_store.check_memory(info, psutil.virtual_memory().total * 9 // 10)
 
 
+def _find_problem(info: ModelInfo) -> Text:
+    """Return why this machine cannot run a model, or "" if it can."""
+    try:
+        check_runnable(info)
+    except ModelError as error:
+        return as_text(error)
+    return ""
+
+
 def activate_if_intact(name: str, tutor_dir: Path) -> ModelInfo | None:
-    """Activate an installed model. Return None if it is missing or corrupt, and so must be downloaded."""
-    if name in model_store.list_models(tutor_dir):
+    """Activate an installed model. Return None if it is missing or corrupt, or has to be converted first."""
+    if name in model_store.list_models(tutor_dir) and not _needs_conversion(tutor_dir / "models" / name):
         with contextlib.suppress(ModelError):
             info = model_store.validate_model(tutor_dir / "models" / name)
             model_store.activate_model(tutor_dir, name)
+            model_store.remove_staging_folder(tutor_dir, name)  # a power cut may have left it
             return info
     return None
 
 
+def _needs_conversion(folder: Path) -> bool:
+    """Return whether `folder` has the intact original weights of a model that only llama.cpp can run here."""
+    if folder.name not in QUANTIZED_MODELS:
+        return False
+    model = _choose_version(folder.name)
+    return isinstance(model, QuantizedModel) and all(
+        (folder / file.name).is_file() and file_sha256(folder / file.name) == file.sha256
+        for file in model.original.files
+    )
+
+
 def install(
-    model: PinnedModel, tutor_dir: Path, *, mirror: str = "", progress: ProgressCallback | None = None
+    model: PinnedModel | QuantizedModel,
+    tutor_dir: Path,
+    *,
+    mirror: str = "",
+    observer: InstallObserver | None = None,
 ) -> ModelInfo:
-    """Download, validate and activate a model. An intact installed copy is only activated.
+    """Download, convert if necessary, validate and activate a model. An intact copy is only activated.
+
+    The store changes atomically. After a failure or a crash, the next call keeps what was downloaded.
 
     Raises:
-        ModelError: The download failed, the model is invalid, or another download is running.
+        ModelError: The download or the conversion failed, the model is invalid, or another download is
+            running.
     """
     if info := activate_if_intact(model.name, tutor_dir):
         return info
+    observer = observer or InstallObserver()
     try:
         with FileLock(model_store.models_folder(tutor_dir) / ".download.lock", timeout=0):
             folder = model_store.staging_folder(tutor_dir, model.name)
-            download.download_files(model, folder, mirror=mirror, progress=progress)
-            return model_store.install_staged(folder, model.name, tutor_dir)
+            filesystem.remove_folder(folder / _CONVERTED_FOLDER, ignore_errors=True)
+            if isinstance(model, QuantizedModel):
+                folder = _stage_quantized(model, folder, mirror, observer)
+            else:
+                filesystem.remove_folder(folder / _PUBLISHED_FOLDER, ignore_errors=True)
+                download.download_files(model, folder, mirror=mirror, progress=observer.downloading(model))
+            info = model_store.install_staged(folder, model.name, tutor_dir)
+            model_store.remove_staging_folder(tutor_dir, model.name)
+            return info
     except Timeout as error:
         raise ModelError(translatable("Another model is being downloaded. Wait for it to finish.")) from error
+
+
+def _stage_quantized(model: QuantizedModel, staging: Path, mirror: str, observer: InstallObserver) -> Path:
+    """Obtain the GGUF file with the least downloading, and return its subfolder of `staging`."""
+    installed = staging.with_name(model.name)
+    if _needs_conversion(installed):
+        return _convert(model, installed, staging / _CONVERTED_FOLDER, observer)
+    missing = download.missing_bytes(model.original, staging)
+    if missing > model.size and _download_published(model, staging / _PUBLISHED_FOLDER, mirror, observer):
+        return staging / _PUBLISHED_FOLDER
+    model_store.check_disk_space(staging, model.name, missing + model.size)
+    progress = observer.downloading(model.original)
+    download.download_files(model.original, staging, mirror=mirror, progress=progress)
+    return _convert(model, staging, staging / _CONVERTED_FOLDER, observer)
+
+
+def _download_published(model: QuantizedModel, folder: Path, mirror: str, observer: InstallObserver) -> bool:
+    """Download the publisher's GGUF file into `folder`. Return False if it is unavailable or invalid.
+
+    Raises:
+        ModelError: The disk is too full, or a partial download can be resumed later.
+    """
+    partial = folder / model_store.GGUF_FILE
+
+    def downloaded_bytes() -> int:
+        return partial.stat().st_size if partial.exists() else 0
+
+    model_store.check_disk_space(folder.parent, model.name, model.size - downloaded_bytes())
+    try:
+        published = replace(download.look_up(model.published, mirror), name=model.name)
+        download.download_files(published, folder, mirror=mirror, progress=observer.downloading(published))
+        model_store.validate_model(folder)
+    except ModelError as error:
+        if isinstance(error, download.DownloadInterruptedError) and downloaded_bytes():
+            raise
+        filesystem.remove_folder(folder, ignore_errors=True)
+        return False
+    return True
+
+
+def _convert(model: QuantizedModel, source: Path, folder: Path, observer: InstallObserver) -> Path:
+    """Convert the original weights in `source` into the new directory `folder`, and return that."""
+    from lms_desktop.tutor.llm import conversion  # other commands need not import gguf
+
+    model_store.check_disk_space(folder.parent, model.name, model.size)
+    try:
+        folder.mkdir()
+        output = folder / model_store.GGUF_FILE
+        conversion.convert(source, output, model.quantization, observer.converting(model))
+    except OSError as error:
+        filesystem.remove_folder(folder, ignore_errors=True)
+        if error.errno == errno.ENOSPC:
+            message = translatable(
+                "The disk filled up while {name} was being converted. Free up space and try again. The "
+                "download was kept.",
+                name=model.name,
+            )
+        else:
+            message = translatable(
+                "{name} could not be converted: {strerror}. Try again. The download was kept.",
+                name=model.name,
+                strerror=error.strerror or error,
+            )
+        raise ModelError(message) from error
+    return folder
 
 
 def recommend(runnable: Sequence[str], memory: int, gpu_bytes: int) -> str:
@@ -94,7 +223,7 @@ def recommend(runnable: Sequence[str], memory: int, gpu_bytes: int) -> str:
 
     A model on the CPU may take half of `memory`, which leaves the rest for the desktop and the node.
     """
-    estimates = {name: _estimate(model) for name, model in LANGUAGE_MODELS.items()}
+    estimates = {name: _estimate(_choose_version(name)) for name in LANGUAGE_MODELS}
     suitable = [name for name in _GPU_PREFERENCE if model_store.fits_gpu(estimates[name], gpu_bytes)]
     suitable += [name for name in _CPU_PREFERENCE if estimates[name].memory_bytes <= memory // 2]
     return next((name for name in suitable if name in runnable), "")
@@ -104,9 +233,7 @@ def take_inventory(tutor_dir: Path, extra: Sequence[ModelOption] = ()) -> ModelI
     """List `extra`, the installed models and the catalogue, without using the network or hashing files."""
     installed = model_store.list_models(tutor_dir)
     options = [*extra, *(_installed_option(tutor_dir / "models" / name) for name in installed)]
-    options += [
-        _option(name, _estimate(model)) for name, model in LANGUAGE_MODELS.items() if name not in installed
-    ]
+    options += [_catalogue_option(name) for name in LANGUAGE_MODELS if name not in installed]
     memory, gpu_bytes = psutil.virtual_memory().total, gpu_memory()
     active = model_store.active_model_path(tutor_dir)
     existing = next(path for path in (tutor_dir, *tutor_dir.absolute().parents) if path.exists())
@@ -120,9 +247,9 @@ def take_inventory(tutor_dir: Path, extra: Sequence[ModelOption] = ()) -> ModelI
     )
 
 
-def _estimate(model: PinnedModel | GgufRelease) -> ModelInfo:
+def _estimate(model: PinnedModel | QuantizedModel) -> ModelInfo:
     """Estimate a model's needs before it is downloaded, allowing 5% of the weights for the KV cache."""
-    if isinstance(model, GgufRelease) or model.is_gguf:
+    if isinstance(model, QuantizedModel) or model.is_gguf:
         memory = model.size * 21 // 20 + model_store.GGUF_OVERHEAD_BYTES
         return ModelInfo(model.name, "", 0, model.size, 0, True, memory)
     memory = 4 * model.parameters * 21 // 20 + model_store.RUNTIME_OVERHEAD_BYTES
@@ -136,17 +263,33 @@ def _installed_option(folder: Path) -> ModelOption:
         return ModelOption(folder.name, "", 0, 0, True, as_text(error))
 
 
+def _catalogue_option(name: str) -> ModelOption:
+    model = _choose_version(name)
+    option = _option(name, _estimate(model))
+    if not isinstance(model, QuantizedModel):
+        return option
+    fallback = translatable(
+        "If the compact file is unavailable, the original ({size} GB) is downloaded and converted, which "
+        "briefly needs {disk} GB of disk space.",
+        size=format_decimal(model.original.size / 1e9),
+        disk=format_decimal((model.original.size + model.size + model_store.MIN_FREE_DISK_BYTES) / 1e9),
+    )
+    return msgspec.structs.replace(option, description=join_texts(option.description, fallback))
+
+
 def _option(name: str, info: ModelInfo, *, installed: bool = False) -> ModelOption:
-    problem: Text = ""
-    try:
-        check_runnable(info)
-    except ModelError as error:
-        problem = as_text(error)
-    description = _DESCRIPTIONS.get(name.removesuffix("-gguf"))
+    description = _DESCRIPTIONS.get(name.removesuffix("-gguf"))  # 0.1.0 installed GGUF files with this suffix
     text = translatable(description) if description else ""
-    if isinstance(LANGUAGE_MODELS.get(name), GgufRelease):
-        text = join_texts(text, translatable(_UNTESTED_DOWNLOAD))
-    return ModelOption(name, text, info.file_bytes, model_store.required_memory(info), installed, problem)
+    memory = model_store.required_memory(info)
+    return ModelOption(name, text, info.file_bytes, memory, installed, _find_problem(info))
+
+
+class _JobObserver(InstallObserver):
+    def downloading(self, model: PinnedModel) -> ProgressCallback:
+        return lambda done, total: _report(ModelProgress(done, total))
+
+    def converting(self, model: QuantizedModel) -> ProgressCallback:
+        return lambda done, total: _report(ModelProgress(done, total, converting=True))
 
 
 def run_job(folder: str, action: str, source: str) -> int:
@@ -160,7 +303,7 @@ def run_job(folder: str, action: str, source: str) -> int:
             case ModelAction.LOOK_UP if source not in (*LANGUAGE_MODELS, *model_store.list_models(tutor_dir)):
                 extra.append(_option(source, _estimate(download.look_up(source))))
             case ModelAction.DOWNLOAD:
-                install(resolve(source), tutor_dir, progress=lambda *sizes: _report(ModelProgress(*sizes)))
+                install(resolve(source), tutor_dir, observer=_JobObserver())
             case ModelAction.ACTIVATE:
                 model_store.activate_model(tutor_dir, source or None)
             case ModelAction.REMOVE:

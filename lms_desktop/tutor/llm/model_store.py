@@ -253,6 +253,11 @@ def staging_folder(tutor_dir: Path, name: str) -> Path:
     return folder
 
 
+def remove_staging_folder(tutor_dir: Path, name: str) -> None:
+    """Delete whatever the download of a model has left behind."""
+    filesystem.remove_folder(tutor_dir / "models" / f".getting-{name}", ignore_errors=True)
+
+
 def install_staged(folder: Path, name: str, tutor_dir: Path) -> ModelInfo:
     """Validate a staged model, write its checksums, move it into the store atomically and activate it.
 
@@ -616,18 +621,20 @@ def _write_checksums(folder: Path) -> None:
         for name in sorted(_list_files(folder))
         if name != CHECKSUM_FILE
     ]
-    (folder / CHECKSUM_FILE).write_text("".join(lines), encoding="utf-8", newline="\n")
+    filesystem.write_atomically(folder / CHECKSUM_FILE, "".join(lines).encode(), 0o644)
 
 
 def _replace_folder(folder: Path, destination: Path) -> None:
     """Move `folder` to `destination`, restoring the previous contents if the move fails."""
     if not destination.exists():
         filesystem.replace(folder, destination)
+        filesystem.fsync_directory(destination.parent)
         return
     old = Path(tempfile.mkdtemp(prefix=".replaced-", dir=destination.parent))
     filesystem.replace(destination, old / destination.name)
     try:
         filesystem.replace(folder, destination)
+        filesystem.fsync_directory(destination.parent)
     except OSError:
         filesystem.replace(old / destination.name, destination)
         raise

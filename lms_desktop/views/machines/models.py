@@ -134,7 +134,10 @@ class ModelsDialog(Dialog):
         self.bar.setRange(0, PROGRESS_STEPS if state.done < state.total else 0)
         if state.done < state.total:
             self.bar.setValue(PROGRESS_STEPS * state.done // state.total)
-            text = _("Downloading {name}: {done} of {total}. This continues if you close the window.")
+            if state.converting:
+                text = _("Converting {name}: {done} of {total}. This continues if you close the window.")
+            else:
+                text = _("Downloading {name}: {done} of {total}. This continues if you close the window.")
         else:
             text = _("Verifying {name} ...") if state.total else _("Please wait ...")
         self._activity.setText(

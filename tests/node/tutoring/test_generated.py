@@ -32,6 +32,7 @@ from tests.node.tutoring.cluster import (
     wait_finished,
 )
 from tests.support.polling import eventually
+from tests.tutor.gguf_files import write_gguf
 from tests.tutor.model_folders import write_scripted_gpt2
 from tests.tutor.scripted_gguf import write_scripted_gguf
 
@@ -144,6 +145,23 @@ def test_device_is_reported_once_every_computer_can_decode_it(
             assert required_version(host.tutoring.state()) == rules_version
             (tutor,) = await workstation.tutoring._list_tutors(ListTutors())
             assert (tutor.model, tutor.device) == ("tiny", device)
+
+    run(scenario())
+
+
+@pytest.mark.llm
+def test_model_that_is_replaced_under_the_same_name_is_loaded(tmp_path: Path) -> None:
+    unloadable = write_gguf(tmp_path / "reciter.gguf")
+    model = write_scripted_gguf(tmp_path / "reciter", " ".join(HEAPS))
+
+    async def scenario() -> None:
+        async with tutor_cluster(tmp_path, HOST, hosts=[HOST]) as cluster:
+            host = cluster.node(HOST)
+            model_store.add_model(unloadable, host.folder / "tutor")
+            await eventually(lambda: "Could not load" in str(host.tutoring.state().message), timeout_s=LOAD_S)
+            model_store.add_model(model, host.folder / "tutor")
+            await wait_for_model(host)
+            assert host.tutoring.state().model == "reciter"
 
     run(scenario())
 

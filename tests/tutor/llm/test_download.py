@@ -1,7 +1,6 @@
 """Model downloads from a local server that drops connections, ignores ranges or serves bad data."""
 
 import errno
-import hashlib
 import re
 import shutil
 from collections.abc import Iterator
@@ -18,10 +17,10 @@ from safetensors import safe_open
 from lms_desktop.cli import tutor
 from lms_desktop.tutor.llm import download, loader, model_setup, model_store
 from lms_desktop.tutor.llm.model_setup import install
-from lms_desktop.tutor.llm.model_store import ModelError
-from lms_desktop.tutor.model_catalog import GPT2, LANGUAGE_MODELS, PinnedFile, PinnedModel
+from lms_desktop.tutor.llm.model_store import ModelError, ProgressCallback
+from lms_desktop.tutor.model_catalog import GPT2, LANGUAGE_MODELS, PinnedModel
 from lms_desktop.tutor.retrieval import bert
-from tests.tutor.hub import REPOSITORY, Mirror, serve
+from tests.tutor.hub import REPOSITORY, Mirror, pin_model, serve
 from tests.tutor.model_folders import write_model, write_safetensors
 
 CHUNK = constants.DOWNLOAD_CHUNK_SIZE
@@ -39,19 +38,19 @@ def enlarge(mirror: Mirror) -> None:
     write_safetensors(mirror.folder / "model.safetensors", {"wte.weight": (CHUNK // 2,)})
 
 
-def pin_model(mirror: Mirror) -> PinnedModel:
-    """Return a model pinned to the mirror's current files."""
-    files = []
-    for path in sorted(mirror.folder.iterdir()):
-        raw = path.read_bytes()
-        files.append(PinnedFile(path.name, len(raw), hashlib.sha256(raw).hexdigest()))
-    return PinnedModel("small", "school/small", "0" * 40, tuple(files))
+class DownloadObserver(model_setup.InstallObserver):
+    def __init__(self, progress: ProgressCallback) -> None:
+        self._progress = progress
+
+    def downloading(self, model: PinnedModel) -> ProgressCallback:
+        return self._progress
 
 
 def test_model_is_downloaded_verified_and_activated(mirror: Mirror, tmp_path: Path) -> None:
     progress_calls: list[tuple[int, int]] = []
     model, tutor = pin_model(mirror), tmp_path / "tutor"
-    info = install(model, tutor, mirror=mirror.address, progress=lambda *both: progress_calls.append(both))
+    observer = DownloadObserver(lambda done, total: progress_calls.append((done, total)))
+    info = install(model, tutor, mirror=mirror.address, observer=observer)
     assert model_store.active_model_path(tutor) == tutor / "models" / "small"
     assert info.name == "small"
     assert progress_calls[-1] == (model.size, model.size)
@@ -200,7 +199,7 @@ def test_download_resumes_after_disk_full(mirror: Mirror, tmp_path: Path) -> Non
             raise OSError(errno.ENOSPC, "No space left on device")
 
     with pytest.raises(ModelError, match="The disk is full"):
-        install(model, tmp_path, mirror=mirror.address, progress=fill_disk)
+        install(model, tmp_path, mirror=mirror.address, observer=DownloadObserver(fill_disk))
     mirror.requests.clear()
     install(model, tmp_path, mirror=mirror.address)
     assert ("model.safetensors", f"bytes={CHUNK}-") in mirror.requests
@@ -209,10 +208,9 @@ def test_download_resumes_after_disk_full(mirror: Mirror, tmp_path: Path) -> Non
 
 def test_all_files_of_recommended_safetensors_models_are_pinned() -> None:
     for model in LANGUAGE_MODELS.values():
-        if isinstance(model, PinnedModel):
-            assert {file.name for file in model.files} > {"config.json", "tokenizer.json"}
-            assert all(len(file.sha256) == 64 and file.size > 0 for file in model.files)
-            assert len(model.revision) == 40
+        assert {file.name for file in model.files} > {"config.json", "tokenizer.json"}
+        assert all(len(file.sha256) == 64 and file.size > 0 for file in model.files)
+        assert len(model.revision) == 40
 
 
 def test_any_repository_is_downloaded_without_its_code_or_pickles(mirror: Mirror, tmp_path: Path) -> None:
@@ -261,13 +259,13 @@ def test_mirror_receives_no_token_or_telemetry(
     assert not re.search("secret|torch/|agent/", "".join(mirror.seen))
 
 
-@pytest.mark.parametrize("name", ["smollm3", "smollm3-gguf"])
+@pytest.mark.parametrize("name", ["smollm3", "gpt2"])
 @pytest.mark.parametrize(("missing", "message"), [("no backend", "no backend"), ("", "needs about")])
 def test_backend_and_memory_are_checked_before_any_request(
     mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, missing: str, message: str
 ) -> None:
     monkeypatch.setattr(loader, "missing_requirement", lambda info: missing)
-    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(total=2 * GB))
+    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(total=GB))
     with pytest.raises(ModelError, match=message):
         tutor.get_model(name, tmp_path, mirror.address)
     assert not mirror.seen
@@ -295,8 +293,12 @@ def test_only_one_partial_download_exists_at_a_time(mirror: Mirror, tmp_path: Pa
 
 @pytest.mark.parametrize(
     ("memory", "gpu", "expected"),
-    [(16, 12, "smollm3"), (16, 6, "smollm2"), (8, 0, "smollm3-gguf"), (4, 2, "smollm2-gguf"), (1, 0, "")],
+    [(16, 12, "smollm3"), (16, 6, "smollm2"), (8, 0, "smollm3"), (4, 0, "smollm2"), (1, 0, "")],
 )
-def test_recommendation_fits_the_hardware(memory: int, gpu: int, expected: str) -> None:
+def test_recommendation_fits_the_hardware(
+    monkeypatch: pytest.MonkeyPatch, memory: int, gpu: int, expected: str
+) -> None:
+    monkeypatch.setattr(loader, "has_gpu_engine", lambda: bool(gpu))
+    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(total=memory * GB))
     assert model_setup.recommend(list(LANGUAGE_MODELS), memory * GB, gpu * GB) == expected
     assert model_setup.recommend(["gpt2"], memory * GB, gpu * GB) == ""

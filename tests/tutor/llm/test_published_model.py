@@ -8,12 +8,11 @@ from filelock import FileLock
 
 from lms_desktop.protocol.tutor import AnswerFinished, TextDelta
 from lms_desktop.trust.tutor_messages import QuotedPassage
-from lms_desktop.tutor.llm import download, loader, model_store
+from lms_desktop.tutor.llm import conversion, download, loader, model_store
 from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.model_catalog import SMOLLM2, PinnedFile, PinnedModel
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from tests.tutor.llm.support import run_generator
-from tests.tutor.tools.convert_gguf import convert
 
 pytestmark = pytest.mark.llm
 
@@ -50,7 +49,11 @@ def downloaded(cache: pytest.Cache) -> Path:
 def test_smollm2_streams_a_cited_answer(
     downloaded: Path, tmp_path: Path, encoder: Encoder, is_gguf: bool
 ) -> None:
-    model_store.add_model(convert(downloaded, tmp_path / "smollm2.gguf") if is_gguf else downloaded, tmp_path)
+    source = downloaded
+    if is_gguf:
+        source = tmp_path / "smollm2.gguf"
+        conversion.convert(downloaded, source, "Q8_0")
+    model_store.add_model(source, tmp_path)
     active = model_store.active_model_path(tmp_path)
     assert active is not None
     evidence = GroundingChecker([QuotedPassage(1, 1, PASSAGE, 900)], encoder, {})
