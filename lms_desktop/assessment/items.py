@@ -6,6 +6,9 @@ from hashlib import sha256
 from math import floor
 from typing import Annotated, Final, get_args
 
+from msgspec import json
+from msgspec.structs import replace
+
 from lms_desktop.assessment.prompts import (
     MAX_IMAGE_BYTES,
     MAX_ITEM_POINTS,
@@ -53,6 +56,8 @@ AnyBody = (
     | TextOnly
 )
 BODY_TYPES: Final[dict[str, type[AnyBody]]] = {body.kind(): body for body in get_args(AnyBody)}
+MARKED_TYPES: Final = tuple(body for body in BODY_TYPES.values() if body not in (Essay, FileUpload, TextOnly))
+"""The types that have an answer key. Only these can have hints, or be sub-questions."""
 
 
 class ItemReview(Record):
@@ -81,6 +86,27 @@ class PracticeHint(Record):
     text: Markdown
     title: Line = ""
     body: AnyBody | None = None
+
+    def as_item(self, images: tuple[ItemImage, ...]) -> "QuizItem":
+        """Return it as a question of its own, given the images of the question that it belongs to."""
+        return QuizItem(self.text, self.body or TextOnly(), images=images)
+
+    def validate(self) -> None:
+        """Raise `InvalidItemError` unless it can be shown and, if it is a sub-question, marked."""
+        if not self.text.strip():
+            raise InvalidItemError(_("The hint has no text"))
+        if self.body is None:
+            return
+        if not isinstance(self.body, MARKED_TYPES):
+            raise InvalidItemError(
+                _("A sub-question must be marked automatically"), hint=_("Choose another question type.")
+            )
+        self.body.validate(self.text)
+        best = self.body.evaluate(Response(0, self.body.solution()))
+        if best.fraction != 1:
+            raise InvalidItemError(
+                _("No answer to the sub-question is fully correct"), hint=_("Give an answer full credit.")
+            )
 
 
 class QuizItem(Record):
@@ -121,6 +147,9 @@ class QuizItem(Record):
         if not self.text.strip():
             raise InvalidItemError(_("The question has no text"))
         self.body.validate(self.text)
+        self._validate_hints()
+        if not all(skill.strip() for skill in self.skills):
+            raise InvalidItemError(_("A skill has no name"))
         try:
             decode(QuizItem, encode(self), limit=MAX_ITEM_BYTES)
         except WireError as error:
@@ -131,12 +160,38 @@ class QuizItem(Record):
                 ),
             ) from error
 
+    def _validate_hints(self) -> None:
+        if self.hints and not isinstance(self.body, MARKED_TYPES):
+            raise InvalidItemError(
+                _("Only a question that is marked automatically can have hints"), hint=_("Remove the hints.")
+            )
+        for number, hint in enumerate(self.hints, 1):
+            try:
+                hint.validate()
+            except InvalidItemError as error:
+                location = _("Hint {number}").format(number=number)
+                raise InvalidItemError(error.message, location=location, hint=error.hint) from error
+
+    def without_hints(self) -> "QuizItem":
+        """Return it without its hints and the images that only they show."""
+        if not self.hints:
+            return self
+        item = replace(self, hints=(), images=())
+        return replace(item, images=used_images(self.images, [json.encode(item).decode()]))
+
+    def with_attribution_in_text(self) -> "QuizItem":
+        """Return it for a format that has no field for the attribution, which licences require to stay."""
+        if not self.attribution:
+            return self
+        return replace(self, text=f"{self.text}\n\n{self.attribution}", attribution="")
+
     def prompt(self, index: int = 0) -> ItemPrompt:
-        """Return what students see: no name, category, key, feedback or feedback images."""
+        """Return what students see: no name, category, skills, key, hints or feedback, nor their images."""
         fields = self.body.fields()
-        texts = [self.text, *(text for field in fields for text in (field.label, *field.options))]
+        options = (text for field in fields for text in (field.label, *field.options))
+        images = used_images(self.images, (self.text, self.attribution, *options))
         points = self.points if fields else 0
-        return ItemPrompt(index, self.body.kind(), self.text, points, fields, used_images(self.images, texts))
+        return ItemPrompt(index, self.body.kind(), self.text, points, fields, images, self.attribution)
 
     def review(self, response: Response, points: int) -> ItemReview:
         """Score a response to this question where it is worth `points` hundredths."""

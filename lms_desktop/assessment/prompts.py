@@ -81,6 +81,7 @@ class ItemPrompt(Record):
     points: ItemPoints
     fields: Annotated[tuple[AnswerField, ...], PARTS]
     images: Annotated[tuple[ItemImage, ...], PARTS] = ()
+    attribution: Annotated[Markdown, Since(2)] = ""
 
     def as_asked(self) -> Self:
         """Return it without the settings that say how units and percent signs are read."""

@@ -254,10 +254,11 @@ def _arrange(prompts: list[ItemPrompt], settings: QuizSettings, seed: bytes) -> 
             section += not prompt.fields
             ranks[prompt.item] = (section, bool(prompt.fields), derive_seed(seed, "order", prompt.item))
         prompts = sorted(prompts, key=lambda prompt: ranks[prompt.item])
-    return tuple(_shuffle_options(prompt, seed) if settings.shuffle_options else prompt for prompt in prompts)
+    return tuple(shuffle_options(prompt, seed) if settings.shuffle_options else prompt for prompt in prompts)
 
 
-def _shuffle_options(prompt: ItemPrompt, seed: bytes) -> ItemPrompt:
+def shuffle_options(prompt: ItemPrompt, seed: bytes) -> ItemPrompt:
+    """Give each field that allows it an order of options. The same seed always gives the same order."""
     seed = derive_seed(seed, "options", prompt.item)
     fields = (
         replace(field, order=shuffled(range(len(field.options)), seed)) if field.shuffle else field

@@ -62,6 +62,7 @@ from lms_desktop.wire import (
     InvalidDataError,
     Number,
     Record,
+    Since,
     WireError,
     decode,
     encode,
@@ -224,12 +225,17 @@ class ExchangeContent(ItemPlaintext):
 
 
 class QuestionContent(ItemPlaintext):
-    """The first post of a discussion thread, with the pages that it cites."""
+    """The first post of a discussion thread, with the pages that it cites.
+
+    Attributes:
+        quiz_item: The index of the question that it reports, in the quiz that the thread is about.
+    """
 
     TYPE = QUESTION
 
     text: str
     pages: Annotated[tuple[Citation, ...], Meta(max_length=limits.MAX_CITATIONS)]
+    quiz_item: Annotated[Count | None, Since(2)] = None
 
 
 class PostContent(QuestionContent):

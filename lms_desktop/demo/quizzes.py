@@ -9,6 +9,7 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.quiz_drafts import build_key, publish_quiz_draft
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import wait_for_submission
+from lms_desktop.demo.guided_practice import PROBLEMS
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.quizzes.bank import QuizDraft
 
@@ -21,7 +22,7 @@ ESSAYS = (
 async def seed_quizzes(
     instructor: Session, students: Sequence[Session], course: int, due: int
 ) -> tuple[int, int]:
-    """Publish an exam, a quiz that two `students` take, and a practice quiz. Return the first two IDs."""
+    """Publish an exam, a quiz that two `students` take and two practice quizzes. Return the first two IDs."""
     bank = ItemBank(instructor, course)
     await bank.load()
     published = []
@@ -35,6 +36,7 @@ async def seed_quizzes(
         draft = QuizDraft(title, "Answer all questions on your own.", due, plan)
         published.append(await publish_quiz_draft(bank, random_id(), draft))
     exam, quiz, _practice = published
+    await _publish_guided_practice(bank, due)
     for mistakes, (student, essay) in enumerate(zip(students, ESSAYS, strict=True), 1):
         attempt = await start_attempt(student, quiz)
         for position, prompt in enumerate(attempt.prompts):
@@ -44,3 +46,10 @@ async def seed_quizzes(
             attempt.answer(Response(prompt.item, values))
         await wait_for_submission(student, item=await attempt.submit(), until=ItemState.ACCEPTED)
     return exam, quiz
+
+
+async def _publish_guided_practice(bank: ItemBank, due: int) -> None:
+    ids, _result = await bank.add(PROBLEMS)
+    plan = QuizPlan(tuple(map(FixedQuestion, ids)), QuizSettings(practice=True, attempts=MAX_ATTEMPTS))
+    text = "If you are stuck, check your answer anyway. Hints will take you through the problem."
+    await publish_quiz_draft(bank, random_id(), QuizDraft("Guided practice: counting steps", text, due, plan))

@@ -14,6 +14,7 @@ from lms_desktop.demo.quizzes import seed_quizzes
 from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.views.coursework.page import CourseworkPage
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.window import AppWindow
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session, open_window, sign_in
@@ -45,6 +46,7 @@ async def quiz_result_screens(camera: Camera, school: DemoSchool) -> None:
         page.tabs.setCurrentIndex(tab)
         await wait_for_render(window)
         camera.capture(name, window)
+    await camera.capture_page("quiz-question", window, Route("quiz_question", quiz, "Quiz", 0))
     await release_grades(omar, preview=await preview_release(omar, assignment=quiz))
     await wait_for_render(window)
     await window.shutdown()
@@ -54,8 +56,19 @@ async def quiz_result_screens(camera: Camera, school: DemoSchool) -> None:
     await camera.capture_page("quiz-grade", window, Route("assignment", quiz, "Quiz"))
     await camera.capture_page("quiz-review", window, Route("quiz_review", quiz, "Quiz"))
     await camera.capture_page("practice", window, Route("practice", course, "Introduction to Algorithms"))
+    await _capture_hints(camera, window, course)
     await window.shutdown()
     window.close()
+
+
+async def _capture_hints(camera: Camera, window: AppWindow, course: int) -> None:
+    await camera.capture_page("practice-question", window, Route("practice", course, "", "guided practice"))
+    for name in ("practice.check", "hints.next"):
+        control = window.findChild(QPushButton, name)
+        assert control is not None
+        control.click()
+        await wait_for_render(window)
+    camera.capture("practice-hints", window)
 
 
 async def _mark_essays(instructor: Session, quiz: int) -> None:

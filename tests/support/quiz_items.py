@@ -1,6 +1,8 @@
 """One question of every type. Whatever students must not see contains "SECRET"."""
 
-from lms_desktop.assessment.items import QuizItem
+from base64 import b64decode
+
+from lms_desktop.assessment.items import PracticeHint, QuizItem, item_image
 from lms_desktop.assessment.quiz import FixedQuestion, QuizKey, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
@@ -59,6 +61,29 @@ ITEMS = {
         ("Check your answers.", TextOnly()),
     )
 }
+
+HINT_IMAGE = item_image(
+    b64decode(
+        "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg=="
+    ),
+    ".png",
+)
+GUIDED = QuizItem(
+    "Solve $2x + 3 = 17$.",
+    Numeric((NumericAnswer("7"),)),
+    name="Two steps",
+    feedback="SECRET worked solution",
+    images=(HINT_IMAGE,),
+    hints=(
+        PracticeHint(f"SECRET: think of a balance. ![Scales]({HINT_IMAGE.name})", "SECRET title"),
+        PracticeHint("SECRET: what is $17 - 3$?", body=Numeric((NumericAnswer("14"),))),
+        PracticeHint("SECRET: what comes next?", body=SingleChoice(answers(divide=100, multiply=0))),
+        PracticeHint("SECRET: now divide both sides by 2."),
+    ),
+    skills=("SECRET equations", "SECRET inverse operations"),
+    attribution="Ada Author, CC BY 4.0",
+)
+"""A question with hints, sub-questions, skills and an attribution."""
 
 
 def sample_quiz(*kinds: str, settings: QuizSettings | None = None) -> QuizKey:

@@ -45,7 +45,7 @@ class ConvertedItem(NamedTuple):
 def content_key(item: QuizItem) -> bytes:
     """Return a hash that is equal for copies of a question, whatever their names, categories and points.
 
-    Importing a file again after the school was updated gives the same hash.
+    Importing a file again after the school was updated gives the same hash, unless it adds hints.
     """
     item = map_numeric(item, lambda body, _blank: body.with_ranges_only())
     return sha256(encode(replace(item, name="", category="", points=0, images=()))).digest()
@@ -82,7 +82,12 @@ def fit_to_school(item: QuizItem | None, rules_version: int) -> tuple[QuizItem |
             notes.append(_("Answers with a percent sign will need review."))
         return body.with_ranges_only()
 
-    simplified = map_numeric(item, simplify)
+    if item.hints or item.skills:
+        notes.append(_("Hints and skills were left out."))
+    if item.attribution:
+        notes.append(_("The source and licence were added to the question text."))
+    simplified = replace(item.without_hints().with_attribution_in_text(), skills=())
+    simplified = map_numeric(simplified, simplify)
     advice = _("Update every computer in the school to keep all of its settings.")
     if required_version(simplified) > rules_version:
         return None, (_("This school cannot store the question yet."), advice)

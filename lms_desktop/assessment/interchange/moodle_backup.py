@@ -31,7 +31,7 @@ BackupFileFinder = Callable[[str, str, str, str], bytes | None]
 _FILES: Final = "@@PLUGINFILE@@"
 _FORMATS: Final = {"0": "moodle_auto_format", "2": "plain_text", "4": "markdown"}
 _SETTINGS: Final = (
-    *("single", "shuffleanswers", "usecase", "hint"),
+    *("single", "shuffleanswers", "usecase"),
     *("showunits", "unitsleft", "unitgradingtype", "unitpenalty"),
     *("responseformat", "responserequired", "responsetemplate", "attachments", "attachmentsrequired"),
 )
@@ -121,6 +121,8 @@ def _read(question: Element, sources: Mapping[str, str], category: str, texts: T
             _copy_text(owner, name, _add(output, name), f"{component}/{name}/{key}")
     for answer in question.findall("*/answers/answer"):
         _add_answer(question, answer, output)
+    for hint in question.findall("question_hints/question_hint"):
+        _copy_text(hint, "hint", _add(output, "hint"), f"question/hint/{hint.get('id')}")
     for pair in question.findall("*/matches/match"):
         part = _add(output, "subquestion")
         _copy_text(pair, "questiontext", part, f"qtype_{kind}/subquestion/{pair.get('id')}")

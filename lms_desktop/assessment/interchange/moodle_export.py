@@ -12,19 +12,20 @@ from lms_desktop.assessment.interchange.conversion import ConvertedItem, map_num
 from lms_desktop.assessment.interchange.html_text import MATH_SPAN
 from lms_desktop.assessment.interchange.moodle_numeric import write_numeric_settings
 from lms_desktop.assessment.interchange.xml_tree import Element
-from lms_desktop.assessment.items import QuizItem, used_images
+from lms_desktop.assessment.items import PracticeHint, QuizItem, used_images
 from lms_desktop.assessment.numbers import format_number
 from lms_desktop.assessment.text import item_html, needs_rich_text
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import (
     FULL_CREDIT,
     STANDARD_CREDITS,
+    ChoiceBody,
     InvalidItemError,
     ItemBody,
     WeightedAnswer,
     credit_fraction,
 )
-from lms_desktop.assessment.types.blanks import FillInBlanks, blank_marker
+from lms_desktop.assessment.types.blanks import BLANK_MARKER, FillInBlanks, blank_marker
 from lms_desktop.assessment.types.categorisation import Categorisation
 from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.assessment.types.file_upload import FileUpload
@@ -96,7 +97,7 @@ class _MoodleWriter:
         self.notes: list[str] = []
 
     def write(self) -> Element:
-        item = map_numeric(self._item, self._note_numeric_settings)
+        item = map_numeric(self._item.with_attribution_in_text(), self._note_numeric_settings)
         question = self._question
         text = self._html(item.text)
         _add(_add(question, "name"), "text", item.title)
@@ -124,7 +125,25 @@ class _MoodleWriter:
             )
         if getattr(item.body, "all_or_nothing", False):
             self.notes.append(_("Moodle will give partial credit."))
+        for hint in item.hints:
+            self._hint(hint)
+        if item.hints and isinstance(item.body, TrueFalse):
+            self.notes.append(_("Moodle ignores hints in this question type."))
+        if item.skills:
+            self.notes.append(_("Skills were left out."))
+        if self._item.attribution:
+            self.notes.append(_("The source and licence were added to the question text."))
         return question
+
+    def _hint(self, hint: PracticeHint) -> None:
+        title = f"<p><strong>{escape(hint.title, quote=False)}</strong></p>" if hint.title else ""
+        html = title + self._html(BLANK_MARKER.sub("…", hint.text))
+        if hint.body is not None:
+            self.notes.append(_("Sub-questions became hints, without their answers."))
+        if isinstance(hint.body, ChoiceBody):
+            options = sorted(self._inline(option.text) for option in hint.body.options)  # hides the key
+            html += "<ul>" + "".join(f"<li>{option}</li>" for option in options) + "</ul>"
+        self._rich(self._question, "hint", html)
 
     def _body(self, body: ItemBody) -> str:
         """Write the answers and return Moodle's name for the type."""

@@ -23,7 +23,7 @@ from lms_desktop.assessment.interchange.conversion import (
 from lms_desktop.assessment.interchange.html_text import FileFinder, TextImporter
 from lms_desktop.assessment.interchange.moodle_numeric import read_numeric_settings
 from lms_desktop.assessment.interchange.xml_tree import Element, child_text, inner_html, require_well_formed
-from lms_desktop.assessment.items import AnyBody, QuizItem
+from lms_desktop.assessment.items import MARKED_TYPES, AnyBody, PracticeHint, QuizItem
 from lms_desktop.assessment.numbers import parse_quantity
 from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer, require_correct_answer
@@ -99,11 +99,21 @@ class _MoodleParser:
         )
         if partly not in ("", incorrect) and isinstance(body, MultipleChoice | Matching | FillInBlanks):
             self._texts.notes.append(_("Partly correct answers get the feedback for incorrect ones."))
-        if any(map(_source, question.xpath("hint | responsetemplate"))):
-            self._texts.notes.append(_("Hints and answer templates were left out."))
+        if _source(question.find("responsetemplate")):
+            self._texts.notes.append(_("The answer template was left out."))
         name = child_text(question, "name/text")
         text = self._text(self._stem, source) or literal_text(name)
-        return QuizItem(text, body, to_hundredths(points, self._texts), name, "", general, correct, incorrect)
+        hundredths = to_hundredths(points, self._texts)
+        hints = self._hints(body)
+        return QuizItem(text, body, hundredths, name, "", general, correct, incorrect, hints=hints)
+
+    def _hints(self, body: AnyBody) -> tuple[PracticeHint, ...]:
+        """A hint without text only holds settings of Moodle's interactive mode."""
+        hints = [hint for hint in self._question.findall("hint") if _source(hint)]
+        if hints and not isinstance(body, MARKED_TYPES):
+            self._texts.notes.append(_("Hints were left out, because this type is not marked automatically."))
+            return ()
+        return tuple(PracticeHint(text) for text in map(self._text, hints) if text)
 
     def _body(self, kind: str) -> AnyBody:
         shuffle = self._flag("shuffleanswers", True)

@@ -51,6 +51,7 @@ from lms_desktop.school.discussions.discussions import (
 )
 from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.tutor.tutor import DocumentRow
+from lms_desktop.wire import at_version
 
 PREVIEW_CHARS = 200
 MAX_SIMILAR_ANSWERS = 3
@@ -112,12 +113,14 @@ class DiscussionThread:
     Attributes:
         conversation: The tutor conversation that the student linked to the question.
         is_staff: The user teaches the whole course and so may publish a class answer.
+        quiz_item: The index of the quiz question that the student reported, if any.
     """
 
     summary: ThreadSummary
     posts: tuple[Post, ...]
     conversation: tuple[Exchange, ...]
     is_staff: bool
+    quiz_item: int | None = None
 
 
 class PublishedAnswer(ClassAnswerRow):
@@ -169,9 +172,9 @@ async def load_thread(session: Session, *, question: int) -> DiscussionThread:
             posts.append(_class_answer_to_post(answer))
     posts.sort(key=lambda post: post.posted_ms)
     course = await get_course(session, row.course)
-    return DiscussionThread(
-        summary, tuple(posts), await _load_linked_exchanges(session, row), course.is_staff
-    )
+    quiz_item = decrypted[0].quiz_item if isinstance(decrypted[0], QuestionContent) else None
+    exchanges = await _load_linked_exchanges(session, row)
+    return DiscussionThread(summary, tuple(posts), exchanges, course.is_staff, quiz_item)
 
 
 async def list_class_answers(session: Session, *, course: int | None = None) -> tuple[PublishedAnswer, ...]:
@@ -203,19 +206,23 @@ async def ask_instructor(
     text: str,
     conversation: bytes | None = None,
     pages: Sequence[Source] = (),
+    quiz_item: int | None = None,
 ) -> WriteResult:
     """Start a private thread, encrypted for the student and the course staff.
 
     Args:
         conversation: The ID of a tutor conversation to link.
         pages: Passages of the course materials to cite.
+        quiz_item: The index of a question of the quiz `assignment`. Rules version 1 cannot store it, so name
+            the question in `text` too.
 
     Raises:
         InvalidInputError: The text is empty or too long, or there are too many citations.
         CommandRejectedError: The cluster rejected the command.
     """
     _validate_post(text, pages)
-    content = QuestionContent(text.strip(), tuple(map(to_citation, pages)))
+    content = QuestionContent(text.strip(), tuple(map(to_citation, pages)), quiz_item)
+    content = at_version(content, session.rules_version)
     staff = await session.decryptor.staff_recipient(course, session.person.number)
     own = session.decryptor.own_recipient()
     return await session.send(

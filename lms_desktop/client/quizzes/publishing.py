@@ -40,9 +40,9 @@ from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, GradingType
 from lms_desktop.school.courses.drafts import DraftContent, DraftSave, draft_reference
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
-from lms_desktop.school.quizzes.quiz_records import ExamKey, QuizAnswerKey
+from lms_desktop.school.quizzes.quiz_records import ExamKey, PracticeKey, QuizAnswerKey
 from lms_desktop.school.quizzes.quizzes import QuizRow, QuizSettingsEdit, get_quiz
-from lms_desktop.school.records import RecordAddress, RecordContent, RecordRow, list_records
+from lms_desktop.school.records import RecordAddress, RecordBlob, RecordContent, RecordRow, list_records
 from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.trust.item_encryption import generate_item_key, pad, unpad
 from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
@@ -155,7 +155,7 @@ async def _encrypt_quiz(
     session: Session, content: Assignment, key: QuizKey, draft: Draft[Content] | None
 ) -> _EncryptedQuiz:
     await session.require_supported((content, key))
-    prompts = at_version(key.content(), session.rules_version)  # loses only hints, as the key is supported
+    prompts = at_version(key.content(), session.rules_version)  # loses only how input is read
     settings = key.settings
     content_key = generate_item_key()
     questions = await asyncio.to_thread(
@@ -219,7 +219,7 @@ async def list_key_records(session: Session, draft: Draft[Content]) -> list[Reco
     address = RecordAddress(draft.row.course, draft.row.stable_id, 0, draft.payload.quiz.key_slot)
     return [
         row
-        for kind in (QuizAnswerKey, ExamKey)
+        for kind in (QuizAnswerKey, ExamKey, PracticeKey)
         for row in await session.query(list_records, kind.TYPE, session.person.number, *address)
     ]
 
@@ -242,6 +242,9 @@ async def load_student_paper(session: Session, quiz: QuizRow) -> QuizPaper:
         NodeRequestError: No computer that has the questions is reachable.
     """
     content_key = quiz.key or await _released_key(session, quiz)
+    if corrected := await find_practice_key(session, quiz):
+        encoded = await read_blob(session, corrected)
+        return await asyncio.to_thread(_paper_with_answers, encoded, content_key, quiz.settings)
     size = (await get_manifest(session.link, quiz.manifest)).total_size
     chunks = [chunk async for chunk in StoredFiles(session.link, quiz.manifest, None, ()).read_range(0, size)]
 
@@ -259,6 +262,16 @@ async def load_student_paper(session: Session, quiz: QuizRow) -> QuizPaper:
         return await asyncio.to_thread(read)
     except InvalidDataError as error:
         raise hash_mismatch_error() from error
+
+
+async def find_practice_key(session: Session, quiz: QuizRow) -> RecordBlob | None:
+    """Return the latest correction of a practice quiz's key, or None. Raises like `load_record`."""
+    if not quiz.settings.practice:
+        return None
+    record = await load_record(
+        session, PracticeKey, course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot
+    )
+    return None if record is None else record.content.blob
 
 
 async def load_staff_paper(session: Session, quiz: QuizRow) -> QuizPaper:
@@ -280,9 +293,19 @@ async def load_staff_paper(session: Session, quiz: QuizRow) -> QuizPaper:
 
 
 async def replace_answer_key(session: Session, quiz: QuizRow, paper: QuizPaper, key: QuizKey) -> WriteResult:
-    """Store the result of `QuizKey.corrected`. The questions that students see do not change."""
+    """Store the result of `QuizKey.corrected`. The questions that students see do not change.
+
+    The key of a practice quiz also goes to students, who are marked on their own computers.
+
+    Raises:
+        FeatureUnavailableError: It is a practice quiz, and the school is on rules version 1.
+    """
     await session.require_supported(key)
     blob = await upload_blob(session, data=await asyncio.to_thread(encode, key))
+    if quiz.settings.practice:  # first, so that staff never see a correction that students lack
+        await save_record(
+            session, PracticeKey(blob), course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot
+        )
     record = QuizAnswerKey(blob, paper.content_key)
     return await save_record(
         session, record, course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot

@@ -51,7 +51,7 @@ def encode_review(
     for scored in responses:
         result, prompt = scored.result, scored.prompt
         results.append((scored.response, result if show_answers else result.without_answers()))
-        item = replace(key.items[prompt.item], text="", name="", category="")
+        item = replace(key.items[prompt.item].without_hints(), text="", name="", category="")
         size += len(encode((item, scored.response, result.comment))) + _SCORE_BYTES
         size -= sum(len(image.data) for image in prompt.images)
     return pad(encode(_ReviewContent(attempt, number, tuple(results))), size)

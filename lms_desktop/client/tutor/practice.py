@@ -3,21 +3,24 @@
 Only practice quizzes are opened, whose keys students already have. Answers and results are never stored.
 """
 
+import secrets
 from collections import deque
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from lms_desktop.assessment.attempt_scores import ResponseMark, ScoredResponse, score_response
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import ItemPrompt, Response
 from lms_desktop.assessment.text import item_plain_text
+from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.types.blanks import BLANK_MARKER
 from lms_desktop.assessment.types.file_upload import FileUpload
 from lms_desktop.assessment.types.true_false import TrueFalse
+from lms_desktop.assessment.walkthrough import Walkthrough
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.sources import Source, list_documents
 from lms_desktop.client.errors import ClientError, InvalidInputError
-from lms_desktop.client.quizzes.publishing import load_quiz, load_student_paper
+from lms_desktop.client.quizzes.publishing import find_practice_key, load_quiz, load_student_paper
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.tutor import MAX_QUESTION_LENGTH, StudyKind, StudyTask, run_study_task
 from lms_desktop.formats.course_references import Reference, parse_reference
@@ -25,6 +28,7 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.tutor import REVIEW_QUESTIONS_PER_ANSWER
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.quizzes.quizzes import QuizRow, list_running_exams
+from lms_desktop.school.records import RecordBlob
 
 RETRY_GAP: Final = 3
 """A missed question returns after this many others."""
@@ -60,16 +64,22 @@ class PracticeRound:
 
     Attributes:
         topic: A week, title or subject in the student's words, or "" for the whole course.
+        quiz: The ID of the only quiz to practise, if any.
         response: What the student has entered for the current question.
+        needs_retry: `response` was checked and not accepted, and the answer is not shown.
+        walkthrough: The hints that the current question has needed so far, if any.
         is_checked: The current question's answer is shown.
         missed: The questions that were answered wrongly at least once.
         problems: Why some questions could not be loaded.
     """
 
-    def __init__(self, session: Session, course: int, topic: str) -> None:
+    def __init__(self, session: Session, course: int, topic: str, *, quiz: int | None = None) -> None:
         self.topic = topic
+        self.quiz = quiz
         self.queue: deque[PracticeQuestion] = deque()
         self.response: Response | None = None
+        self.needs_retry = False
+        self.walkthrough: Walkthrough | None = None
         self.is_checked = False
         self.correct: set[PracticeQuestion] = set()
         self.missed: set[PracticeQuestion] = set()
@@ -77,8 +87,9 @@ class PracticeRound:
         self.problems: list[str] = []
         self._session, self._course = session, course
         self._has_quizzes = False
+        self._corrections: dict[int, RecordBlob | None] = {}  # the latest applied, by quiz
         self._previous: PracticeQuestion | None = None
-        self._review_offset: int | None = 0
+        self._review_offset: int | None = 0 if quiz is None else None
 
     @property
     def has_more(self) -> bool:
@@ -94,6 +105,7 @@ class PracticeRound:
         if await self._session.query(list_running_exams, self._session.person.number):
             raise InvalidInputError(_("Practice is off until you submit your exam."))
         await self.remove_withdrawn()
+        await self.apply_corrections()
         if not self._has_quizzes:
             self.queue += await self._load_quiz_questions()
             self._has_quizzes = True
@@ -116,14 +128,80 @@ class PracticeRound:
 
         has_lost_current = bool(self.queue) and not is_available(self.queue[0])
         if has_lost_current:
-            self.response, self.is_checked = None, False
+            self._clear_work()
         self.queue = deque(filter(is_available, self.queue))
         return has_lost_current
 
+    async def apply_corrections(self) -> bool:
+        """Take up staff's corrections of keys and hints. Return whether the current question changed.
+
+        It then keeps its `response`, but is unchecked again and has needed no hints.
+        """
+        has_changed = False
+        quizzes = {question.quiz for question in self.queue if isinstance(question, QuizQuestion)}
+        for quiz in quizzes:
+            correction = await find_practice_key(self._session, quiz)
+            if correction != self._corrections.get(quiz.assignment):
+                key = (await load_student_paper(self._session, quiz)).answer_key
+                assert key is not None
+                has_changed |= self._replace_items(quiz, key.items)
+                self._corrections[quiz.assignment] = correction
+        return has_changed
+
+    def _replace_items(self, quiz: QuizRow, items: tuple[QuizItem, ...]) -> bool:
+        has_changed_current = False
+        for position, question in enumerate(list(self.queue)):
+            if not isinstance(question, QuizQuestion) or question.quiz.assignment != quiz.assignment:
+                continue
+            if (item := items[question.prompt.item]) == question.item:
+                continue
+            self.queue[position] = replace(question, item=item)
+            self.missed.discard(question)  # the old key may have been at fault
+            has_changed_current |= position == 0
+        if has_changed_current:
+            response = self.response
+            self._clear_work()
+            self.response = response
+        return has_changed_current
+
+    def enter(self, response: Response) -> None:
+        """Keep what the student has entered for the current question."""
+        self.response = response
+        self.needs_retry = False
+
+    def check(self) -> None:
+        """Show the current question's answer, unless it has hints and the response is not correct.
+
+        A wrong response then starts the `walkthrough`. One that cannot be marked does not.
+        """
+        question = self.queue[0]
+        if not (isinstance(question, QuizQuestion) and question.item.hints):
+            self.reveal()
+            return
+        self.response = self.response or Response(question.prompt.item)
+        scored = question.score(self.response)
+        if scored.result.review.credit == FULL_CREDIT:
+            self.reveal()
+            return
+        self.needs_retry = True
+        if self.walkthrough is None and not scored.is_manual:
+            seed = secrets.token_bytes(16) if question.quiz.settings.shuffle_options else None
+            self.walkthrough = Walkthrough(question.item, seed)
+
+    def reveal(self) -> None:
+        """Show the current question's answer."""
+        self.is_checked = True
+        self.needs_retry = False
+
     def advance(self, *, is_correct: bool | None) -> None:
-        """Record the current question's result, or None to skip it. Call `load` afterwards."""
+        """Record the current question's result, or None to skip it. Call `load` afterwards.
+
+        A question that needed hints is missed, whatever `is_correct` says.
+        """
+        if self.walkthrough is not None:
+            is_correct = False
         question = self._previous = self.queue.popleft()
-        self.response, self.is_checked = None, False
+        self._clear_work()
         if is_correct is None:
             self.skipped += 1
         elif is_correct:
@@ -131,6 +209,12 @@ class PracticeRound:
         else:
             self.missed.add(question)
             self.queue.insert(RETRY_GAP, question)
+
+    def _clear_work(self) -> None:
+        self.response = None
+        self.needs_retry = False
+        self.walkthrough = None
+        self.is_checked = False
 
     async def _load_review_questions(self) -> list[SelfMarkedQuestion]:
         if (offset := self._review_offset) is None:
@@ -161,6 +245,7 @@ class PracticeRound:
             and row.quiz.practice
             and row.availability.is_open(now)
             and row.assignment in listed
+            and self.quiz in (None, row.assignment)
         ]
 
     async def _load_quiz_questions(self) -> list[QuizQuestion]:
@@ -179,10 +264,12 @@ class PracticeRound:
                     options = frozenset(
                         option for field in question.prompt.fields for option in field.options
                     )
-                    questions[question.item.text, options] = question
+                    introduction = question.introduction.text if question.introduction else ""
+                    questions[introduction, question.item.text, options] = question
         return list(questions.values())
 
     async def _draw(self, quiz: QuizRow) -> list[QuizQuestion]:
+        self._corrections[quiz.assignment] = await find_practice_key(self._session, quiz)
         paper = await load_student_paper(self._session, quiz)
         assert paper.answer_key is not None
         questions, introduction = [], None
@@ -212,14 +299,15 @@ def describe_response(scored: ScoredResponse) -> tuple[str, str, StudyTask]:
     """
     prompt, limit = scored.prompt, MAX_QUESTION_LENGTH // 3
     question = BLANK_MARKER.sub("____", item_plain_text(prompt.text))[-2 * limit :] or _("Explain this")
-    if solution := _plain_answer(prompt, Response(prompt.item, scored.result.review.solution)):
+    if solution := plain_answer(prompt, Response(prompt.item, scored.result.review.solution)):
         question += "\n" + _("Correct answer: {answer}").format(answer=solution)[:limit]
-    answer = _plain_answer(prompt, scored.response)[:limit]
+    answer = plain_answer(prompt, scored.response)[:limit]
     task = StudyTask(StudyKind.EXPLANATION if solution else StudyKind.CONCEPT)
     return question, _("My answer: {answer}").format(answer=answer) if answer else "", task
 
 
-def _plain_answer(prompt: ItemPrompt, response: Response) -> str:
+def plain_answer(prompt: ItemPrompt, response: Response) -> str:
+    """Return a response on one line, with the texts of the chosen options."""
     parts = []
     for index, field in enumerate(prompt.fields):
         chosen = [

@@ -32,6 +32,23 @@ class QuizAnswerKey(RecordContent):
     content_key: Hash
 
 
+class PracticeKey(RecordContent):
+    """A practice quiz's corrected `QuizKey`. Students use it instead of the one that was published."""
+
+    TYPE = "practice-key"
+    POLICY = RecordPolicy(
+        label=N_("Answer key"),
+        changes=Changes.QUIZZES,
+        writers=Writers.INSTRUCTORS,
+        readers=Readers.EVERYONE,
+        versions=2,
+        audited=False,
+        since=2,
+    )
+
+    blob: RecordBlob
+
+
 class ExamKey(RecordContent):
     """The key of an exam's questions. It is released to the students of each sitting."""
 

@@ -53,7 +53,7 @@ class CourseworkPage(Page):
 
     The route "coursework" has a course as `key` and a plan ID as `item`, or only an assignment's ID as `key`.
     "edit_coursework" opens its Details. "new_assignment" and "new_quiz" have a course, and optionally
-    a `Placement`.
+    a `Placement`. "quiz_question" has a published quiz as `key` and the index of a question to select.
     """
 
     reload_on = (
@@ -89,7 +89,11 @@ class CourseworkPage(Page):
         self._actions = FlowLayout(self._preview, self._live, self._grade)
         self.tabs, self._footer = CourseworkTabs(), vbox()
         self.tabs.currentChanged.connect(self._mark_primary_action)
-        if route.name != "coursework":
+        self._requested_question: int | None = None
+        if route.name == "quiz_question":
+            self._requested_question = route.item
+            self._route = Route("coursework", route.key, route.title)
+        elif route.name != "coursework":
             self.tabs.setCurrentIndex(Tab.DETAILS)
         self._heading = vbox(
             hbox(self._title, self._actions, gap=16, stretch=0),
@@ -154,6 +158,10 @@ class CourseworkPage(Page):
             await self._history.load(work.record)
         if self.results is not None:
             await self.results.load()
+            if self._requested_question is not None:
+                self.tabs.setCurrentIndex(Tab.ANALYSIS)
+                self.results.questions.table.select(self._requested_question)
+                self._requested_question = None
 
     def _show(self, work: Coursework, course: CourseRow, data: EditorData | None) -> None:
         before, self.work, self.course_id, self._was_saved = self.work, work, work.course, False

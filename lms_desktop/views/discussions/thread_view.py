@@ -17,7 +17,7 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.school.discussions.discussions import ThreadState
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.discussions.reply_form import ReplyForm
-from lms_desktop.views.screen.page import Page, PageContext
+from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard, create_source_card
 from lms_desktop.views.viewer.citation_panel import CitationPanel, CitationSplitter
 from lms_desktop.views.viewer.file_actions import FileActions
@@ -135,6 +135,7 @@ class ThreadView(ScrollPage):
         on_unpublish: Callable[[Post], Any] | None = None,
     ) -> None:
         super().__init__(gap=12, padding=4)
+        self.open_item = button(_("Open quiz question"), f"{name_prefix}.open_item", icon_name="quiz")
         self._name_prefix = name_prefix
         self._zone = zone
         self._user_id = user_id
@@ -155,7 +156,7 @@ class ThreadView(ScrollPage):
         for item in (hbox(self._title, self._state, gap=10, stretch=0),):
             self.body.addLayout(item)
         self.body.addWidget(self._subtitle)
-        self.body.addLayout(hbox(self._toggle, None))
+        self.body.addLayout(hbox(self.open_item, self._toggle, None))
         self.body.addWidget(self._exchanges_box)
         self.body.addLayout(self._posts)
         self.body.addStretch(1)
@@ -194,6 +195,7 @@ class ThreadView(ScrollPage):
         self._exchanges_box.setVisible(is_same_thread and self._exchanges_box.isVisible())
         self._toggle.setVisible(bool(thread.conversation))
         self._update_toggle_label()
+        self.open_item.setVisible(self._on_unpublish is not None and thread.quiz_item is not None)
         if not is_same_thread:
             self.verticalScrollBar().setValue(0)
         if not is_same_thread or self.is_anchored or len(cards) > len(previous_posts):
@@ -226,6 +228,7 @@ class ThreadView(ScrollPage):
         self._state.hide()
         self._subtitle.setText(_("{about}  ·  answered for the class").format(about=format_topic(answer)))
         self._toggle.hide()
+        self.open_item.hide()
         self._exchanges_box.hide()
         clear_layout(self._exchanges)
         post = Post(
@@ -269,6 +272,7 @@ class ThreadPage(Page):
         self.thread_view = ThreadView(
             f"{name}.thread", context.zone, user_id, self._open_source, self._unpublish if staff else None
         )
+        self.thread_view.open_item.clicked.connect(self._open_quiz_item)
         self.reply = ReplyForm(name, context, self.tasks, self.refresh, staff=staff)
         files = FileActions(self, context, self.tasks)
         self.save = files.menu(
@@ -322,6 +326,14 @@ class ThreadPage(Page):
             self.refresh()
 
         self.tasks.start(work(), key="withdraw")
+
+    def _open_quiz_item(self) -> None:
+        thread = self.thread_view.current
+        assert isinstance(thread, DiscussionThread)
+        summary = thread.summary
+        self.context.navigate(
+            Route("quiz_question", summary.assignment, summary.assignment_title, thread.quiz_item)
+        )
 
     def _open_source(self, source: Source) -> None:
         self._split.open_source(source)

@@ -68,7 +68,7 @@ class PageContext:
         run_in_background: Like `TaskScope.start`, for tasks that continue after the user leaves the page.
         run_save: Runs a background save that must finish before the user locks the app or signs out.
         tutor_chats: Open tutor conversations by (course, assignment). Cleared on lock.
-        practice_rounds: The latest practice round of each course. Cleared on lock.
+        practice_rounds: Recent practice rounds, by their route's key and item. Cleared on lock.
         presence: Defers dialogs while the app is locked.
         rewrapper: Rewraps students' earlier work in the courses that the user teaches.
     """
@@ -82,7 +82,7 @@ class PageContext:
     run_in_background: Callable[..., Any]
     run_save: Callable[[Coroutine[Any, Any, bool]], Any]
     tutor_chats: dict[tuple[int, int | None], TutorChat]
-    practice_rounds: dict[int, PracticeRound]
+    practice_rounds: dict[tuple[int, object], PracticeRound]
     presence: Presence
     rewrapper: Rewrapper
     intervals: Intervals

@@ -40,6 +40,7 @@ PAGES = {
     "student_view": ("home.course", "CoursePage"),
     "assignment_preview": ("submissions.assignment_page", "AssignmentPreviewPage"),
     "coursework": ("coursework.page", "CourseworkPage"),
+    "quiz_question": ("coursework.page", "CourseworkPage"),
     "edit_coursework": ("coursework.page", "CourseworkPage"),
     "new_assignment": ("coursework.page", "CourseworkPage"),
     "new_quiz": ("coursework.page", "CourseworkPage"),

@@ -15,7 +15,7 @@ from lms_desktop.client.submissions.due_dates import StudentDeadline
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.quizzes.quiz_records import QuizReview
-from lms_desktop.school.quizzes.quizzes import allowed_minutes, is_reopened, list_attempts
+from lms_desktop.school.quizzes.quizzes import QuizRow, allowed_minutes, is_reopened, list_attempts
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.submissions.receipt import ReceiptBox
@@ -29,6 +29,7 @@ from lms_desktop.views.widgets.common import (
     list_row,
     pill,
     relabel,
+    restyle,
     vbox,
 )
 from lms_desktop.views.widgets.icons import IconLabel
@@ -43,6 +44,10 @@ class QuizPanel(Card):
         self._heading, self._facts, self._attempts = label("", "section"), vbox(), vbox(gap=0)
         self._notice = Banner()
         self._start = button("", "quiz.start", kind="primary", on_click=lambda: context.navigate(self._route))
+        self._practice_route = Route("")
+        self._practise = button(
+            _("Start practice"), "quiz.practise", on_click=lambda: context.navigate(self._practice_route)
+        )
         self._review = button(
             _("Review answers"),
             "quiz.review",
@@ -52,7 +57,7 @@ class QuizPanel(Card):
             self._heading,
             self._facts,
             self._notice,
-            hbox(self._start, self._review, None),
+            hbox(self._practise, self._start, self._review, None),
             self._attempts,
             gap=12,
         )
@@ -102,6 +107,7 @@ class QuizPanel(Card):
         )
         relabel(self._start, _("&Continue attempt") if open_attempts or reopened else _("&Start attempt"))
         self._start.setVisible(not obstacle)
+        self._show_practice(quiz, details, has_attempt=bool(open_attempts or reopened))
         self._review.setVisible(bool(reviews) or (settings.practice and len(rows) > len(open_attempts)))
         clear_layout(self._facts)
         for icon_name, text in _conditions(settings, used, allowed, extra):
@@ -113,6 +119,17 @@ class QuizPanel(Card):
             self._attempts.addWidget(self._attempt_row(number, version))
         self._receipt.show_version(details.current_version)
         self.show()
+
+    def _show_practice(self, quiz: QuizRow, details: AssignmentDetails, *, has_attempt: bool) -> None:
+        """Offer practice with hints, as the primary action unless an attempt is in progress."""
+        self._practice_route = Route(
+            "practice", quiz.course, details.deadline.status.course_title, quiz.assignment
+        )
+        can_practise = quiz.settings.practice and details.row.availability.is_open(now_ms())
+        is_primary = can_practise and not has_attempt
+        self._practise.setVisible(can_practise)
+        restyle(self._practise, kind="primary" if is_primary else "")
+        restyle(self._start, kind="" if is_primary else "primary")
 
     def _attempt_row(self, number: int, version: SubmissionRow) -> QWidget:
         return list_row(
@@ -144,6 +161,9 @@ def _conditions(settings: QuizSettings, used: int, allowed: int, extra_percent: 
         ("history", _("Attempts used: {used} of {allowed}").format(used=used, allowed=allowed)),
         ("shield", _("Answers are saved as you work. If this computer fails, continue on another.")),
     ]
+    if settings.practice:
+        text = _("Practice gives hints and repeats what you miss. An attempt is handed in, and has no hints.")
+        conditions.insert(0, ("tutor", text))
     if settings.exam_mode:
         text = _(
             "The exam fills the screen, and turns off the tutor and course materials until you submit. Your "

@@ -81,7 +81,7 @@ from tests.e2e.remote import submit_from_home
 from tests.support.exams import EXAM, write_essay
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
-from tests.support.quiz_items import ITEMS, sample_quiz
+from tests.support.quiz_items import GUIDED, ITEMS, sample_quiz
 
 
 class Story:
@@ -111,6 +111,7 @@ class Story:
         await self._sit_exam()
         await self._reschedule_quiz()
         await self._take_random_quiz()
+        await self._correct_practice_quiz()
         await self._leave_work_unfinished()
         await self._reset_keys()
         await self._end_year()
@@ -401,6 +402,19 @@ class Story:
         for prompt in attempt.questions:
             attempt.answer(Response(prompt.item, key.items[prompt.item].body.solution()))
         await submit.wait_for_submission(self.mia, item=await attempt.submit(), until=ItemState.ACCEPTED)
+
+    async def _correct_practice_quiz(self) -> None:
+        """Mia reports a question that has hints, and staff correct it."""
+        staff = self.staff
+        key = build_quiz(QuizPlan((FixedQuestion(1),), QuizSettings(practice=True)), {1: GUIDED}, b"secret")
+        assignment = await publishing.publish_quiz(staff, self.course, self._assignment("Practice"), key)
+        await discussions.ask_instructor(
+            self.mia, course=self.course, assignment=assignment, text="Hint 1 is unclear.", quiz_item=0
+        )
+        quiz = await publishing.load_quiz(staff, assignment)
+        paper = await publishing.load_staff_paper(staff, quiz)
+        corrected = key.corrected(0, replace(GUIDED, hints=GUIDED.hints[1:]))
+        await publishing.replace_answer_key(staff, quiz, paper, corrected)
 
     async def _leave_work_unfinished(self) -> None:
         staff, mia = self.staff, self.mia

@@ -112,7 +112,7 @@ class ItemBank:
                         key,
                         item,
                         item.title,
-                        f"{item.name} {item.category} {item.text}".casefold(),
+                        " ".join((item.name, item.category, item.text, *item.skills)).casefold(),
                         len(encode(item)),
                     )
                 )

@@ -1,6 +1,9 @@
 """The page on which a student practises, one question at a time."""
 
-from PySide6.QtWidgets import QPushButton, QWidget
+from typing import Final
+
+from PySide6.QtGui import QResizeEvent
+from PySide6.QtWidgets import QBoxLayout, QPushButton, QWidget
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.base import FULL_CREDIT
@@ -8,11 +11,13 @@ from lms_desktop.client.tutor.practice import PracticeRound, QuizQuestion, SelfM
 from lms_desktop.i18n import _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.quizzes.attempts.report_problem import ReportProblemDialog
 from lms_desktop.views.quizzes.attempts.review import explain_button
-from lms_desktop.views.quizzes.items.item_view import ItemView
+from lms_desktop.views.quizzes.items.hints import HintPanel, retry_verdict
+from lms_desktop.views.quizzes.items.item_view import ItemView, Verdict
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.tutor.exchange_card import create_source_card
-from lms_desktop.views.viewer.citation_panel import CitationPanel, CitationSplitter
+from lms_desktop.views.viewer.citation_panel import NARROW_WIDTH, CitationPanel, CitationSplitter
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -24,42 +29,71 @@ from lms_desktop.views.widgets.common import (
     hbox,
     label,
     vbox,
+    wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import form_field, text_edit
 from lms_desktop.views.widgets.focus import tab_order
 
+MAX_KEPT_ROUNDS: Final = 20
+MIN_PANE_HEIGHT: Final = 240
+
 
 class PracticePage(Page):
-    """The route's `key` is the course and its `item` the topic. An unfinished round is resumed."""
+    """The route's `key` is the course and its `item` a topic or a quiz's ID. Unfinished rounds resume."""
 
     reload_on = Changes.MATERIALS | Changes.ASSIGNMENTS | Changes.QUIZZES
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self._course = self.course_id = route.key
-        self._course_title, topic = route.title, route.item or ""
-        earlier = context.practice_rounds.get(route.key)
-        if earlier is None or earlier.topic != topic or not (earlier.queue or earlier.has_more):
-            context.practice_rounds[route.key] = PracticeRound(self.session, route.key, topic)
-        self.round = context.practice_rounds[route.key]
+        self._course_title = route.title
+        self._scope = route.item or ""
+        earlier = context.practice_rounds.get((self._course, self._scope))
+        self._keep(earlier if earlier and (earlier.queue or earlier.has_more) else self._new_round())
         self._progress = label("", "muted", wrap=True)
         self._problems = Banner("", "warning")
         self._card = Card(gap=12)
         self.cited = CitationPanel("practice", self.session, self.tasks, margins=(0, 12, 16, 12))
         heading = vbox(label(_("Practice"), "title"), self._progress, gap=2)
-        self._split = CitationSplitter(
-            "practice.split",
-            ScrollPage(heading, self._card, self._problems, None, width=860),
-            cited=self.cited,
-        )
+        question = ScrollPage(heading, self._card, self._problems, None, width=860)
+        self._hints: HintPanel | None = None
+        self._hint_pane = wrap_layout(vbox())
+        self._panes = hbox(gap=0)
+        for pane in (question, self._hint_pane):
+            pane.setMinimumHeight(MIN_PANE_HEIGHT)
+            self._panes.addWidget(pane, 1)
+        self._hint_pane.hide()
+        self._split = CitationSplitter("practice.split", wrap_layout(self._panes), cited=self.cited)
         self.set_content(self._split)
+
+    def _new_round(self) -> PracticeRound:
+        if isinstance(self._scope, int):
+            return PracticeRound(self.session, self._course, "", quiz=self._scope)
+        return PracticeRound(self.session, self._course, self._scope)
+
+    def _keep(self, practice: PracticeRound) -> None:
+        """Make a round the current one, and forget the least recently used if there are too many."""
+        rounds = self.context.practice_rounds
+        rounds.pop((self._course, self._scope), None)
+        self.round = rounds[self._course, self._scope] = practice
+        if len(rounds) > MAX_KEPT_ROUNDS:
+            del rounds[next(iter(rounds))]
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        super().resizeEvent(event)
+        is_narrow = self.window().width() < NARROW_WIDTH
+        directions = QBoxLayout.Direction
+        self._panes.setDirection(directions.TopToBottom if is_narrow else directions.LeftToRight)
+        self._hint_pane.layout().setContentsMargins(24 if is_narrow else 0, 24, 24, 24)
 
     async def load(self) -> None:
         await self.round.load()
         self._show_round()
 
     async def apply_changes(self, changes: ChangeSet) -> None:
-        if await self.round.remove_withdrawn():
+        is_withdrawn = await self.round.remove_withdrawn()
+        is_corrected = await self.round.apply_corrections()
+        if is_withdrawn or is_corrected:
             self._clear_question()
             await self.load()
 
@@ -86,8 +120,25 @@ class PracticePage(Page):
         self._card.body.addLayout(hbox(None, *buttons))
         for widget in buttons:
             widget.show()
-        inputs = [] if practice.is_checked else list(tab_order(self._card, None))
-        (inputs[0] if inputs else buttons[-1]).setFocus()
+        self._default_button = buttons[-1]
+        self._show_hints()
+        self._focus_question()
+
+    def _focus_question(self) -> None:
+        stops = () if self.round.is_checked else tab_order(self._card, None)
+        inputs = (stop for stop in stops if stop.objectName() != "practice.report")
+        next(inputs, self._default_button).setFocus()
+
+    def _show_hints(self) -> None:
+        walkthrough = self.round.walkthrough
+        if self._hints is not None and self._hints.walkthrough is walkthrough:
+            return
+        clear_layout(self._hint_pane.layout())
+        self._hints = None if walkthrough is None else HintPanel(walkthrough)
+        if self._hints is not None:
+            self._hints.exhausted.connect(self._focus_question)
+            self._hint_pane.layout().addWidget(self._hints)
+        self._hint_pane.setVisible(self._hints is not None)
 
     def _add(self, *widgets: QWidget) -> None:
         for widget in widgets:
@@ -95,21 +146,31 @@ class PracticePage(Page):
             widget.show()
 
     def _show_quiz_question(self, question: QuizQuestion) -> list[QPushButton]:
-        self._add(label(question.quiz.title, "small", wrap=True))
+        report = button(
+            _("Report a problem"), "practice.report", kind="link", on_click=lambda: self._report(question)
+        )
+        self._add(wrap_layout(hbox(label(question.quiz.title, "small", wrap=True), report, stretch=0)))
         if question.introduction is not None:
             self._add(ItemView(question.introduction))
         view = ItemView(question.prompt)
         if self.round.response is not None:
             view.set_response(self.round.response)
-        view.changed.connect(lambda: self._remember(view.response()))
+        view.changed.connect(lambda: self.round.enter(view.response()))
+        view.changed.connect(lambda: view.show_review(None))
         self._add(view)
+        if self.round.needs_retry:
+            result = question.score(view.response()).result.without_answers()
+            view.show_review(result.review, verdict=retry_verdict(result.review))
         if not self.round.is_checked:
             return self._check_buttons()
         view.set_read_only(True)
         scored = question.score(view.response())
         explain = explain_button("practice.explain", self.context, question.quiz, scored)
-        view.show_review(scored.result.review, unmarked=None if scored.review_reason else "")
-        if scored.is_manual:
+        is_essay = scored.is_manual and not scored.review_reason
+        view.show_review(scored.result.review, verdict=Verdict() if is_essay else None)
+        if self.round.walkthrough is not None:
+            self._add(label(_("You needed hints, so this question will come back."), "muted", wrap=True))
+        elif scored.is_manual:
             return [explain, *self._marking_buttons()]
         is_correct = scored.result.review.credit == FULL_CREDIT
         return [
@@ -122,7 +183,7 @@ class PracticePage(Page):
         answer = text_edit("practice.answer", _("Your answer"), response.value() if response else "", 90)
         answer.setMaximumHeight(120)
         answer.setReadOnly(self.round.is_checked)
-        answer.textChanged.connect(lambda: self._remember(Response(0, (answer.toPlainText(),))))
+        answer.textChanged.connect(lambda: self.round.enter(Response(0, (answer.toPlainText(),))))
         self._add(
             label(question.location, "small", wrap=True),
             RichTextLabel("practice.question", _("Question"), question.quote),
@@ -155,7 +216,7 @@ class PracticePage(Page):
             )
             self._add(EmptyState("question", _("No practice questions"), advice))
         buttons = [self._link(_("Ask the tutor"), "ask")]
-        if practice.topic:
+        if self._scope:
             buttons.append(self._link(_("Practise the whole course"), "practice"))
         if total or practice.problems:
             buttons.append(button(_("Start again"), "practice.again", kind="primary", on_click=self._restart))
@@ -166,10 +227,12 @@ class PracticePage(Page):
         return button(text, f"practice.open_{page}", on_click=lambda: self.context.navigate(route))
 
     def _check_buttons(self) -> list[QPushButton]:
-        return [
-            button(_("Skip"), "practice.skip", on_click=lambda: self._advance(None)),
-            button(_("Check answer"), "practice.check", kind="primary", on_click=self._check),
-        ]
+        buttons = []
+        if self.round.walkthrough is None:
+            buttons.append(button(_("Skip"), "practice.skip", on_click=lambda: self._advance(None)))
+        if self.round.walkthrough is not None or self.round.needs_retry:
+            buttons.append(button(_("Show answer"), "practice.reveal", on_click=self._reveal))
+        return [*buttons, button(_("Check answer"), "practice.check", kind="primary", on_click=self._check)]
 
     def _marking_buttons(self) -> list[QPushButton]:
         return [
@@ -179,21 +242,27 @@ class PracticePage(Page):
             ),
         ]
 
-    def _remember(self, response: Response) -> None:
-        self.round.response = response
-
     def _check(self) -> None:
-        self.round.is_checked = True
+        had_hints = self._hints is not None
+        self.round.check()
         self._show_round()
+        if self._hints is not None and not had_hints:
+            self._hints.focus_latest()
+            self._hints.announce_latest()
+
+    def _reveal(self) -> None:
+        self.round.reveal()
+        self._show_round()
+
+    def _report(self, question: QuizQuestion) -> None:
+        ReportProblemDialog(self, self.context, self.round, question).open()
 
     def _advance(self, is_correct: bool | None) -> None:
         self.round.advance(is_correct=is_correct)
         self._load_next()
 
     def _restart(self) -> None:
-        self.round = self.context.practice_rounds[self._course] = PracticeRound(
-            self.session, self._course, self.round.topic
-        )
+        self._keep(self._new_round())
         self._load_next()
 
     def _load_next(self) -> None:
@@ -202,6 +271,7 @@ class PracticePage(Page):
 
     def _clear_question(self) -> None:
         self.cited.close_panel()
+        self._show_hints()
         clear_layout(self._card.body)
         self._add(label(_("Loading ..."), "muted"))
 

@@ -14,7 +14,7 @@ from lms_desktop.client.quizzes.bank.bank import BankQuestion, ItemBank
 from lms_desktop.client.session import WriteResult
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
-from lms_desktop.views.quizzes.items.item_view import ItemPreview
+from lms_desktop.views.quizzes.items.item_preview import ItemPreview
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import (
     Card,

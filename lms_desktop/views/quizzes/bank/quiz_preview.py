@@ -8,7 +8,7 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizKey
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _
-from lms_desktop.views.quizzes.items.item_view import ItemPreview
+from lms_desktop.views.quizzes.items.item_preview import ItemPreview
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Card, button, clear_layout, hbox, label
 from lms_desktop.views.widgets.dialogs import Dialog

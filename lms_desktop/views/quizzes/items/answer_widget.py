@@ -95,10 +95,10 @@ class AnswerWidget(QWidget):
     marked = Signal(bool)
     """Emitted with whether a score is now shown with the answer."""
 
-    def __init__(self, prompt: ItemPrompt, handlers: FileHandlers) -> None:
+    def __init__(self, prompt: ItemPrompt, handlers: FileHandlers, prefix: str) -> None:
         super().__init__()
         self.prompt, self.handlers = prompt, handlers
-        self.prefix = f"item.{prompt.item}"
+        self.prefix = prefix
         self.decimal_comma = decimal_separator() == ","
         self.inputs: list[Any] = []
         self.body = vbox(gap=10)

@@ -9,7 +9,7 @@ from PySide6.QtCore import Signal
 from PySide6.QtGui import QShowEvent
 from PySide6.QtWidgets import QTabWidget, QWidget
 
-from lms_desktop.assessment.items import AnyBody, QuizItem, normalise_category, used_images
+from lms_desktop.assessment.items import MARKED_TYPES, AnyBody, QuizItem, normalise_category, used_images
 from lms_desktop.assessment.prompts import MAX_ITEM_POINTS
 from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.client.errors import InvalidInputError, as_input_error
@@ -18,7 +18,8 @@ from lms_desktop.client.quizzes.bank.images import embed_images
 from lms_desktop.i18n import N_, _
 from lms_desktop.views.editor.editor import EditorArea
 from lms_desktop.views.quizzes.items.body_editor import ItemTextEdit
-from lms_desktop.views.quizzes.items.item_view import ItemPreview
+from lms_desktop.views.quizzes.items.hints_editor import HintsEditor
+from lms_desktop.views.quizzes.items.item_preview import ItemPreview
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
@@ -32,7 +33,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit
+from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit, text_edit
 from lms_desktop.views.widgets.fields import make_completer
 
 FEEDBACK_TITLES = {
@@ -112,6 +113,11 @@ class ItemDialog(Dialog):
         }
         for name, field in self.feedback.items():
             field.set_value(getattr(item, name))
+        self.hints = HintsEditor(item.hints, context.session.supports)
+        self.skills = text_edit("item_dialog.skills", _("Skills"), "\n".join(item.skills), 70)
+        self.skills.setMaximumHeight(100)
+        self.attribution = ItemTextEdit("item_dialog.attribution", _("Source and licence"), lines=2)
+        self.attribution.set_value(item.attribution)
         details = wrap_layout(hbox(*map(_titled, (self.name, self.category, self.points)), gap=12))
         self.points.parentWidget().setMaximumWidth(90)
         self._preview = vbox()
@@ -120,6 +126,7 @@ class ItemDialog(Dialog):
         for title, parts in (
             (_("Question"), (_titled(self.text), self.key)),
             (_("Feedback"), map(_titled, self.feedback.values())),
+            *self._practice_tabs(),
             (_("Preview"), (self._preview,)),
         ):
             self.tabs.addTab(wrap_layout(vbox(*parts, None, gap=12, margins=(0, 12, 0, 0))), title)
@@ -134,14 +141,33 @@ class ItemDialog(Dialog):
         self.on_submit = self._submit
         if is_correction:
             self.text.setEnabled(False)
-            FormAutosave(self, context, draft_name, only=(self.key, *self.feedback.values()))
+            self.attribution.setEnabled(False)
+            only = (self.key, *self.feedback.values(), self.hints, self.skills)
+            FormAutosave(self, context, draft_name, only=only)
         else:
             self.text.setFocus()
             FormAutosave(self, context, draft_name)
 
+    def _practice_tabs(self) -> list[tuple[str, tuple[QWidget, ...]]]:
+        """Return the titles and contents of the tabs for hints, skills and attribution."""
+        if not self._session.supports(replace(self._original, skills=("",))):
+            notice = _("To add hints, skills or a source, first update every computer in the school.")
+            return [(_("Hints"), (Banner(notice),))]
+        skills = form_field(
+            _("Skills"), self.skills, _("One per line. Give a skill the same name in every question.")
+        )
+        attribution = form_field(
+            _("Source and licence"), self.attribution, _("Students see this below the question.")
+        )
+        hints = [(_("Hints"), (self.hints,))] if isinstance(self._original.body, MARKED_TYPES) else []
+        return [*hints, (_("Skills and source"), (skills, attribution))]
+
     def item(self) -> QuizItem:
         """Return the question as entered. Raises `InvalidInputError` if it is not valid."""
         text, feedback = self.text.value(), {name: field.value() for name, field in self.feedback.items()}
+        attribution = self.attribution.value()
+        texts = (text, self.key.draft_text(), *feedback.values(), self.hints.draft_text(), attribution)
+        skills = filter(None, map(str.strip, self.skills.toPlainText().splitlines()))
         item = replace(
             self._original,
             text=text,
@@ -149,7 +175,10 @@ class ItemDialog(Dialog):
             points=parse_points(self.points.text(), maximum=MAX_ITEM_POINTS) or 0,
             name=self.name.text().strip(),
             category=normalise_category(self.category.text()),
-            images=used_images(self._original.images, (text, self.key.draft_text(), *feedback.values())),
+            images=used_images(self._original.images, texts),
+            hints=self.hints.value(),
+            skills=tuple(dict.fromkeys(skills)),
+            attribution=attribution,
             **feedback,
         )
         with as_input_error():

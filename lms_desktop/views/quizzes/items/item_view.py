@@ -1,24 +1,30 @@
 """One question as a student sees it, with optional feedback."""
 
-import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path
+from typing import NamedTuple
 
 from PySide6.QtCore import QSignalBlocker, Qt, Signal
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.assessment.items import ItemReview, QuizItem
+from lms_desktop.assessment.items import ItemReview
 from lms_desktop.assessment.prompts import ItemPrompt, Response, ResponseFile
 from lms_desktop.assessment.text import item_plain_text, literal_text
 from lms_desktop.assessment.types.base import FULL_CREDIT
-from lms_desktop.client.errors import file_read_error
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _
 from lms_desktop.views.quizzes.items.answer_widget import FileHandlers, captioned, option_text
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
-from lms_desktop.views.widgets.common import Banner, button, clear_layout, hbox, vbox
+from lms_desktop.views.widgets.common import Banner, clear_layout, vbox
 from lms_desktop.views.widgets.screen_reader import announce
+
+
+class Verdict(NamedTuple):
+    """The message of the banner below an answer, and its tone. Without text there is no banner."""
+
+    text: str = ""
+    tone: str = "accent"
 
 
 class ItemView(QWidget):
@@ -28,6 +34,7 @@ class ItemView(QWidget):
         prompt: From `QuizContent.draw`.
         attach: Stores a file for a file upload question. A `ClientError` is shown in the widget.
         open_file: Opens an uploaded file.
+        name: The start of its widgets' object names, if the question's index is not unique in the window.
     """
 
     changed = Signal()
@@ -37,13 +44,20 @@ class ItemView(QWidget):
         prompt: ItemPrompt,
         attach: Callable[[Path], Awaitable[ResponseFile]] | None = None,
         open_file: Callable[[ResponseFile], object] | None = None,
+        *,
+        name: str = "",
     ) -> None:
         super().__init__()
         self.prompt = prompt
-        self.answer = TYPE_WIDGETS[prompt.kind].answer(prompt, FileHandlers(attach, open_file))
+        name = name or f"item.{prompt.item}"
+        self.answer = TYPE_WIDGETS[prompt.kind].answer(prompt, FileHandlers(attach, open_file), name)
         self.answer.changed.connect(self.changed)
         self._review = vbox()
-        self.setLayout(vbox(self.answer, self._review, None, gap=12))
+        source = []
+        if prompt.attribution:
+            text = captioned(_("Source"), prompt.attribution)
+            source.append(ItemText(f"{name}.attribution", text, prompt.images))
+        self.setLayout(vbox(self.answer, self._review, *source, None, gap=12))
 
     def response(self) -> Response:
         return self.answer.response()
@@ -56,20 +70,18 @@ class ItemView(QWidget):
     def set_read_only(self, read_only: bool) -> None:
         self.answer.set_read_only(read_only)
 
-    def show_review(self, review: ItemReview | None, *, unmarked: str | None = None) -> None:
+    def show_review(self, review: ItemReview | None, *, verdict: Verdict | None = None) -> None:
         """Show the score, the correct answer and the feedback, or hide them.
 
         Args:
             review: None hides them.
-            unmarked: What to say instead of the usual notice if there is no score. Empty for no notice.
+            verdict: What to say instead of the score.
         """
         clear_layout(self._review)
         self.answer.marked.emit(review is not None and review.credit is not None)
         if review is None:
             return
-        result, tone = self._result(review)
-        if review.credit is None and unmarked is not None:
-            result = unmarked
+        result, tone = verdict or self._result(review)
         if self.prompt.fields and result:
             self._review.addWidget(banner := Banner(result, tone))
             if tone in ("success", "accent"):  # a banner announces the other tones itself
@@ -109,26 +121,3 @@ class ItemView(QWidget):
             options = [option_text(field, option) for option in solution.chosen(len(field.options), index)]
             text += captioned(caption, "\n\n".join(options) or literal_text(value))
         return text
-
-
-class ItemPreview(QWidget):
-    """Lets staff answer a question as a student would, and check the result. Nothing is stored."""
-
-    def __init__(self, item: QuizItem, prompt: ItemPrompt) -> None:
-        super().__init__()
-        self._item = item
-        self.view = ItemView(prompt, _pretend_upload)
-        self.view.changed.connect(lambda: self.view.show_review(None))
-        check = button(_("Check answer"), f"item.{prompt.item}.check", on_click=self.check)
-        self.setLayout(vbox(self.view, hbox(check, None), None, gap=12))
-        check.setVisible(bool(prompt.fields))
-
-    def check(self) -> None:
-        self.view.show_review(self._item.review(self.view.response(), self.view.prompt.points))
-
-
-async def _pretend_upload(path: Path) -> ResponseFile:
-    try:
-        return ResponseFile(path.name, (await asyncio.to_thread(path.stat)).st_size)
-    except OSError as error:
-        raise file_read_error(path.name, error) from error

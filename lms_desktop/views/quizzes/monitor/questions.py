@@ -20,6 +20,7 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.proctoring import withdraw_question
 from lms_desktop.client.quizzes.publishing import replace_answer_key
 from lms_desktop.i18n import _
+from lms_desktop.school.quizzes.quiz_records import PracticeKey
 from lms_desktop.views.quizzes.items.answer_widget import captioned, option_text
 from lms_desktop.views.quizzes.items.body_editor import FlagInput
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
@@ -149,7 +150,8 @@ class ItemAnalysisTab(QWidget):
         ]
         rows.sort(key=lambda row: not row.statistics.responses)
         self.table.set_rows(rows)
-        self._correct.setVisible(results.roster.course.is_staff and not key.settings.practice)
+        can_correct = not key.settings.practice or self._page.session.supports(PracticeKey)
+        self._correct.setVisible(results.roster.course.is_staff and can_correct)
         self._withdraw.setVisible(results.roster.course.is_staff)
         if rows and self.table.selected_row() is None:
             self.table.select(rows[0].index)
@@ -189,6 +191,8 @@ class ItemAnalysisTab(QWidget):
             _("Withdraw question"),
             _("Everyone who was given it gets its full points. Their answers are kept."),
         )
+        if quiz.settings.practice:
+            text = _("It is no longer asked in practice. Answers in attempts are kept.")
         if row.is_withdrawn:
             title, text = (
                 _("Reinstate question"),
@@ -245,7 +249,8 @@ class ItemAnalysisTab(QWidget):
         )
         editor.add_status(also_bank)
         also_bank.setVisible(source is not None)
-        relabel(editor.submit_button, _("Regrade"))
+        if not self._results.quiz.settings.practice:
+            relabel(editor.submit_button, _("Regrade"))
         editor.open()
 
 

@@ -22,6 +22,7 @@ from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.quizzes.attempts.review import ResponseCard, numbered
 from lms_desktop.views.quizzes.items.answer_widget import captioned
 from lms_desktop.views.quizzes.items.item_text import ItemText
+from lms_desktop.views.quizzes.items.item_view import Verdict
 from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -272,7 +273,8 @@ class QuizAnswersPane(QWidget):
         item = results.key.items[scored.prompt.item]
         if scored.review_reason and not scored.result.is_withdrawn:
             notice = _("Needs review. {reason}").format(reason=scored.review_reason)
-            card.view.show_review(scored.result.review, unmarked=notice)
+            is_unmarked = scored.result.review.credit is None
+            card.view.show_review(scored.result.review, verdict=Verdict(notice) if is_unmarked else None)
             if accepted := _describe_key(item.body):
                 card.body.addWidget(ItemText(f"grading.key.{number}", accepted, ()))
         if notes := getattr(item.body, "grading_notes", ""):

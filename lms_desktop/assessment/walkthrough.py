@@ -1,0 +1,87 @@
+"""A student's way through the hints of one practice question."""
+
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.items import ItemReview, QuizItem
+from lms_desktop.assessment.prompts import ItemPrompt, Response
+from lms_desktop.assessment.quiz import shuffle_options
+from lms_desktop.assessment.types.base import FULL_CREDIT
+
+
+@dataclass(slots=True)
+class HintProgress:
+    """A hint that has been shown, with the student's work on it if it is a sub-question.
+
+    Attributes:
+        number: Its position among the hints, from 1.
+        item: The hint as a question of its own. It is text only unless it is a sub-question.
+        response: What the student has entered.
+        review: The result of the last check. It has no solution unless the student asked for it.
+    """
+
+    number: int
+    title: str
+    item: QuizItem
+    prompt: ItemPrompt
+    response: Response
+    review: ItemReview | None = None
+    is_revealed: bool = False
+
+    @property
+    def is_done(self) -> bool:
+        """Whether nothing is left to answer."""
+        is_solved = self.review is not None and self.review.credit == FULL_CREDIT
+        return not self.prompt.fields or is_solved or self.is_revealed
+
+    def check(self) -> None:
+        """Mark the response. A wrong one can be changed and checked again."""
+        self.review = replace(self.item.review(self.response, self.prompt.points), solution=())
+
+    def reveal(self) -> None:
+        """Give up on the sub-question and get its solution."""
+        self.review = self.item.review(self.response, self.prompt.points)
+        self.is_revealed = True
+
+
+class Walkthrough:
+    """Gives a question's hints one at a time, starting with the first.
+
+    Args:
+        item: A question that has hints.
+        seed: Shuffles the options of sub-questions. None keeps the author's order.
+
+    Attributes:
+        shown: The hints so far. Only the last one can be unfinished.
+    """
+
+    def __init__(self, item: QuizItem, seed: bytes | None) -> None:
+        self._item = item
+        self._seed = seed
+        self.shown: list[HintProgress] = []
+        self.show_next()
+
+    @property
+    def total(self) -> int:
+        return len(self._item.hints)
+
+    @property
+    def has_next(self) -> bool:
+        return len(self.shown) < self.total
+
+    @property
+    def can_continue(self) -> bool:
+        """Whether the next hint may be shown. It could give away an unfinished sub-question."""
+        return self.has_next and self.shown[-1].is_done
+
+    def show_next(self) -> HintProgress:
+        """Add the next hint to `shown` and return it."""
+        hint = self._item.hints[len(self.shown)]
+        number = len(self.shown) + 1
+        item = hint.as_item(self._item.images)
+        prompt = item.prompt(number)
+        if self._seed is not None:
+            prompt = shuffle_options(prompt, self._seed)
+        self.shown.append(HintProgress(number, hint.title, item, prompt, Response(number)))
+        return self.shown[-1]
