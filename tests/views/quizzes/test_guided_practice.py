@@ -141,7 +141,8 @@ def test_the_question_and_the_newest_of_many_hints_stay_in_view(omar: Actor, mia
         mia.press("hints.next")
     assert mia.find("hints.next").geometry() == position
     names = ("item.0.text", "item.0.answer", "practice.check", "hint.20.text", "hint.20.check")
-    mia.wait_until(lambda: all(is_in_view(mia.find(name)) for name in names))
+    widgets = [mia.find(name) for name in names]
+    mia.wait_until(lambda: all(map(is_in_view, widgets)))
 
 
 def report(mia: Actor, text: str) -> None:
