@@ -125,9 +125,12 @@ class PracticePage(Page):
         self._focus_question()
 
     def _focus_question(self) -> None:
-        stops = () if self.round.is_checked else tab_order(self._card, None)
-        inputs = (stop for stop in stops if stop.objectName() != "practice.report")
-        next(inputs, self._default_button).setFocus()
+        """Start at the question's text or, for another try, at its first input."""
+        stops = [] if self.round.is_checked else list(tab_order(self._card, None))
+        stops = [stop for stop in stops if stop.objectName() != "practice.report"]
+        if self.round.needs_retry or self.round.walkthrough is not None:
+            stops = [stop for stop in stops if not isinstance(stop, RichTextLabel)]
+        (stops[0] if stops else self._default_button).setFocus()
 
     def _show_hints(self) -> None:
         walkthrough = self.round.walkthrough

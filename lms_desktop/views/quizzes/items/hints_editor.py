@@ -71,8 +71,9 @@ class HintsEditor(QWidget):
         self._add_question = button(_("Add sub-question"), f"{_NAME}.add_question")
         menu = named(QMenu(self._add_question), f"{_NAME}.types", _("Add sub-question"))
         for kind in MARKED_TYPES:
-            action = menu.addAction(_(kind.LABEL), partial(self._add, kind()))
+            action = menu.addAction(_(kind.LABEL))
             action.setObjectName(f"{_NAME}.add.{kind.kind()}")
+            action.triggered.connect(lambda _checked, kind=kind: self._add(kind()))
         self._add_question.setMenu(menu)
         self._up = button(_("Move up"), f"{_NAME}.up", on_click=partial(self._move, -1))
         self._down = button(_("Move down"), f"{_NAME}.down", on_click=partial(self._move, 1))
