@@ -1,13 +1,13 @@
 """The question editor."""
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
 
 import msgspec
 from msgspec.structs import replace
 from PySide6.QtCore import Signal
 from PySide6.QtGui import QShowEvent
-from PySide6.QtWidgets import QTabWidget, QWidget
+from PySide6.QtWidgets import QLayout, QTabWidget, QWidget
 
 from lms_desktop.assessment.items import MARKED_TYPES, AnyBody, QuizItem, normalise_category, used_images
 from lms_desktop.assessment.prompts import MAX_ITEM_POINTS
@@ -123,12 +123,13 @@ class ItemDialog(Dialog):
         self._preview = vbox()
         self.tabs = named(QTabWidget(), "item_dialog.tabs", _("Question"))
         named(self.tabs.tabBar(), "item_dialog.tab_bar", _("Question"))
-        for title, parts in (
+        tabs: tuple[tuple[str, Iterable[QWidget | QLayout]], ...] = (
             (_("Question"), (_titled(self.text), self.key)),
             (_("Feedback"), map(_titled, self.feedback.values())),
             *self._practice_tabs(),
             (_("Preview"), (self._preview,)),
-        ):
+        )
+        for title, parts in tabs:
             self.tabs.addTab(wrap_layout(vbox(*parts, None, gap=12, margins=(0, 12, 0, 0))), title)
         self.tabs.currentChanged.connect(self._update_preview)
         self.editor = EditorArea(context, course, self.text, self.tabs)
