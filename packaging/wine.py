@@ -31,6 +31,7 @@ SETTINGS = {
     # Disable the Mono and Gecko prompts and the debugger, and prefer our shims. Use only a bundled C++
     # runtime, since not every Windows has one.
     "WINEDLLOVERRIDES": "mscoree=;mshtml=;winedbg.exe=d;ucrtbase,ws2_32=n,b;msvcp140=n",
+    "KMP_AFFINITY": "disabled",  # PyTorch's OpenMP would call GetNumaNodeProcessorMaskEx, which Wine lacks
     "LC_ALL": "C.UTF-8",
 }
 DEFAULT_TIMEOUT_S = 300
