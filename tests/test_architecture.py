@@ -39,6 +39,7 @@ ONLY_IMPORTED_BY = {
     "sentence_transformers": MODELS,
     "onnxruntime": {"tutor/retrieval/bert.py"},  # turns its telemetry off first
     "babel": {"i18n.py"},
+    "fsrs": {"client/tutor/mastery.py"},
     "nacl": {"trust/primitives.py"},
     "js": BROWSER,
     "pyodide": BROWSER,
@@ -191,6 +192,10 @@ def test_ledger_imports_every_module_with_rules_or_queries() -> None:
 def test_app_module_has_no_heavy_imports() -> None:
     heavy = {"nacl", "numpy", "pypdf", "sqlite3", "zmq", "lms_desktop.school.rules", "pypdfium2"}
     assert not heavy & modules_after("import lms_desktop.app")
+
+
+def test_the_dashboard_imports_fsrs_only_when_there_are_results() -> None:
+    assert "fsrs" not in modules_after("import lms_desktop.views.home.dashboard")
 
 
 def test_no_package_shadows_the_packaging_library() -> None:

@@ -29,3 +29,13 @@ async def find_queued_edit(session: Session, name: str, kind: type[C]) -> tuple[
                 return queued.record, decode(kind, queued.content, limit=len(queued.content))
         await session.drafts.delete(f"queued/{name}")
     return None
+
+
+async def list_queued_edits(session: Session, prefix: str, kind: type[C]) -> list[C]:
+    """Return the content of each edit whose name starts with `prefix` and that is still in the outbox."""
+    await session.wait_for_keys()
+    edits = []
+    for name in await session.drafts.names(f"queued/{prefix}"):
+        if queued := await find_queued_edit(session, name.removeprefix("queued/"), kind):
+            edits.append(queued[1])
+    return edits

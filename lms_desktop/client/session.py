@@ -174,6 +174,8 @@ class Session:
         """ID of the user's latest local write, committed or not, by (kind, assignment, student)."""
         self.grade_locks: defaultdict[tuple[int, int], asyncio.Lock] = defaultdict(asyncio.Lock)
         """Serialises grade writes per (assignment, student), since each must reference the previous one."""
+        self.practice_lock = asyncio.Lock()
+        """Held while practice results are sent, so that two pages do not both send them."""
         self.score_checks: dict[tuple[int, int], Any] = {}
         """The latest `ScoreCheck` of each saved quiz grade that was loaded, by (assignment, student)."""
         self.edits: dict[int, tuple[int, Any]] = {}

@@ -147,6 +147,8 @@ class RecordContent(ItemPlaintext):
     POLICY: ClassVar[RecordPolicy]
     REMOTE: ClassVar[bool] = False
     """Students who may read it may also do so through the gateway."""
+    STUDENT_RESTORABLE: ClassVar[bool] = False
+    """Its student may restore it after a disaster recovery although it is not audited."""
 
     def __init_subclass__(cls) -> None:
         if "TYPE" in vars(cls):

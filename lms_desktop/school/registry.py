@@ -38,6 +38,7 @@ from lms_desktop.school.people import appearance, people  # noqa: F401
 from lms_desktop.school.programming import code_tests  # noqa: F401
 from lms_desktop.school.quizzes import bank as item_bank  # noqa: F401
 from lms_desktop.school.quizzes import (
+    practice_results,  # noqa: F401
     quiz_records,  # noqa: F401
     quizzes,  # noqa: F401
 )

@@ -64,6 +64,11 @@ class QuizPaper:
         """Return the questions of a student's attempt. The student cannot choose the seed."""
         return self.content.draw(keyed_hash(self.content_key, _SEED_TAG, encode((student, number))))
 
+    def with_every_question(self) -> "QuizPaper":
+        """Return a copy whose random draws take their whole pools."""
+        slots = tuple(replace(slot, count=len(slot.pool)) for slot in self.content.slots)
+        return QuizPaper(replace(self.content, slots=slots), self.content_key, self.answer_key)
+
 
 @dataclass(frozen=True, slots=True, repr=False)
 class _EncryptedQuiz:

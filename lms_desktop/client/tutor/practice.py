@@ -1,10 +1,14 @@
 """Ungraded practice with a course's practice quizzes and the review questions in its materials.
 
-Only practice quizzes are opened, whose keys students already have. Answers and results are never stored.
+Only practice quizzes are opened, whose keys students already have. Answers are never stored. Whether the
+first try at a quiz question was right is noted for `practice_results`.
 """
 
+import asyncio
+import random
 import secrets
 from collections import deque
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -22,6 +26,8 @@ from lms_desktop.client.courses.sources import Source, list_documents
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.quizzes.publishing import find_practice_key, load_quiz, load_student_paper
 from lms_desktop.client.session import Session
+from lms_desktop.client.tutor.mastery import question_skills
+from lms_desktop.client.tutor.practice_results import note_result
 from lms_desktop.client.tutor.tutor import MAX_QUESTION_LENGTH, StudyKind, StudyTask, run_study_task
 from lms_desktop.formats.course_references import Reference, parse_reference
 from lms_desktop.i18n import _
@@ -32,6 +38,8 @@ from lms_desktop.school.records import RecordBlob
 
 RETRY_GAP: Final = 3
 """A missed question returns after this many others."""
+MAX_REVIEW_SKILLS: Final = 10
+REVIEW_QUESTIONS_PER_SKILL: Final = 3
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -42,6 +50,11 @@ class QuizQuestion:
     item: QuizItem
     prompt: ItemPrompt
     introduction: ItemPrompt | None
+
+    @property
+    def skills(self) -> tuple[str, ...]:
+        """See `question_skills`."""
+        return question_skills(self.item, self.quiz.title)
 
     def score(self, response: Response) -> ScoredResponse:
         """Check a response. If the result `is_manual`, the student marks it."""
@@ -65,6 +78,7 @@ class PracticeRound:
     Attributes:
         topic: A week, title or subject in the student's words, or "" for the whole course.
         quiz: The ID of the only quiz to practise, if any.
+        skills: If any, the round is a review of these skills, the most urgent first.
         response: What the student has entered for the current question.
         needs_retry: `response` was checked and not accepted, and the answer is not shown.
         walkthrough: The hints that the current question has needed so far, if any.
@@ -73,9 +87,18 @@ class PracticeRound:
         problems: Why some questions could not be loaded.
     """
 
-    def __init__(self, session: Session, course: int, topic: str, *, quiz: int | None = None) -> None:
+    def __init__(
+        self,
+        session: Session,
+        course: int,
+        topic: str,
+        *,
+        quiz: int | None = None,
+        skills: Sequence[str] = (),
+    ) -> None:
         self.topic = topic
         self.quiz = quiz
+        self.skills = skills
         self.queue: deque[PracticeQuestion] = deque()
         self.response: Response | None = None
         self.needs_retry = False
@@ -89,7 +112,8 @@ class PracticeRound:
         self._has_quizzes = False
         self._corrections: dict[int, RecordBlob | None] = {}  # the latest applied, by quiz
         self._previous: PracticeQuestion | None = None
-        self._review_offset: int | None = 0 if quiz is None else None
+        self._review_offset: int | None = 0 if quiz is None and not skills else None
+        self._asked_ms = 0
 
     @property
     def has_more(self) -> bool:
@@ -104,10 +128,12 @@ class PracticeRound:
         """
         if await self._session.query(list_running_exams, self._session.person.number):
             raise InvalidInputError(_("Practice is off until you submit your exam."))
+        self._asked_ms = await self._session.now_ms()
         await self.remove_withdrawn()
         await self.apply_corrections()
         if not self._has_quizzes:
-            self.queue += await self._load_quiz_questions()
+            questions = await self.load_quiz_questions()
+            self.queue += _choose_for_review(questions, self.skills) if self.skills else questions
             self._has_quizzes = True
         is_running_out = len(self.queue) <= RETRY_GAP and self.missed.issuperset(self.queue)
         if is_running_out and self.response is None and not self.is_checked:
@@ -201,6 +227,8 @@ class PracticeRound:
         if self.walkthrough is not None:
             is_correct = False
         question = self._previous = self.queue.popleft()
+        if isinstance(question, QuizQuestion) and is_correct is not None and question not in self.missed:
+            self._note_first_try(question, is_correct=is_correct)
         self._clear_work()
         if is_correct is None:
             self.skipped += 1
@@ -209,6 +237,18 @@ class PracticeRound:
         else:
             self.missed.add(question)
             self.queue.insert(RETRY_GAP, question)
+
+    def _note_first_try(self, question: QuizQuestion, *, is_correct: bool) -> None:
+        scored = question.score(self.response or Response(question.prompt.item))
+        note_result(
+            self._session,
+            question.quiz,
+            question.prompt.item,
+            time_ms=self._asked_ms,
+            skills=question.skills,
+            is_correct=is_correct,
+            is_self_marked=scored.is_manual and self.walkthrough is None,
+        )
 
     def _clear_work(self) -> None:
         self.response = None
@@ -248,7 +288,8 @@ class PracticeRound:
             and self.quiz in (None, row.assignment)
         ]
 
-    async def _load_quiz_questions(self) -> list[QuizQuestion]:
+    async def load_quiz_questions(self) -> list[QuizQuestion]:
+        """Return the quiz questions that a round could ask. Quizzes that fail are added to `problems`."""
         wanted = parse_reference(self.topic)
         documents = await list_documents(self._session, course=self._course)
         sections = {document.document: document.section for document in documents}
@@ -265,15 +306,21 @@ class PracticeRound:
                         option for field in question.prompt.fields for option in field.options
                     )
                     introduction = question.introduction.text if question.introduction else ""
-                    questions[introduction, question.item.text, options] = question
+                    skills = question.skills if self.skills else ()  # A copy may be a skill's only question.
+                    questions[introduction, question.item.text, options, skills] = question
         return list(questions.values())
 
     async def _draw(self, quiz: QuizRow) -> list[QuizQuestion]:
         self._corrections[quiz.assignment] = await find_practice_key(self._session, quiz)
         paper = await load_student_paper(self._session, quiz)
+        if self.skills:  # A random draw might miss them.
+            paper = paper.with_every_question()
         assert paper.answer_key is not None
+        prompts = await asyncio.to_thread(
+            paper.draw, self._session.person.number, await self._session.now_ms()
+        )
         questions, introduction = [], None
-        for prompt in paper.draw(self._session.person.number, await self._session.now_ms()):
+        for prompt in prompts:
             if not prompt.fields:
                 introduction = prompt
             elif prompt.item not in quiz.withdrawn and prompt.kind != FileUpload.kind():
@@ -281,6 +328,15 @@ class PracticeRound:
                     QuizQuestion(quiz, paper.answer_key.items[prompt.item], prompt, introduction)
                 )
         return questions
+
+
+def _choose_for_review(questions: Sequence[QuizQuestion], skills: Sequence[str]) -> list[QuizQuestion]:
+    """Return a few random questions of each of the first skills, in their quizzes' order."""
+    chosen = set()
+    for skill in skills[:MAX_REVIEW_SKILLS]:
+        pool = [question for question in questions if skill in question.skills]
+        chosen.update(random.sample(pool, min(len(pool), REVIEW_QUESTIONS_PER_SKILL)))
+    return [question for question in questions if question in chosen]
 
 
 def _is_about(wanted: Reference, question: QuizQuestion, section: str) -> bool:

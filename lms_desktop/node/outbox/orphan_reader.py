@@ -3,6 +3,7 @@
 Everything here blocks on the disk and opens its own read-only connections: call it in a worker thread.
 """
 
+import json
 import logging
 import sqlite3
 from bisect import bisect_left
@@ -26,6 +27,7 @@ from lms_desktop.school import (
 from lms_desktop.school.audit.audit import AuditFilter, list_audit_entries
 from lms_desktop.school.discussions.discussions import ThreadPost, get_thread
 from lms_desktop.school.people.people import PersonAdd, Role
+from lms_desktop.school.records import RECORD_TYPES
 from lms_desktop.school.rules import COMMAND_SPECS, has_trait, select_int
 from lms_desktop.school.schema import Trait, derive_record_id
 from lms_desktop.trust.envelope import Envelope, decode_payload
@@ -38,7 +40,8 @@ _SELECT_ORPHANS: Final = f"""
 SELECT v.idx FROM ledger_outcomes v JOIN ledger_client_sessions l ON l.number = v.client_session
 JOIN school_people p ON p.person = l.author LEFT JOIN school_audit a ON a.position = v.idx
 WHERE v.idx > :fork AND v.code = 0 AND p.person < :first_new_person
-    AND (p.role <> :student OR a.kind IN {_STUDENT_KINDS})
+    AND (p.role <> :student OR a.kind IN {_STUDENT_KINDS} OR v.idx IN (
+        SELECT position FROM school_records WHERE type IN (SELECT value FROM json_each(:student_records))))
     AND v.idx NOT IN (SELECT position FROM school_erased)
 ORDER BY v.idx LIMIT :limit
 """
@@ -93,6 +96,9 @@ def _read_folder(data_dir: Path, folder: Path) -> Iterator[Orphan]:
             "fork": fork,
             "student": int(Role.STUDENT),
             "first_new_person": first_new_person,
+            "student_records": json.dumps(
+                [name for name, kind in RECORD_TYPES.items() if kind.STUDENT_RESTORABLE]
+            ),
             "limit": MAX_ORPHANS,
         }
         for (index,) in db.execute(_SELECT_ORPHANS, values).fetchall():

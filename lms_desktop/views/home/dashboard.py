@@ -22,6 +22,8 @@ from lms_desktop.client.formatting import (
 from lms_desktop.client.grading.rewrap import RewrapApproval
 from lms_desktop.client.home import dashboard as api
 from lms_desktop.client.machines.machines import load_space_warning
+from lms_desktop.client.tutor.practice_results import send_results
+from lms_desktop.client.tutor.reviews import DueReview, load_due_reviews
 from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import deadlines
@@ -36,6 +38,7 @@ from lms_desktop.views.courses.announcements import AnnouncementCard
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.grades import progress_card
 from lms_desktop.views.submissions.sync_status import pending_rewrap_text
+from lms_desktop.views.tutor.skills import review_cards
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -320,16 +323,26 @@ DUE_GROUP_HEADINGS = {
 
 
 class StudentDashboard(DashboardPage):
-    """Shows a student's due assignments, new materials, feedback and progress."""
+    """Shows a student's due assignments and reviews, new materials, feedback and progress."""
+
+    _reviews: tuple[DueReview, ...] = ()
 
     async def load(self) -> None:
         overview = await api.load_student_overview(self.session)
         self.show_overview(overview)
         self.refresh_after(time for item in overview.due for time in item.availability.transitions)
+        if not self.is_loaded:  # A power cut may have interrupted a round of practice.
+            self.context.run_in_background(send_results(self.session))
+        self.tasks.start(self._load_reviews(overview), key="reviews")
+
+    async def _load_reviews(self, overview: api.StudentOverview) -> None:
+        """Separate from `load`, so that a quiz that must be downloaded cannot delay the page."""
+        self._reviews = await load_due_reviews(self.session)
+        self.show_overview(overview)
 
     def show_overview(self, overview: api.StudentOverview) -> None:
         """Rebuild the cards if the data has changed."""
-        if not self.needs_render(overview):
+        if not self.needs_render(overview, self._reviews):
             return
         self.show_announcements(overview.announcements)
         main: list[QWidget] = []
@@ -346,10 +359,11 @@ class StudentDashboard(DashboardPage):
                         f"dashboard.{group.name.lower()}", _(heading), items, build_row, count=len(items)
                     )
                 )
+        main += review_cards(self.context, self._reviews)
         if not overview.progress:
             message = _("Your courses will appear here once an instructor enrols you.")
             main.append(Card(EmptyState("book", _("You are not enrolled in any courses"), message)))
-        elif not overview.due:
+        elif not overview.due and not self._reviews:
             main.append(Card(EmptyState("check-circle", _("Nothing due"), _("You are all caught up."))))
         if overview.materials:
             main.append(

@@ -30,12 +30,14 @@ from lms_desktop.client.tutor.insights import load_insights
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.quizzes.practice_results import PracticeResults
 from lms_desktop.school.tutor.tutor import TutorHelpLevel, TutorMode, TutorSettingRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.tutor_chat import READY_STATUS_POLL_MS, STATUS_POLL_MS, tutor_status_label
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard
 from lms_desktop.views.tutor.insights import InsightsTab
+from lms_desktop.views.tutor.skills import ClassSkillsTab
 from lms_desktop.views.tutor.tutor_trial import TutorTrialDialog
 from lms_desktop.views.viewer.citation_panel import CitationPanel, CitationSplitter
 from lms_desktop.views.viewer.file_actions import FileActions
@@ -100,6 +102,8 @@ class TutorManagementPage(Page):
         self.tabs.addTab(tab, _("Settings"))
         self.insights = InsightsTab(self)
         self.tabs.addTab(self.insights, _("Insights"))
+        self.skills = ClassSkillsTab(self, self._course)
+        self.tabs.addTab(self.skills, _("Skills"))
         head = hbox(
             vbox(label(_("Tutor"), "display"), self._title, self._status, gap=2),
             None,
@@ -147,12 +151,14 @@ class TutorManagementPage(Page):
         for widget in (self._chat_button, self._trial_button):
             widget.setVisible(course.is_staff)  # teaching assistants only read their group's conversations
         self.tabs.setTabVisible(1, course.is_staff)
+        self.tabs.setTabVisible(self.tabs.indexOf(self.skills), self.session.supports(PracticeResults))
         self.show_settings(await settings_api.list_settings(self.session, course=self._course))
         conversations = await conversations_api.list_course_conversations(self.session, course=self._course)
         self.conversations.show_conversations(course.content.title, conversations)
         self.insights.show_insights(
             await load_insights(self.session, course=self._course, conversations=conversations)
         )
+        await self.skills.load()
         await self._load_state()
 
     async def _load_state(self) -> None:

@@ -1,6 +1,7 @@
 """Formulas, hyphenated words and subtitles are read as whole sentences."""
 
 import io
+from collections.abc import Callable
 from pathlib import Path
 
 import pypdfium2
@@ -95,7 +96,7 @@ def draw_fraction(canvas: Canvas, top: str, bottom: str, centre: float, width: f
 @pytest.mark.parametrize("is_painted_last", [False, True])
 def test_stacked_fractions_keep_their_bar_in_any_font(is_painted_last: bool) -> None:
     canvas = Canvas(io.BytesIO())
-    steps = [
+    steps: list[Callable[[], None]] = [
         lambda: canvas.drawString(72, 560, "Density is mass per volume."),
         lambda: canvas.drawRightString(190, 500, "density ="),
         lambda: canvas.drawString(310, 500, "= 3"),

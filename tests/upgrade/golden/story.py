@@ -81,6 +81,7 @@ from tests.e2e.remote import submit_from_home
 from tests.support.exams import EXAM, write_essay
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
+from tests.support.practice import practise, publish_practice, skill_question
 from tests.support.quiz_items import GUIDED, ITEMS, sample_quiz
 
 
@@ -112,6 +113,7 @@ class Story:
         await self._reschedule_quiz()
         await self._take_random_quiz()
         await self._correct_practice_quiz()
+        await self._practise()
         await self._leave_work_unfinished()
         await self._reset_keys()
         await self._end_year()
@@ -415,6 +417,10 @@ class Story:
         paper = await publishing.load_staff_paper(staff, quiz)
         corrected = key.corrected(0, replace(GUIDED, hints=GUIDED.hints[1:]))
         await publishing.replace_answer_key(staff, quiz, paper, corrected)
+
+    async def _practise(self) -> None:
+        await publish_practice(self.staff, self.course, skill_question("Half of 4?", "Fractions"))
+        await practise(self.yusuf, self.course, "Fractions", is_correct=False)
 
     async def _leave_work_unfinished(self) -> None:
         staff, mia = self.staff, self.mia

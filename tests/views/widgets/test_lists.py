@@ -2,6 +2,7 @@
 
 from types import SimpleNamespace
 from typing import Any, cast
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from msgspec.structs import replace
@@ -112,6 +113,9 @@ def test_dashboard_is_not_rebuilt_for_unchanged_data(context, qtbot, run, monkey
         return overview
 
     monkeypatch.setattr(dashboard.api, "load_student_overview", load_overview)
+    monkeypatch.setattr(dashboard, "load_due_reviews", AsyncMock(return_value=()))
+    monkeypatch.setattr(dashboard, "send_results", Mock())
+    context.run_in_background = Mock()
     monkeypatch.setattr("lms_desktop.views.home.dashboard.now_ms", lambda: NOW)
     page = dashboard.StudentDashboard(context, Route("student"))
     qtbot.addWidget(page)

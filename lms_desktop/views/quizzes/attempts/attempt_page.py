@@ -14,6 +14,7 @@ from lms_desktop.assessment.prompts import ItemPrompt, Response, ResponseFile
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.quizzes.attempt import AttemptState, QuizAttempt, resume_attempt, start_attempt
 from lms_desktop.client.quizzes.submitting import read_response_file, upload_response_file
+from lms_desktop.client.tutor.practice_results import AttemptResults, keeps_results, send_results
 from lms_desktop.client.tutor.safety import get_safety_message
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.deadlines import MINUTE
@@ -110,6 +111,7 @@ class AttemptPage(Page):
         if self.view is not None:
             self.view.stop()
             self.context.run_in_background(self.view.attempt.close())
+            self.view.send_results()
 
 
 class AttemptView(QStackedWidget):
@@ -120,6 +122,7 @@ class AttemptView(QStackedWidget):
         self.attempt = attempt
         self._page, self._context = page, page.context
         self._items: dict[int, ItemView] = {}
+        self._results = AttemptResults(page.session, attempt)
         self._uploads: set[asyncio.Task[object]] = set()
         self._away_checks = 0
         self._end_reason = ""
@@ -166,6 +169,9 @@ class AttemptView(QStackedWidget):
         if attempt.quiz.settings.exam_mode:
             note = _("Exam mode is on. Your instructor can see when you leave this window.")
             self._overview.body.addWidget(label(note, "small", wrap=True))
+        if attempt.quiz.settings.practice and keeps_results(page.session):
+            note = _("Your instructors can see which questions you got right the first time.")
+            self._overview.body.addWidget(label(note, "small", wrap=True))
         help_button = button(_("Get help now"), "attempt.help", kind="link", on_click=self._toggle_safety)
         self._overview.body.addLayout(hbox(help_button, None))
         question = Card(
@@ -189,6 +195,11 @@ class AttemptView(QStackedWidget):
         """Stop the timer and the autosave."""
         self._timer.stop()
         self._autosave.cancel()
+
+    def send_results(self) -> None:
+        """Save the results of a practice quiz, from which reviews are scheduled."""
+        if self.attempt.quiz.settings.practice:
+            self._context.run_in_background(send_results(self._context.session))
 
     def showEvent(self, event: QShowEvent) -> None:
         super().showEvent(event)
@@ -285,6 +296,9 @@ class AttemptView(QStackedWidget):
         if attempt.row.submission is None:
             message = _("Your answers will be sent when enough computers are online. Leave this one on.")
         if attempt.paper.answer_key is not None:
+            for response in attempt.responses.values():
+                self._results.note(response)
+            self.send_results()
             reviews = attempt.paper.answer_key.review(attempt.questions, attempt.responses.values())
             scored = [
                 (review.points, prompt.points)
@@ -344,6 +358,7 @@ class AttemptView(QStackedWidget):
         view, key = self._items[self.attempt.page], self.attempt.paper.answer_key
         if key is not None:
             view.show_review(key.review([view.prompt], [view.response()])[0])
+            self._results.note(view.response())
 
     async def _attach(self, path: Path) -> ResponseFile:
         attempt = self.attempt

@@ -8,6 +8,7 @@ from PySide6.QtWidgets import QBoxLayout, QPushButton, QWidget
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.client.tutor.practice import PracticeRound, QuizQuestion, SelfMarkedQuestion
+from lms_desktop.client.tutor.practice_results import send_results
 from lms_desktop.i18n import _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
@@ -17,6 +18,7 @@ from lms_desktop.views.quizzes.items.hints import HintPanel, retry_verdict
 from lms_desktop.views.quizzes.items.item_view import ItemView, Verdict
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.tutor.exchange_card import create_source_card
+from lms_desktop.views.tutor.skills import OwnSkillsPanel
 from lms_desktop.views.viewer.citation_panel import NARROW_WIDTH, CitationPanel, CitationSplitter
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import (
@@ -39,7 +41,10 @@ MIN_PANE_HEIGHT: Final = 240
 
 
 class PracticePage(Page):
-    """The route's `key` is the course and its `item` a topic or a quiz's ID. Unfinished rounds resume."""
+    """The route's `key` is the course and its `item` a topic, a quiz's ID or a tuple of skills to review.
+
+    Unfinished rounds resume.
+    """
 
     reload_on = Changes.MATERIALS | Changes.ASSIGNMENTS | Changes.QUIZZES
 
@@ -55,7 +60,8 @@ class PracticePage(Page):
         self._card = Card(gap=12)
         self.cited = CitationPanel("practice", self.session, self.tasks, margins=(0, 12, 16, 12))
         heading = vbox(label(_("Practice"), "title"), self._progress, gap=2)
-        question = ScrollPage(heading, self._card, self._problems, None, width=860)
+        self._skills = OwnSkillsPanel(self, self._course, self._course_title)
+        question = ScrollPage(heading, self._card, self._problems, self._skills, None, width=860)
         self._hints: HintPanel | None = None
         self._hint_pane = wrap_layout(vbox())
         self._panes = hbox(gap=0)
@@ -69,6 +75,8 @@ class PracticePage(Page):
     def _new_round(self) -> PracticeRound:
         if isinstance(self._scope, int):
             return PracticeRound(self.session, self._course, "", quiz=self._scope)
+        if isinstance(self._scope, tuple):
+            return PracticeRound(self.session, self._course, "", skills=self._scope)
         return PracticeRound(self.session, self._course, self._scope)
 
     def _keep(self, practice: PracticeRound) -> None:
@@ -89,6 +97,16 @@ class PracticePage(Page):
     async def load(self) -> None:
         await self.round.load()
         self._show_round()
+        if not self.round.queue:
+            self._send_results()
+        if not self.round.queue or not self.is_loaded:
+            self._skills.refresh()
+
+    def on_leave(self) -> None:
+        self._send_results()
+
+    def _send_results(self) -> None:
+        self.context.run_in_background(send_results(self.session))
 
     async def apply_changes(self, changes: ChangeSet) -> None:
         is_withdrawn = await self.round.remove_withdrawn()

@@ -1,0 +1,189 @@
+"""Stores and loads the results of practice.
+
+A result is a local draft until its round ends. Results are then sent in batches, so that nodes see neither
+when each question was answered nor which ones were tried again.
+"""
+
+import secrets
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.attempt_scores import ResponseMark, score_response
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.types.base import FULL_CREDIT
+from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
+from lms_desktop.client.queued_edits import list_queued_edits, remember_edit
+from lms_desktop.client.quizzes.attempt import QuizAttempt
+from lms_desktop.client.records import decrypt_records, save_record
+from lms_desktop.client.session import Role, Session
+from lms_desktop.client.tutor.mastery import question_skills
+from lms_desktop.school import limits
+from lms_desktop.school.quizzes.practice_results import PADDED_RESULTS_BYTES, PracticeResult, PracticeResults
+from lms_desktop.school.quizzes.quizzes import QuizRow
+from lms_desktop.school.records import list_records
+from lms_desktop.wire import Number, Record, encode
+
+_PREFIX = "practice/"
+
+
+class _UnsentResults(Record):
+    """The results of one answer, one for each skill of its question."""
+
+    course: Number
+    results: tuple[PracticeResult, ...]
+
+
+@dataclass(slots=True)
+class PracticeHistory:
+    """One student's results in a course. `unreadable` counts the batches that could not be decrypted."""
+
+    results: list[PracticeResult] = field(default_factory=list)
+    unreadable: int = 0
+
+
+def keeps_results(session: Session) -> bool:
+    """Return whether the user's practice is recorded: they are a student, and the school's rules allow it."""
+    return session.person.role is Role.STUDENT and session.supports(PracticeResults)
+
+
+def note_result(
+    session: Session,
+    quiz: QuizRow,
+    index: int,
+    *,
+    skills: Sequence[str],
+    time_ms: int,
+    is_correct: bool,
+    is_self_marked: bool = False,
+) -> None:
+    """Keep a first try at question `index` on this computer for `send_results`, if the user `keeps_results`.
+
+    It never waits. A failure to write is reported through `Session.on_draft_error`.
+    """
+    if keeps_results(session):
+        results = tuple(
+            PracticeResult(skill, quiz.assignment, index, time_ms, is_correct, is_self_marked)
+            for skill in skills
+        )
+        session.drafts.save_soon(_PREFIX + secrets.token_hex(8), _UnsentResults(quiz.course, results))
+
+
+class AttemptResults:
+    """Notes the first try at each question of a practice quiz that is taken as an attempt."""
+
+    def __init__(self, session: Session, attempt: QuizAttempt) -> None:
+        self._session = session
+        self._attempt = attempt
+        self._tried: set[int] = set()
+
+    def note(self, response: Response) -> None:
+        """Call this when a response is checked or submitted. One that the key cannot mark is left out."""
+        attempt = self._attempt
+        key = attempt.paper.answer_key
+        prompt = next((prompt for prompt in attempt.questions if prompt.item == response.item), None)
+        if key is None or prompt is None or response.item in self._tried:
+            return
+        self._tried.add(response.item)
+        item = key.items[response.item]
+        scored = score_response(item, prompt, response, ResponseMark())
+        if not scored.is_manual:
+            note_result(
+                self._session,
+                attempt.quiz,
+                response.item,
+                skills=question_skills(item, attempt.quiz.title),
+                time_ms=attempt.clock.now_ms(),
+                is_correct=scored.result.review.credit == FULL_CREDIT,
+            )
+
+
+async def send_results(session: Session) -> None:
+    """Queue the results that were noted on this computer, in any course. It needs no quorum.
+
+    An interrupted call may send a result again later, which changes nothing.
+
+    Raises:
+        CommandRejectedError: The student has left the course or reached its limit. Those results are dropped.
+        ClientError: Any other failure. The results stay on this computer for the next call.
+    """
+    if not keeps_results(session):
+        return
+    await session.wait_for_keys()
+    async with session.practice_lock:
+        courses: defaultdict[int, dict[str, _UnsentResults]] = defaultdict(dict)
+        for name, unsent in (await session.drafts.load_all(_PREFIX, _UnsentResults)).items():
+            courses[unsent.course][name] = unsent
+        for course, drafts in courses.items():
+            results = [result for unsent in drafts.values() for result in unsent.results]
+            try:
+                await _send_batches(session, course, results)
+            except CommandRejectedError:
+                await _delete_drafts(session, drafts)  # Each retry would add a rejected entry to the log.
+                raise
+            await _delete_drafts(session, drafts)
+
+
+async def _send_batches(session: Session, course: int, results: Sequence[PracticeResult]) -> None:
+    for batch in pack_results(results):
+        slot = secrets.randbelow(limits.MAX_NUMBER)
+        sent = await save_record(session, batch, course=course, student=session.person.number, slot=slot)
+        await remember_edit(session, f"{_PREFIX}{course}/{slot}", sent, batch)
+
+
+async def _delete_drafts(session: Session, names: Iterable[str]) -> None:
+    for name in names:
+        await session.drafts.delete(name)
+
+
+def pack_results(results: Iterable[PracticeResult]) -> list[PracticeResults]:
+    """Split results into batches that fit their padding. A right and a wrong answer take the same space."""
+    batches: list[PracticeResults] = []
+    for result in results:
+        if batches:
+            extended = PracticeResults((*batches[-1].results, result))
+            if len(encode(extended)) <= PADDED_RESULTS_BYTES:
+                batches[-1] = extended
+                continue
+        batches.append(PracticeResults((result,)))
+    return batches
+
+
+async def load_histories(session: Session, course: int) -> dict[int, PracticeHistory]:
+    """Return the committed results that the user may read, by student.
+
+    A result that claims to be later than its log entry comes from a clock that was ahead, and gets the
+    entry's time instead.
+    """
+    rows = await session.query(list_records, PracticeResults.TYPE, session.person.number, course)
+    histories: defaultdict[int, PracticeHistory] = defaultdict(PracticeHistory)
+    for row, batch in zip(rows, await decrypt_records(session, rows, PracticeResults), strict=True):
+        history = histories[row.student]
+        if isinstance(batch, CannotDecryptError):
+            history.unreadable += 1
+        else:
+            history.results += (
+                replace(result, time=min(result.time, row.timestamp)) for result in batch.results
+            )
+    return dict(histories)
+
+
+async def load_own_history(session: Session, course: int) -> PracticeHistory:
+    """Return the student's results, including those that have not left this computer yet.
+
+    Raises:
+        FileWriteError: The local drafts cannot be read.
+    """
+    await session.wait_for_keys()
+    # Read in the order in which results move, so that none is missed while it is being sent.
+    drafts = await session.drafts.load_all(_PREFIX, _UnsentResults)
+    queued = await list_queued_edits(session, f"{_PREFIX}{course}/", PracticeResults)
+    history = (await load_histories(session, course)).get(session.person.number, PracticeHistory())
+    for unsent in drafts.values():
+        if unsent.course == course:
+            history.results += unsent.results
+    for batch in queued:
+        history.results += batch.results
+    return history

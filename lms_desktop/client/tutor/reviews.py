@@ -1,0 +1,121 @@
+"""The skills of a student, the reviews that are due, and a class's results by skill."""
+
+import asyncio
+from collections import defaultdict
+from dataclasses import dataclass
+
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.session import Session
+from lms_desktop.client.tutor.mastery import AnswerTally, SkillMastery, derive_mastery
+from lms_desktop.client.tutor.practice import PracticeRound
+from lms_desktop.client.tutor.practice_results import keeps_results, load_histories, load_own_history
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.courses import MemberRow, list_members
+
+
+@dataclass(frozen=True, slots=True)
+class OwnSkills:
+    """A student's skills in one course, the earliest review first.
+
+    Attributes:
+        skills: Only those that still have a question in an open practice quiz.
+        problems: Why the list or its dates may be incomplete.
+    """
+
+    skills: tuple[SkillMastery, ...]
+    problems: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class DueReview:
+    """The names of the skills that are due in one course, the most overdue first. See `OwnSkills`."""
+
+    course: int
+    course_title: str
+    skills: tuple[str, ...]
+    problems: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class ClassSkill:
+    """The students who have practised a skill, in the school's name order."""
+
+    skill: str
+    students: tuple[tuple[MemberRow, SkillMastery], ...]
+
+    @property
+    def checked(self) -> AnswerTally:
+        """All of their answers that an answer key marked."""
+        return sum((state.checked for _student, state in self.students), AnswerTally())
+
+    @property
+    def self_marked(self) -> AnswerTally:
+        """All of the answers that they marked themselves."""
+        return sum((state.self_marked for _student, state in self.students), AnswerTally())
+
+    @property
+    def struggling_count(self) -> int:
+        """How many of them did not pass their latest review."""
+        return sum(not state.is_recalled for _student, state in self.students)
+
+
+@dataclass(frozen=True, slots=True)
+class ClassSkills:
+    """Skills, those with the most struggling students first, and the students with unreadable results."""
+
+    skills: tuple[ClassSkill, ...]
+    unreadable: tuple[MemberRow, ...]
+
+
+async def load_own_skills(session: Session, course: int, *, due_only: bool = False) -> OwnSkills:
+    """Return the student's skills. The course's practice quizzes are opened only if there are any."""
+    history = await load_own_history(session, course)
+    states = await asyncio.to_thread(derive_mastery, history.results, session.zone, await session.now_ms())
+    states = [state for state in states if state.is_due or not due_only]
+    problems = []
+    if history.unreadable:
+        problems.append(
+            _(
+                "Some of your earlier practice results cannot be read, so reviews may be missing. "
+                "If this lasts, tell your instructor."
+            )
+        )
+    if states:
+        review = PracticeRound(session, course, "", skills=tuple(state.skill for state in states))
+        available = {skill for question in await review.load_quiz_questions() for skill in question.skills}
+        states = [state for state in states if state.skill in available]
+        problems += review.problems
+    return OwnSkills(tuple(states), tuple(problems))
+
+
+async def load_due_reviews(session: Session) -> tuple[DueReview, ...]:
+    """Return the student's current courses in which a skill is due, or whose reviews have a problem."""
+    if not keeps_results(session):
+        return ()
+    reviews = []
+    for course in await list_courses(session):
+        own = await load_own_skills(session, course.course, due_only=True)
+        if own.skills or own.problems:
+            names = tuple(state.skill for state in own.skills)
+            reviews.append(DueReview(course.course, course.content.title, names, own.problems))
+    return tuple(reviews)
+
+
+async def load_class_skills(session: Session, course: int) -> ClassSkills:
+    """Return the results of the enrolled students whom a staff member teaches."""
+    histories = await load_histories(session, course)
+    students = [row for row in await session.query(list_members, course) if row.person in histories]
+    now_ms = await session.now_ms()
+
+    def group_by_skill() -> list[ClassSkill]:
+        skills = defaultdict(list)
+        for student in students:
+            for state in derive_mastery(histories[student.person].results, session.zone, now_ms):
+                skills[state.skill].append((student, state))
+        return [ClassSkill(skill, tuple(states)) for skill, states in skills.items()]
+
+    skills = await asyncio.to_thread(group_by_skill)
+    return ClassSkills(
+        tuple(sorted(skills, key=lambda skill: (-skill.struggling_count, skill.skill))),
+        tuple(student for student in students if histories[student.person].unreadable),
+    )

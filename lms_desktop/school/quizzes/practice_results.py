@@ -1,0 +1,58 @@
+"""The results of a student's practice, from which apps derive their mastery of each skill."""
+
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.i18n import N_
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, Writers
+from lms_desktop.school.schema import Timestamp
+from lms_desktop.wire import Count, Number, Record
+
+MAX_SKILL_LENGTH: Final = 200
+PADDED_RESULTS_BYTES: Final = 2_047
+"""Fills the 2 KiB padding bucket."""
+
+
+class PracticeResult(Record):
+    """What a student's first try at one question shows about one of its skills.
+
+    Attributes:
+        item: The index of the question in the quiz.
+        time: When the question was asked, according to the student's computer.
+        is_self_marked: The student, not the answer key, decided `is_correct`.
+    """
+
+    skill: Annotated[str, Meta(min_length=1, max_length=MAX_SKILL_LENGTH)]
+    quiz: Number
+    item: Count
+    time: Timestamp
+    is_correct: bool
+    is_self_marked: bool = False
+
+
+class PracticeResults(RecordContent):
+    """A batch of results. Each has a random slot and is never edited, so concurrent writers lose nothing."""
+
+    TYPE = "practice-results"
+    STUDENT_RESTORABLE = True
+    POLICY = RecordPolicy(
+        label=N_("Practice results"),
+        changes=Changes.TUTOR,
+        per_student=True,
+        writers=Writers.STUDENT,
+        readers=Readers.STUDENT,
+        versions=1,
+        max_slots=2_000,
+        audited=False,
+        allows_archived=True,
+        since=2,
+    )
+
+    results: Annotated[tuple[PracticeResult, ...], Meta(max_length=PADDED_RESULTS_BYTES)]
+
+    @property
+    def padding_size(self) -> int:
+        """The same for every batch, so that it reveals nothing about the skills or the answers."""
+        return PADDED_RESULTS_BYTES

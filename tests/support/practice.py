@@ -1,0 +1,34 @@
+"""Publishes practice quizzes and answers them through the client API."""
+
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw, build_quiz
+from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
+from lms_desktop.assessment.types.single_choice import SingleChoice
+from lms_desktop.client.quizzes.publishing import publish_quiz
+from lms_desktop.client.session import Session
+from lms_desktop.client.tutor.practice import PracticeRound
+from lms_desktop.client.tutor.practice_results import send_results
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.deadlines import NO_DUE_DATE
+
+
+def skill_question(text: str, *skills: str) -> QuizItem:
+    """Return a question whose first option is the right one."""
+    options = (WeightedAnswer("Right", FULL_CREDIT), WeightedAnswer("Wrong"))
+    return QuizItem(text, SingleChoice(options, False), skills=skills)
+
+
+async def publish_practice(staff: Session, course: int, *items: QuizItem, draw: int = 0) -> int:
+    """Publish the practice quiz "Warm-up" with all of `items`, or with `draw` of them at random."""
+    bank = dict(enumerate(items))
+    entries = (RandomDraw("", draw),) if draw else tuple(map(FixedQuestion, bank))
+    key = build_quiz(QuizPlan(entries, QuizSettings(practice=True)), bank, bytes(32))
+    return await publish_quiz(staff, course, Assignment("Warm-up", "", None, NO_DUE_DATE, staff.zone, 0), key)
+
+
+async def practise(student: Session, course: int, skill: str, *, is_correct: bool) -> None:
+    """Answer one question of a skill and send the result."""
+    practice = PracticeRound(student, course, "", skills=(skill,))
+    await practice.load()
+    practice.advance(is_correct=is_correct)
+    await send_results(student)
