@@ -7,11 +7,13 @@ import sys
 import tempfile
 from collections import Counter
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.transfer.reading import read_course
-from lms_desktop.course_formats.model import CourseModel, Kind
+from lms_desktop.course_formats.model import CourseModel, Kind, LessonChoice
 from lms_desktop.errors import UserFacingError
 from lms_desktop.formats.import_report import ImportStatus
 from lms_desktop.i18n import _
@@ -25,10 +27,14 @@ def main(arguments: Sequence[str]) -> int:
     )
     inspect.add_argument("file", type=Path, metavar="FILE", help=_("a .mbz or .imscc file, or a folder"))
     inspect.add_argument("--json", type=Path, metavar="OUT", help=_("write each item's status to this file"))
+    inspect.add_argument(
+        "--lessons", default="", metavar="WORDS", help=_("read only OATutor's lessons that have these words")
+    )
     options = parser.parse_args(arguments)
     try:
         with tempfile.TemporaryDirectory(prefix="lms-course-") as scratch:
-            model = asyncio.run(read_course(options.file, Path(scratch))).model
+            choose = partial(_matching_lessons, options.lessons)
+            model = asyncio.run(read_course(options.file, Path(scratch), choose_lessons=choose)).model
         if options.json:
             write_file(options.json, json.dumps(_as_json(model), indent=2).encode())
     except UserFacingError as error:
@@ -36,6 +42,13 @@ def main(arguments: Sequence[str]) -> int:
         return 2
     _print_report(model)
     return 0
+
+
+async def _matching_lessons(search: str, lessons: Sequence[LessonChoice]) -> list[int]:
+    chosen = [index for index, lesson in enumerate(lessons) if lesson.matches(search)]
+    if not chosen:
+        raise InvalidInputError(_("No lesson has these words."), location=search)
+    return chosen
 
 
 def _as_json(model: CourseModel) -> dict[str, object]:

@@ -53,6 +53,12 @@ def build_model(package: Package, source: SourceCourse) -> CourseModel:
     return _ModelBuilder(package, source).build()
 
 
+def derive_plan_id(identity: str, title: str, key: str, part: int = 0) -> int:
+    """Hash a `SourceCourse`'s identity and title with a `SourceItem`'s key."""
+    digest = blake2b(encode((identity, clean_text(title), key, part)), digest_size=8).digest()
+    return (int.from_bytes(digest) >> 2) + 1
+
+
 class _ModelBuilder:
     def __init__(self, package: Package, source: SourceCourse) -> None:
         self._package, self._source = package, source
@@ -105,8 +111,7 @@ class _ModelBuilder:
         return CourseModel(clean_title(source.title), tuple(items), questions, self._images, scheme, notes)
 
     def _plan_id(self, entry: SourceItem, part: int = 0) -> int:
-        identity = encode((self._source.identity, clean_text(self._source.title), entry.key, part))
-        return (int.from_bytes(blake2b(identity, digest_size=8).digest()) >> 2) + 1
+        return derive_plan_id(self._source.identity, self._source.title, entry.key, part)
 
     def _check_files(self, entry: SourceItem) -> None:
         problems = [

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from enum import StrEnum
-from typing import Annotated, Final
+from typing import Annotated, Final, Literal
 
 from msgspec import Meta, Struct
 from msgspec.structs import replace
@@ -160,6 +160,35 @@ class CourseModel(Struct, frozen=True, omit_defaults=True):
     def paths(self) -> set[str]:
         """Of all attachments and images."""
         return {*self.images.values(), *(file.path for item in self.items for file in item.files)}
+
+
+class LessonChoice(Struct, frozen=True):
+    """A lesson in a collection that is too large to import whole. `problems` is their number."""
+
+    course: str
+    title: str
+    problems: int
+
+    def matches(self, search: str) -> bool:
+        """Return whether its course and title have each word of `search`."""
+        text = f"{self.course} {self.title}".casefold()
+        return all(word in text for word in search.casefold().split())
+
+
+class ReadRequest(Struct, frozen=True):
+    """A request to the `readcourse` subprocess. The response to any step may be an error message.
+
+    Attributes:
+        step: "open" returns a `CourseModel`, or the `LessonChoice`s of a collection. In that case, "add"
+            converts the lesson at the index `lesson` and returns None, and "build" returns the model.
+    """
+
+    language: str
+    step: Literal["open", "add", "build"]
+    lesson: int = 0
+
+
+ReadResponse = CourseModel | tuple[LessonChoice, ...] | str | None
 
 
 def about(name: str, problem: str) -> str:

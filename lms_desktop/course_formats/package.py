@@ -33,7 +33,7 @@ _DISK_RESERVE: Final = 500_000_000
 _BLOCK: Final = 1 << 20
 _LOCAL_HEADER: Final = struct.Struct("<4s2xHH8xI4xHH")  # PKWARE APPNOTE 4.3.7
 _HAS_DESCRIPTOR: Final = 8
-_DAMAGE: Final = (
+ARCHIVE_ERRORS: Final = (
     zipfile.BadZipFile,
     tarfile.TarError,
     gzip.BadGzipFile,
@@ -154,7 +154,7 @@ class Package:
             file.seek(0)
             try:
                 (self._unpack_zip if is_zip else self._unpack_tar)(file)
-            except _DAMAGE:
+            except ARCHIVE_ERRORS:
                 self.is_truncated = True
         if not self.paths:
             raise CourseFileError(
@@ -183,7 +183,7 @@ class Package:
 
     def _unpack_zip(self, file: IO[bytes]) -> None:
         archive = None
-        with suppress(*_DAMAGE):
+        with suppress(*ARCHIVE_ERRORS):
             archive = zipfile.ZipFile(file)
         # In a truncated archive, zipfile may find the directory of a nested one, such as a Word document.
         if archive is None or all(info.header_offset for info in archive.infolist()):
@@ -198,7 +198,7 @@ class Package:
             try:
                 with archive.open(info) as content:
                     self._unpack_file(name, iter(partial(content.read, _BLOCK), b""))
-            except _DAMAGE:
+            except ARCHIVE_ERRORS:
                 self._add(name, _("It is damaged or has a password."))
 
     def _salvage_zip(self, file: IO[bytes]) -> None:

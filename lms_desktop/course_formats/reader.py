@@ -2,15 +2,26 @@
 
 from pathlib import Path
 
-from msgspec import json
+from msgspec import json, msgpack
 from msgspec.structs import replace
 
 from lms_desktop.course_formats.builder import build_model
 from lms_desktop.course_formats.cartridge import is_cartridge, read_cartridge
 from lms_desktop.course_formats.entries import reporting_errors
 from lms_desktop.course_formats.folder import read_folder
-from lms_desktop.course_formats.model import MODEL_FILE, CourseFileError, CourseItem, CourseModel, Kind, about
+from lms_desktop.course_formats.model import (
+    MODEL_FILE,
+    CourseFileError,
+    CourseItem,
+    CourseModel,
+    Kind,
+    ReadRequest,
+    ReadResponse,
+    about,
+)
 from lms_desktop.course_formats.moodle import is_moodle, read_moodle
+from lms_desktop.course_formats.oatutor.collection import OATutorCollection
+from lms_desktop.course_formats.oatutor.files import OATutorFiles, has_problems
 from lms_desktop.course_formats.package import Package
 from lms_desktop.formats.markdown import IMAGE_URL
 from lms_desktop.i18n import _, set_language
@@ -40,6 +51,11 @@ def read_course(package: Package) -> CourseModel:
             raise CourseFileError(
                 _("This backup is from Moodle 1."),
                 hint=_("Restore it in a newer Moodle, and back it up there."),
+            )
+        if has_problems(package.paths):
+            raise CourseFileError(
+                _("These are OATutor's problems, but the collection is incomplete or is not a ZIP archive."),
+                hint=_("Download it again as a ZIP archive, and choose that file."),
             )
         model = replace(build_model(package, read_folder(package)), is_folder=True)
     notes += model.notes
@@ -77,21 +93,43 @@ def _read_own_export(package: Package) -> CourseModel:
     return replace(model, items=tuple(map(locate, model.items)), images=images)
 
 
-def main(source: str, scratch: str) -> int:
-    """Answer a request, which is the user's language, with a `CourseModel` or an error message."""
+class _CourseReader:
+    def __init__(self, source: Path, scratch: Path) -> None:
+        self._source = source
+        self._scratch = scratch
+        self._collection: OATutorCollection | None = None
 
-    def respond(language: bytes) -> bytes:
-        set_language(language.decode())
+    def respond(self, data: bytes) -> bytes:
+        request = msgpack.decode(data, type=ReadRequest)
+        set_language(request.language)
         try:
-            model = read_course(Package(Path(source), Path(scratch)))
-            for path in set(Path(scratch).iterdir()) - set(map(Path, model.paths)):
-                filesystem.remove(path)  # including students' work
+            return encode(self._handle(request))
         except CourseFileError as error:
             return encode(str(error))
         except OSError as error:
             message = _("Cannot use {path}: {reason}. Check the path and try again.")
-            return encode(message.format(path=error.filename or source, reason=error.strerror or error))
-        return encode(model)
+            return encode(message.format(path=error.filename or self._source, reason=error.strerror or error))
 
-    serve_requests(respond)
+    def _handle(self, request: ReadRequest) -> ReadResponse:
+        if request.step == "open":
+            return self._open()
+        assert self._collection is not None
+        if request.step == "build":
+            return self._collection.build()
+        self._collection.add_lesson(request.lesson)
+        return None
+
+    def _open(self) -> ReadResponse:
+        if files := OATutorFiles.open(self._source):
+            self._collection = OATutorCollection(files)
+            return self._collection.lessons
+        model = read_course(Package(self._source, self._scratch))
+        for path in set(self._scratch.iterdir()) - set(map(Path, model.paths)):
+            filesystem.remove(path)  # including students' work
+        return model
+
+
+def main(source: str, scratch: str) -> int:
+    """Answer each `ReadRequest` with a `ReadResponse`."""
+    serve_requests(_CourseReader(Path(source), Path(scratch)).respond)
     return 0

@@ -11,6 +11,7 @@ from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.transfer.reading import read_course
 from lms_desktop.system.limited_process import ResourceLimits
 from tests.support.course_exports import moodle_course, pack
+from tests.support.oatutor import small_collection
 
 
 def test_inspect_reports_every_item(tmp_path: Path) -> None:
@@ -56,3 +57,14 @@ def test_students_files_do_not_stay_on_disk(tmp_path: Path) -> None:
     contents = {path.read_bytes() for path in scratch.iterdir()}
     assert b"Method:" in contents
     assert b"SECRET submission" not in contents
+
+
+def test_inspect_reads_the_matching_lessons_of_oatutor(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    archive = str(pack(tmp_path / "content.zip", small_collection().files))
+    assert main(["inspect", archive, "--lessons", "algebra"]) == 0
+    report = capsys.readouterr().out
+    assert "Questions: 2." in report
+    assert "Practice (cube2)" in report
+    assert main(["inspect", archive, "--lessons", "botany"]) == 2

@@ -42,7 +42,7 @@ class TextImporter:
         self.notes += notes
         html = content_to_html(markdown).strip()
         for _delimiter, tex in MATH_SPAN.findall(html):
-            for command in filter(_is_unknown_command, re.findall(r"\\\\|\\[a-zA-Z]+", tex)):
+            for command in filter(is_unknown_command, re.findall(r"\\\\|\\[a-zA-Z]+", tex)):
                 self.notes.append(
                     _("The formula command {command} will be shown as text.").format(command=command)
                 )
@@ -66,7 +66,7 @@ def text_to_html(text: str, *, guess: bool) -> str:
 
 
 @lru_cache(maxsize=2_000)
-def _is_unknown_command(command: str) -> bool:
+def is_unknown_command(command: str) -> bool:
     if command in (r"\\", r"\begin", r"\end", r"\hline", r"\label", r"\tag", r"\nonumber", r"\notag"):
         return False
     try:

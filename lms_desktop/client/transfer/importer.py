@@ -56,6 +56,7 @@ from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.limits import MAX_UPLOAD_BYTES
 from lms_desktop.school.quizzes.bank import BankBatch, QuizDraft
 from lms_desktop.school.records import RecordContent, RecordRow, list_records
+from lms_desktop.wire import encode
 
 COMMIT_TIMEOUT_S: Final = 300.0
 """For one item, including the replication of its files."""
@@ -115,6 +116,12 @@ class CourseImport:
             tuple(ImportRow(row.cells, ImportStatus.UNCHANGED) if exists else row for row, exists in rows),
             notes,
         )
+
+    async def require_room(self) -> None:
+        """After `preview`, raise `InvalidInputError` unless the bank can take all new questions."""
+        new = list(self._new_questions().values())
+        size = await asyncio.to_thread(lambda: sum(len(encode(item)) for item in new))
+        self._bank.require_room(len(new), size)
 
     async def previous_options(self) -> ImportOptions:
         """Infer the options of an earlier import from the items that it wrote, or return the defaults."""
@@ -234,13 +241,15 @@ class CourseImport:
                 before = runs[index][0] if index < len(runs) else None
                 await self._commit(await move(self._session, course=self._course, items=run, before=before))
 
-    async def _add_questions(self) -> None:
-        new = {
+    def _new_questions(self) -> dict[int, QuizItem]:
+        return {
             index: question.item
             for index, question in enumerate(self._model.questions)
             if question.item and index not in self._question_ids
         }
-        if new:
+
+    async def _add_questions(self) -> None:
+        if new := self._new_questions():
             ids, sent = await self._bank.add(list(new.values()))
             await self._commit(sent)
             self._question_ids.update(zip(new, ids, strict=True))

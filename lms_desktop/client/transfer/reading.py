@@ -1,7 +1,7 @@
 """Reads a course export in a limited subprocess and checks its files. This needs no school."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from os.path import realpath
 from pathlib import Path
@@ -19,7 +19,15 @@ from lms_desktop.client.files.preflight import (
     inspect_candidates,
     with_document_warning,
 )
-from lms_desktop.course_formats.model import CourseItem, CourseModel, Kind, about
+from lms_desktop.course_formats.model import (
+    CourseItem,
+    CourseModel,
+    Kind,
+    LessonChoice,
+    ReadRequest,
+    ReadResponse,
+    about,
+)
 from lms_desktop.formats.markdown import ITEM_URL
 from lms_desktop.i18n import _, current_language
 from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
@@ -27,6 +35,9 @@ from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitErro
 READ_LIMITS: Final = ResourceLimits(seconds=600.0, memory=2 << 30)
 _CHECK_STEP: Final = 50  # items between progress reports and chances to cancel
 _MAX_BUFFERED_BYTES: Final = 8 << 20
+
+LessonChooser = Callable[[Sequence[LessonChoice]], Awaitable[Sequence[int]]]
+"""Returns the indexes of the lessons to read."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,22 +48,28 @@ class CheckedCourse:
     files: Mapping[int, tuple[CheckedFile, ...]]
 
 
+async def _choose_all(lessons: Sequence[LessonChoice]) -> Sequence[int]:
+    return range(len(lessons))
+
+
 async def read_course(
     source: Path,
     scratch: Path,
     on_progress: Progress = lambda done, total: None,
     limits: ResourceLimits = READ_LIMITS,
+    choose_lessons: LessonChooser = _choose_all,
 ) -> CheckedCourse:
-    """Read a Moodle backup, a Canvas export, a Common Cartridge or a folder. Cancelling stops the subprocess.
+    """Read a course export, a folder or lessons of OATutor. Cancelling stops the subprocess.
 
     Args:
         scratch: An empty folder for unpacked files. Keep it until the import has finished.
-        on_progress: Counts the items whose files have been checked.
+        on_progress: Counts the lessons that have been read, or the items whose files have been checked.
+        choose_lessons: Called only for OATutor's collection.
 
     Raises:
         InvalidFileError: Nothing can be read from it, or it exceeds a limit.
     """
-    model = await _read_model(source, scratch, limits)
+    model = await _read_model(source, scratch, limits, choose_lessons, on_progress)
     items, files = {item.plan_id: item for item in model.items}, {}
     pending = [item for item in model.items if item.files]
     for start in range(0, len(pending), _CHECK_STEP):
@@ -83,22 +100,33 @@ async def read_course(
     return CheckedCourse(replace(model, items=tuple(items.values())), files)
 
 
-async def _read_model(source: Path, scratch: Path, limits: ResourceLimits) -> CourseModel:
+async def _read_model(
+    source: Path, scratch: Path, limits: ResourceLimits, choose_lessons: LessonChooser, on_progress: Progress
+) -> CourseModel:
     roots = await asyncio.to_thread(lambda: [Path(realpath(path)) for path in (source, scratch)])
     process = await asyncio.to_thread(LimitedProcess, "readcourse", limits, *map(str, roots))
+    language = current_language()
 
-    def read() -> CourseModel:
-        result: CourseModel | str = msgpack.decode(
-            process.call(current_language().encode()), type=CourseModel | str
-        )
+    def call(request: ReadRequest) -> ReadResponse:
+        result: ReadResponse = msgpack.decode(process.call(msgpack.encode(request)), type=ReadResponse)
         if isinstance(result, str):
             raise InvalidFileError(result)
-        if not all(any(map(Path(path).resolve().is_relative_to, roots)) for path in result.paths):
+        paths = result.paths if isinstance(result, CourseModel) else ()
+        if not all(any(map(Path(path).resolve().is_relative_to, roots)) for path in paths):
             raise DecodeError("the subprocess named a file outside the export")
         return result
 
     try:
-        return await asyncio.to_thread(read)
+        result = await asyncio.to_thread(call, ReadRequest(language, "open"))
+        if isinstance(result, tuple):
+            chosen = await choose_lessons(result)
+            for done, lesson in enumerate(chosen):
+                on_progress(done, len(chosen))
+                await asyncio.to_thread(call, ReadRequest(language, "add", lesson))
+            result = await asyncio.to_thread(call, ReadRequest(language, "build"))
+        if not isinstance(result, CourseModel):
+            raise DecodeError("the subprocess sent no course")
+        return result
     except (ResourceLimitError, DecodeError) as error:
         raise InvalidFileError(
             _("The course is damaged, or takes too much time or memory to read."),

@@ -195,12 +195,12 @@ class CoursePage(Page):
         ).open()
 
     def _import_course(self) -> None:
-        from lms_desktop.views.courses.transfer import CourseImportDialog  # students never need it
+        from lms_desktop.views.transfer.dialogs import CourseImportDialog  # students never need it
 
         CourseImportDialog(self, self.context, self._course).open()
 
     def _export_course(self) -> None:
-        from lms_desktop.views.courses.transfer import choose_export_path
+        from lms_desktop.views.transfer.dialogs import choose_export_path
 
         choose_export_path(self, self.context, self._row)
 

@@ -307,7 +307,7 @@ class PlanPage(Page):
     # Commands
 
     def _import_course(self) -> None:
-        from lms_desktop.views.courses.transfer import CourseImportDialog  # students never need it
+        from lms_desktop.views.transfer.dialogs import CourseImportDialog  # students never need it
 
         CourseImportDialog(self, self.context, self._course).open()
 

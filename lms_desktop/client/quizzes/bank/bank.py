@@ -3,7 +3,7 @@
 import asyncio
 import secrets
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from contextlib import suppress
 from itertools import accumulate
 from typing import Final, NamedTuple
@@ -139,15 +139,8 @@ class ItemBank:
         ]
         await self.session.require_supported(revisions)
         data = await asyncio.to_thread(encode, revisions)
-        kept = [question.size for key, question in self.questions.items() if key not in items]
-        is_full = len(kept) + len(items) > MAX_BANK_ITEMS or sum(kept) + len(data) > MAX_BANK_BYTES
-        if len(items) > MAX_BANK_ITEMS or (is_full and any(items.values())):
-            raise InvalidInputError(
-                _("A question bank holds up to {count} questions and {size} MB.").format(
-                    count=format_integer(MAX_BANK_ITEMS), size=MAX_BANK_BYTES // 1_000_000
-                ),
-                hint=_("Delete questions that you no longer need, or import fewer."),
-            )
+        if len(items) > MAX_BANK_ITEMS or any(items.values()):
+            self.require_room(len(items), len(data), replacing=items)
         batch = (
             BankBatch(data)
             if len(data) <= MAX_INLINE_BYTES
@@ -159,6 +152,17 @@ class ItemBank:
                 await self.load()
                 await self._delete_superseded()
         return result
+
+    def require_room(self, count: int, size: int = 0, replacing: Container[int] = ()) -> None:
+        """Raise `InvalidInputError` unless `count` more questions, of `size` bytes in all, would fit."""
+        kept = [question.size for key, question in self.questions.items() if key not in replacing]
+        if len(kept) + count > MAX_BANK_ITEMS or sum(kept) + size > MAX_BANK_BYTES:
+            raise InvalidInputError(
+                _("A question bank holds up to {count} questions and {size} MB.").format(
+                    count=format_integer(MAX_BANK_ITEMS), size=MAX_BANK_BYTES // 1_000_000
+                ),
+                hint=_("Delete questions that you no longer need, or import fewer."),
+            )
 
     async def _delete_superseded(self) -> None:
         """Delete batches that no longer matter. A deletion marker matters while it hides an older version."""

@@ -1,6 +1,8 @@
 """The instructor's page for a course's question bank."""
 
+import asyncio
 from collections.abc import Sequence
+from pathlib import Path
 
 from msgspec.structs import replace
 from PySide6.QtWidgets import QHBoxLayout, QWidget
@@ -9,6 +11,7 @@ from lms_desktop.assessment.items import normalise_category
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.course_formats.oatutor.files import is_oatutor_archive
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.quizzes.bank.browser import (
@@ -22,6 +25,7 @@ from lms_desktop.views.quizzes.bank.draft_questions import DraftQuestionsDialog
 from lms_desktop.views.quizzes.bank.transfer_dialogs import QuestionExportDialog, QuestionImportDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.transfer.dialogs import CourseImportDialog
 from lms_desktop.views.widgets.common import (
     Card,
     EmptyState,
@@ -177,8 +181,16 @@ class ItemBankPage(Page):
             self,
             _("Import questions"),
             name_filter,
-            lambda path: QuestionImportDialog(self, self.context, self.bank, path).open(),
+            lambda path: self.tasks.start(self._open_import(path)),
         )
+
+    async def _open_import(self, path: Path) -> None:
+        if await asyncio.to_thread(is_oatutor_archive, path):  # Its lessons also become quizzes.
+            dialog = CourseImportDialog(self, self.context, self.bank.course)
+            dialog.open()
+            dialog.read(path)
+        else:
+            QuestionImportDialog(self, self.context, self.bank, path).open()
 
     def _export(self) -> None:
         items = [row.item for row in self.browser.table.rows.rows]

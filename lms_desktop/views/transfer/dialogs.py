@@ -1,26 +1,36 @@
 """Dialogs that import and export a whole course."""
 
 import asyncio
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
+from typing import Final
 
 from PySide6.QtCore import QDate
 from PySide6.QtWidgets import QCheckBox, QProgressBar, QWidget
 
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.quiz import MAX_BANK_ITEMS
+from lms_desktop.assessment.types.text_only import TextOnly
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.submissions.temp_files import create_temp_folder
 from lms_desktop.client.transfer.exporter import export_course
 from lms_desktop.client.transfer.importer import CourseImport, ImportOptions, TransferReport
 from lms_desktop.client.transfer.reading import read_course
-from lms_desktop.i18n import N_, _
+from lms_desktop.course_formats.model import LessonChoice
+from lms_desktop.i18n import N_, _, format_integer
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.system.filesystem import remove_folder
 from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.transfer.lesson_picker import LessonPicker
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox
 from lms_desktop.views.widgets.dialogs import ActionRisk, Dialog, choose_folder, choose_save_path, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import DropZone
 from lms_desktop.views.widgets.import_preview import ImportPreview
+
+_LICENSED_QUESTION: Final = QuizItem("", TextOnly(), attribution="CC BY 4.0")
 
 
 class _CourseTransferDialog(Dialog):
@@ -99,14 +109,22 @@ class CourseImportDialog(_CourseTransferDialog):
         )
         self._options = QWidget()
         self._options.setLayout(hbox(self._due_field, vbox(self._as_drafts, overdue), gap=24, stretch=1))
-        self.add(self._chooser)
+        self._lessons = LessonPicker("course_import.lessons")
+        self._lessons.changed.connect(lambda: self.submit_button.setEnabled(bool(self._lessons.chosen())))
+        self._lessons.hide()
+        self._choice: asyncio.Future[list[int]] | None = None
+        """Set once the source has turned out to have lessons. It is pending while the user chooses."""
+        self.add(self._chooser, self._lessons)
         self.add_status(self._options)
         self._options.hide()
         self._ask_for_source()
 
     def _ask_for_source(self) -> None:
         self.status.setText(
-            _("Choose a Moodle backup (.mbz), a Canvas export or a Common Cartridge (.imscc).")
+            _(
+                "Choose a Moodle backup (.mbz), a Canvas export, a Common Cartridge (.imscc) or "
+                "OATutor's problems (.zip)."
+            )
         )
         self._chooser.show()
 
@@ -114,6 +132,7 @@ class CourseImportDialog(_CourseTransferDialog):
         """Preview an export or a folder."""
         self._chooser.hide()
         self.error_banner.set_message("")
+        self._choice = None
         self.status.setText(_("Reading {name} ...").format(name=source.name))
         self.show_progress()
         self.tasks.start(self._read(source), key="read", on_error=self.show_error)
@@ -126,9 +145,13 @@ class CourseImportDialog(_CourseTransferDialog):
             partial(remove_folder, scratch, ignore_errors=True),
         )
         try:
-            checked = await read_course(source, scratch, self.show_progress)
-            job = CourseImport(self.session, self._course, checked)
+            checked = await read_course(
+                source, scratch, self.show_progress, choose_lessons=self._choose_lessons
+            )
+            job = await asyncio.to_thread(CourseImport, self.session, self._course, checked)
             report, options = await job.preview(), await job.previous_options()
+            if self._choice is not None:  # Without their questions, lessons are empty.
+                await job.require_room()
         except BaseException:
             remove()
             raise
@@ -140,8 +163,8 @@ class CourseImportDialog(_CourseTransferDialog):
             self._due.setDate(self._first_due.addDays(options.days))
         self._due_field.setVisible(due is not None)
         self._as_drafts.setChecked(options.as_drafts)
-        self._options.show()
         drafts = sum(bool(item.draft_reason) for item in items)
+        self._options.setVisible(self._choice is None)
 
         def describe() -> str:
             count = len(items) if self._as_drafts.isChecked() else drafts
@@ -154,6 +177,38 @@ class CourseImportDialog(_CourseTransferDialog):
         self.show_report(describe(), report)
         self.preview.table.setFocus()
 
+    async def _choose_lessons(self, lessons: Sequence[LessonChoice]) -> list[int]:
+        await self.session.refresh_settings()
+        if not self.session.supports(_LICENSED_QUESTION):
+            raise InvalidInputError(
+                _("This school cannot store the hints and licences of OATutor's problems yet."),
+                hint=_("Ask an administrator to update all computers."),
+            )
+        self._choice = asyncio.get_running_loop().create_future()
+        self.bar.hide()
+        self.status.setText(_("Choose lessons of OATutor. Each becomes a draft of a practice quiz."))
+        relabel(self.submit_button, _("&Check problems"))
+        self._lessons.set_lessons(lessons)
+        self._lessons.show()
+        self._lessons.search.setFocus()
+        self.update_tab_order()
+        self.fit_to_content()
+        chosen = await self._choice
+        self._lessons.hide()
+        relabel(self.submit_button, _("&Import"))
+        self.submit_button.setEnabled(False)
+        self.status.setText(_("Checking answers, formulas and licences ..."))
+        self.show_progress()
+        return chosen
+
+    def _submit_lessons(self, choice: asyncio.Future[list[int]]) -> None:
+        self.error_banner.set_message("")
+        if self._lessons.problem_count() > MAX_BANK_ITEMS:
+            message = _("A question bank holds up to {count} questions. Choose fewer lessons.")
+            super().show_error(InvalidInputError(message.format(count=format_integer(MAX_BANK_ITEMS))))
+        else:
+            choice.set_result(self._lessons.chosen())
+
     def show_error(self, error: Exception) -> bool:
         self._options.setEnabled(True)
         if self._import is None:
@@ -161,6 +216,9 @@ class CourseImportDialog(_CourseTransferDialog):
         return super().show_error(error)
 
     def submit(self) -> None:
+        if self._choice is not None and not self._choice.done():
+            self._submit_lessons(self._choice)
+            return
         if self._import is None:
             self.accept()
             return
