@@ -32,6 +32,8 @@ _PREFIX = "practice/"
 class _UnsentResults(Record):
     """The results of one answer, one for each skill of its question."""
 
+    SINCE = 2
+
     course: Number
     results: tuple[PracticeResult, ...]
 
