@@ -139,6 +139,7 @@ class AuthorisedQuestion(TutorMessage):
         solutions: Documents that count towards relevance but are never quoted.
         attached_text: A draft or error message that the student attached.
         published: If set, no other document is quoted. The index can still hold some that were withdrawn.
+        will_wait: Join the language model's queue even if it is long.
     """
 
     id: QuestionId
@@ -157,6 +158,7 @@ class AuthorisedQuestion(TutorMessage):
     study: StudyTask | None = None
     published: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)] | None = None
     checking: Annotated[CheckingLevel, Since(2)] = CheckingLevel.FULL
+    will_wait: Annotated[bool, Since(2)] = False
 
 
 class Cancel(TutorMessage):
@@ -299,7 +301,7 @@ class RelevanceReason(StrEnum):
     TASK = "task"  # about a task in the selected assignment
     CONFIRMED = "confirmed"  # borderline, and the student confirmed that it is about the course
     WEAK_MATCH = "weak_match"  # answered, but the materials may not cover it
-    REPHRASE = "rephrase"  # asks for a simpler explanation or an example of the previous topic
+    REPHRASE = "rephrase"  # asks for more on the previous topic; without sources, nothing new is left
     TRACEBACK = "traceback"  # contains a program's error message, which the student's app explains
 
     # The student's app answers these from school records (`RECORD_LOOKUP_REASONS`).
@@ -401,7 +403,7 @@ class AnswerFailed(TutorMessage):
 
 
 class WorkerBusy(TutorMessage):
-    """The queue is full. Retry later."""
+    """The language model's queue is too long. Retry later."""
 
 
 class AnswerRestarted(TutorMessage):

@@ -22,6 +22,7 @@ MAX_ATTACHED_TEXT_LENGTH: Final = 4_000
 """Maximum characters in the text that a student attaches to a question."""
 MAX_HISTORY_TURNS: Final = 6
 """Maximum number of (question, answer) pairs sent as context."""
+MAX_ANSWER_LENGTH: Final = 4_000
 MAX_REASON_LENGTH: Final = 300
 MAX_SOURCES: Final = 8
 MAX_UNSUPPORTED_SPANS: Final = 64
@@ -78,6 +79,8 @@ class TutorQuestion(SignedRecord):
         history: Earlier (question, answer) pairs, oldest first.
         confirmed: The author chose "Answer anyway" after a borderline verdict.
         attached_text: A draft or error message that the question refers to.
+        will_wait: The author asked for the explanation that an earlier answer deferred, so the question joins
+            the language model's queue even if that is long.
     """
 
     TAG = domain_tag("ask")
@@ -93,6 +96,7 @@ class TutorQuestion(SignedRecord):
     confirmed: bool = False
     attached_text: Annotated[str, Meta(max_length=MAX_ATTACHED_TEXT_LENGTH)] = ""
     study: StudyTask | None = None
+    will_wait: Annotated[bool, Since(2)] = False
 
     def digest(self, cluster_id: bytes) -> bytes:
         """Return the 32-byte hash, signature included, by which an answer refers to this question."""
@@ -153,6 +157,16 @@ class QuotedPassage(Record):
     start_ms: MediaOffset | None = None
 
 
+def extractive_answer(sources: Sequence[QuotedPassage]) -> str:
+    """Format the sources as an answer, with one quote and `[n]` citation per paragraph.
+
+    A source without a quote is a suggested page and appears as a bare citation. The text is truncated to
+    `MAX_ANSWER_LENGTH`.
+    """
+    paragraphs = (f"“{source.quote}” [{number}]" for number, source in enumerate(sources, 1))
+    return "\n\n".join(paragraph.removeprefix("“” ") for paragraph in paragraphs)[:MAX_ANSWER_LENGTH]
+
+
 class TutorAnswer(SignedRecord):
     """The tutor's answer to a question, signed by the machine that produced it.
 
@@ -163,6 +177,8 @@ class TutorAnswer(SignedRecord):
         engine: The engine that generated `text`.
         unsupported: (start, end) character spans of `text` that no source supports.
         work_check: What code found in the student's work. Before rules version 2, `reason` has it in English.
+        is_deferred: The language model was busy or failed, so `text` has only the quotes. The author can ask
+            for the generated explanation later.
     """
 
     TAG = domain_tag("answer")
@@ -175,10 +191,11 @@ class TutorAnswer(SignedRecord):
     score: SimilarityScore
     reason: Annotated[str, Meta(max_length=MAX_REASON_LENGTH)] = ""
     engine: Annotated[str, Meta(max_length=100)] = ""
-    text: Annotated[str, Meta(max_length=4_000)] = ""
+    text: Annotated[str, Meta(max_length=MAX_ANSWER_LENGTH)] = ""
     sources: Annotated[tuple[QuotedPassage, ...], Meta(max_length=MAX_SOURCES)] = ()
     unsupported: Annotated[tuple[tuple[int, int], ...], Meta(max_length=MAX_UNSUPPORTED_SPANS)] = ()
     work_check: Annotated[Text, Since(2)] = ""
+    is_deferred: Annotated[bool, Since(2)] = False
 
     def __post_init__(self) -> None:
         if self.status == AnswerStatus.UNFINISHED:

@@ -39,6 +39,8 @@ class RoutedQuestion(NamedTuple):
         hinted_tasks: The task number of each hint so far, including this turn's; 0 if there was no task.
         asks_for_solution: Whether this turn does, even if it is answered as a traceback.
         evidence: The passages that answer it, if the decision depended on them.
+        rephrasings: The number of consecutive requests to rephrase, including this turn. If it is not 0, the
+            classification has the query of the question before them.
     """
 
     classification: Classification
@@ -46,6 +48,7 @@ class RoutedQuestion(NamedTuple):
     hinted_tasks: tuple[int, ...] = ()
     asks_for_solution: bool = False
     evidence: Evidence | None = None
+    rephrasings: int = 0
 
     @property
     def hints_given(self) -> int:
@@ -73,7 +76,10 @@ class QuestionRouter:
             results = classify_questions([(self.classifier, turn) for turn in turns])
             for turn, result in zip(turns, results, strict=True):
                 previous = self._route_turn(turn, result, previous)
-        return self._weigh_evidence(request, self._route_turn(request, classification, previous))
+        routed = self._route_turn(request, classification, previous)
+        if routed.classification.decision.reason == RelevanceReason.REPHRASE:
+            return routed._replace(evidence=self.search(request, routed.classification))
+        return self._weigh_evidence(request, routed)
 
     def search(self, request: AuthorisedQuestion, result: Classification) -> Evidence:
         """Find the answer in the materials that the student may read. Assignments contain no answers."""
@@ -116,6 +122,7 @@ class QuestionRouter:
         task, hinted_tasks = (previous.task, previous.hinted_tasks) if previous else (None, ())
         result = apply_assignment_context(request, tasks, result)
         asks_for_solution = result.decision.reason == RelevanceReason.HINT
+        rephrasings = 0
         traceback = find_traceback(request.text, request.attached_text)
         if traceback is not None and result.decision.reason != RelevanceReason.CLOSED:
             result = self._classify_error(request, traceback)
@@ -123,12 +130,15 @@ class QuestionRouter:
         elif request.attached_text and result.decision.verdict is not AnswerStatus.ANSWERED:
             result = self._classify_by_student_work(request, result)
         elif previous is not None:
+            if result.decision.reason == RelevanceReason.REPHRASE:
+                rephrasings = previous.rephrasings + 1
+                asks_for_solution = previous.asks_for_solution
             result = _continue_topic(result, previous.classification)
         if result.decision.reason in TASK_REASONS:
             task = identify_task(self.index, request.text, result.vector, tasks, task)
         if result.decision.reason == RelevanceReason.HINT:
             hinted_tasks += (task.number if task else 0,)
-        return RoutedQuestion(result, task, hinted_tasks, asks_for_solution)
+        return RoutedQuestion(result, task, hinted_tasks, asks_for_solution, rephrasings=rephrasings)
 
     def _classify_text(self, request: AuthorisedQuestion, text: str) -> Classification:
         (result,) = classify_questions([(self.classifier, replace(request, text=text, history=()))])

@@ -31,7 +31,7 @@ from lms_desktop.protocol.tutor import (
     WorkerReport,
 )
 from lms_desktop.safety.phrases import contains_risk_phrase
-from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, AnswerStatus, QuotedPassage
+from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, AnswerStatus, QuotedPassage, truncate_history
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import load_encoder
 from lms_desktop.tutor.retrieval.index import UNSUPPORTED_NOTE
@@ -74,7 +74,7 @@ class TrialResult:
         quotes: The sources or, if the question was not answered, the nearest passage.
         answer: What code found in the student's work, or the generated text if a language model answered.
         unsupported: The sentences of `answer` that were not found in the quotes.
-        problem: The error message, if answering failed.
+        problem: The error message, if answering failed. If there are quotes, a student sees them instead.
         safety_message: Whether a student would see the safety message first, and no refusal.
     """
 
@@ -198,6 +198,7 @@ class Trial:
             thread for thread in (self._indexer, self._retrieval, generation) if thread is not None
         ]
         self._is_model_loading = generation is not None
+        self._conversation: tuple[tuple[str, str], ...] = ()
         self.model = ""
         """The name of the loaded language model, if any."""
         self.problems = tuple(f"{name}: {UNSUPPORTED_NOTE}" for name in course.skipped)
@@ -237,10 +238,16 @@ class Trial:
             raise _no_text_error(self._course.folder)
 
     def ask(self, question: TrialQuestion) -> TrialResult:
-        """Answer one question, blocking until it is done. Raises `TrialError` if a thread has crashed."""
+        """Answer one question, blocking until it is done.
+
+        If its `previous` is the question that was asked last, it continues that conversation.
+
+        Raises:
+            TrialError: A thread has crashed.
+        """
         detected = contains_risk_phrase(question.question) or self._safety.is_at_risk(question.question)
         assignment = _ASSIGNMENT_ID if self._course.documents[0].document == _ASSIGNMENT_ID else 0
-        history = ((question.previous, ""),) if question.previous else ()
+        history = self._history_of(question)
         self._retrieval.submit(
             AuthorisedQuestion(
                 bytes(QUESTION_ID_BYTES),
@@ -270,11 +277,15 @@ class Trial:
                     pass
                 case AnswerFinished() | AnswerFailed() | WorkerBusy() as end:
                     pass
+        self._conversation = (
+            *history,
+            (question.question, end.text if isinstance(end, AnswerFinished) else ""),
+        )
         return TrialResult(
             question=question.question,
             previous=question.previous,
             verdict=VERDICT_LABELS[
-                decision.verdict if isinstance(end, AnswerFinished) else AnswerStatus.UNFINISHED
+                decision.verdict if isinstance(end, AnswerFinished) or sources else AnswerStatus.UNFINISHED
             ],
             reason=decision.reason,
             score=decision.score,
@@ -302,6 +313,11 @@ class Trial:
             self._generation.close()
         if self._indexer.is_alive():
             self._indexer.close()
+
+    def _history_of(self, question: TrialQuestion) -> tuple[tuple[str, str], ...]:
+        if self._conversation and self._conversation[-1][0] == question.previous:
+            return truncate_history(self._conversation)
+        return ((question.previous, ""),) if question.previous else ()
 
     def _relative_path(self, document: int, number: int = 0) -> str:
         (entry,) = (candidate for candidate in self._course.documents if candidate.document == document)

@@ -133,14 +133,14 @@ class TaskHelp:
         if task is not None:
             query = task.text if decision.reason == RelevanceReason.HINT else f"{request.text} {task.text}"
             (vector,) = encoder.encode_queries([query])
-        self._hits = retrieve(
+        self.hits = retrieve(
             course, query, vector, _SEARCH_DEPTH, {*request.closed, *request.solutions, *assignments}
         )
 
     def explain(self) -> tuple[QuotedPassage, ...]:
         """Return a quote of the task, followed by the passages that explain it."""
         task_quote = [quote_task(self.task)] if self.task is not None else []
-        return (*task_quote, *select_quotes(self._hits, MAX_QUOTES - len(task_quote)))
+        return (*task_quote, *select_quotes(self.hits, MAX_QUOTES - len(task_quote)))
 
     def next_hint(
         self, hints_given: int, max_level: int
@@ -150,10 +150,10 @@ class TaskHelp:
         Falls back to a lower level if the course has nothing suitable.
         """
         level = min(hints_given + 1, max_level)
-        example = find_worked_example(self._hits) if level == len(HINT_LEVELS) else None
+        example = find_worked_example(self.hits) if level == len(HINT_LEVELS) else None
         if example is not None:
             return RelevanceReason.WORKED_EXAMPLE, (example,)
-        passages = select_quotes(self._hits, 1)
+        passages = select_quotes(self.hits, 1)
         if level > 1 and passages:
             return RelevanceReason.BIGGER_HINT, passages
         page_references = (replace(source, quote="") for source in passages)

@@ -20,6 +20,7 @@ import traceback
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, field
+from datetime import date
 from pathlib import Path
 from types import TracebackType
 from typing import Final
@@ -62,15 +63,16 @@ from lms_desktop.protocol.tutor import (
 from lms_desktop.resources import resource
 from lms_desktop.system.limited_process import lower_thread_priority
 from lms_desktop.system.subprocesses import exit_with_parent
-from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
+from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, extractive_answer
 from lms_desktop.tutor.checking.requests import screen_for_work, shows_work
 from lms_desktop.tutor.ingest.assignment_tasks import Task, parse_tasks
 from lms_desktop.tutor.ingest.chunking import split_sentences
 from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.llm import loader
-from lms_desktop.tutor.llm.generation import AnswerGenerator, ready_report, warm_up
+from lms_desktop.tutor.llm.generation import AnswerGenerator, extractive_updates, ready_report, warm_up
 from lms_desktop.tutor.llm.grounding import GroundingChecker, SolutionGuard
 from lms_desktop.tutor.llm.model_store import ModelError, active_model_path
+from lms_desktop.tutor.llm.prompts import KEY_SENTENCE_CHARS, REWORDINGS, AnswerPlan
 from lms_desktop.tutor.relevance.classifier import (
     BackgroundSet,
     Classification,
@@ -78,6 +80,7 @@ from lms_desktop.tutor.relevance.classifier import (
     classify_questions,
 )
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
+from lms_desktop.tutor.rephrasing import MAX_REPHRASINGS, find_alternative
 from lms_desktop.tutor.retrieval.encoder import Encoder, EncoderError, load_encoder
 from lms_desktop.tutor.retrieval.evidence import RETRIEVAL_DEPTH
 from lms_desktop.tutor.retrieval.index import (
@@ -87,10 +90,10 @@ from lms_desktop.tutor.retrieval.index import (
     IndexStore,
     IndexUnavailableError,
 )
+from lms_desktop.tutor.retrieval.key_sentences import key_sentences
 from lms_desktop.tutor.retrieval.reranker import Reranker, load_optional_reranker
 from lms_desktop.tutor.retrieval.search import (
     MAX_QUOTES,
-    extractive_answer,
     retrieve,
     select_quotes,
     source_sentence_vectors,
@@ -102,7 +105,6 @@ from lms_desktop.tutor.task_hints import (
     HINT_LEVELS,
     TOPICALITY_REASONS,
     TaskHelp,
-    find_worked_example,
     quote_task,
 )
 from lms_desktop.tutor.work_review import find_unaddressed_tasks, most_relevant_line
@@ -627,20 +629,23 @@ class RetrievalThread(threading.Thread):
             self._finish(pending, AnswerFinished("records" if is_answered else "", "", ()))
             return
         generation = None if request.hints_only else self._generation
+        if routed.rephrasings and shows_work(routed.classification.query, course.classifier):
+            generation = None  # a rewording would show the model the earlier message
         decision, sources = select_sources(request, course, routed, will_generate=generation is not None)
         has_only_assignments = {source.document for source in sources} <= {*course.tasks}
-        if decision.reason in TOPICALITY_REASONS and has_only_assignments and not course.is_complete:
+        is_first_answer = decision.reason in TOPICALITY_REASONS and not routed.rephrasings
+        if is_first_answer and has_only_assignments and not course.is_complete:
             pending.tried_snapshot = course  # wait for the materials, as assignments contain no answers
             return
         self._report(QuestionUpdate(request.id, decision))
-        if not sources and decision.reason != RelevanceReason.TRACEBACK:
+        if not sources and decision.reason not in (RelevanceReason.TRACEBACK, RelevanceReason.REPHRASE):
             message = translatable("The course materials contain no text that the tutor can quote.")
             self._fail(pending, "no_text", message, retryable=False)
             return
         self._report(QuestionUpdate(request.id, SourcesRetrieved(sources)))
-        if generation is not None and sources and decision.reason not in HINT_LEVELS:
+        if generation is not None and (plan := plan_answer(routed, decision.reason, sources)):
             grounding = build_grounding(request, course, routed, sources)
-            generation.submit(without_work(request, course), grounding, pending.deadline, decision.reason)
+            generation.submit(without_work(request, course), grounding, pending.deadline, plan)
             self._pending.remove(pending)
         else:
             self._finish(pending, AnswerFinished("extractive", extractive_answer(sources), ()))
@@ -685,7 +690,9 @@ class RetrievalThread(threading.Thread):
         if self._generation is not None and is_written and sources and not request.hints_only:
             routed = RoutedQuestion(classification._replace(decision=study.decision))
             grounding = build_grounding(replace(request, assignment=0), course, routed, sources)
-            self._generation.submit(without_work(request, course), grounding, pending.deadline, reason)
+            self._generation.submit(
+                without_work(request, course), grounding, pending.deadline, AnswerPlan(reason)
+            )
             self._pending.remove(pending)
         else:
             text = topic if reason is RelevanceReason.PRACTICE else extractive_answer(sources[:MAX_QUOTES])
@@ -711,8 +718,11 @@ def select_sources(
         will_generate: Whether a language model will write the answer from the sources.
 
     Returns:
-        The decision, with its reason updated for a hint or a draft review, and the sources.
+        The decision, with its reason updated for a hint or a draft review, and the sources. A request to
+        rephrase has none if nothing new is left.
     """
+    if routed.rephrasings:
+        return _select_new_sources(request, course, routed, will_generate=will_generate)
     decision, query, vector, _ = routed.classification
     encoder, closed = course.classifier.encoder, {*request.closed, *request.solutions}
     excluded = {*closed, *course.tasks}  # assignments contain questions, not answers
@@ -732,16 +742,66 @@ def select_sources(
             return decision, select_quotes(retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded))
     if decision.reason not in TASK_REASONS:
         hits = (routed.evidence or course.router.search(request, routed.classification)).hits
-        quotes = select_quotes(hits or retrieve(course.index, query, vector, RETRIEVAL_DEPTH, closed))
-        example = find_worked_example(hits) if decision.reason == RelevanceReason.REPHRASE else None
-        if example is not None and not any(example.quote in source.quote for source in quotes):
-            quotes = (*quotes[: MAX_QUOTES - 1], example)
-        return decision, quotes
+        return decision, select_quotes(hits or retrieve(course.index, query, vector, RETRIEVAL_DEPTH, closed))
     task_help = TaskHelp(course.index, encoder, request, routed.classification, course.tasks, routed.task)
     if decision.reason == RelevanceReason.TASK:
         return decision, task_help.explain()
     reason, sources = task_help.next_hint(routed.hints_given, request.steps)
     return replace(decision, reason=reason), sources
+
+
+def _select_new_sources(
+    request: AuthorisedQuestion, course: IndexedCourse, routed: RoutedQuestion, *, will_generate: bool
+) -> tuple[RelevanceChecked, tuple[QuotedPassage, ...]]:
+    """Answer a request to rephrase with the next hint or passage, followed by any quote to be reworded."""
+    decision, query, vector, _ = routed.classification
+    rephrased = replace(decision, reason=RelevanceReason.REPHRASE)
+    if routed.rephrasings > MAX_REPHRASINGS:
+        return rephrased, ()
+    if decision.reason in TASK_REASONS:
+        topic = replace(request, text=query)
+        task_help = TaskHelp(
+            course.index, course.classifier.encoder, topic, routed.classification, course.tasks, routed.task
+        )
+        if decision.reason == RelevanceReason.HINT:
+            hint = task_help.next_hint(routed.hints_given, request.steps)
+            if routed.hints_given and hint == task_help.next_hint(routed.hints_given - 1, request.steps):
+                return rephrased, ()
+            reason, sources = hint
+            return replace(decision, reason=reason), sources
+        explained = " ".join(source.quote for source in task_help.explain())  # none of it is collapsed
+        alternative = find_alternative(
+            task_help.hits,
+            (),
+            (("", explained), *request.history),
+            routed.rephrasings,
+            allow_example=request.steps == len(HINT_LEVELS),
+        )
+        return rephrased, (alternative,) if alternative else ()
+    evidence = routed.evidence or course.router.search(request, routed.classification)
+    excluded = {*request.closed, *request.solutions, *course.tasks}
+    hits = retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded)
+    alternative = find_alternative(hits, evidence.hits, request.history, routed.rephrasings)
+    original = evidence.quotes[:1] if will_generate and _can_reword(routed) else ()
+    return rephrased, (alternative, *original) if alternative else original
+
+
+def _can_reword(routed: RoutedQuestion) -> bool:
+    is_about_task = routed.classification.decision.reason in TASK_REASONS
+    return not is_about_task and routed.rephrasings <= len(REWORDINGS)
+
+
+def plan_answer(routed: RoutedQuestion, reason: str, sources: Sequence[QuotedPassage]) -> AnswerPlan | None:
+    """Return what the language model should write from the result of `select_sources`, or None if nothing."""
+    if not sources or reason in HINT_LEVELS or (routed.rephrasings and not _can_reword(routed)):
+        return None
+    excerpts: tuple[str, ...] = ()
+    if (
+        routed.evidence is not None and routed.evidence.logit is not None
+    ):  # cosines alone often miss the answer
+        excerpts = tuple(source.quote for source in key_sentences(routed.evidence.hits, KEY_SENTENCE_CHARS))
+    topic = routed.classification.query if routed.rephrasings else ""
+    return AnswerPlan(reason, excerpts, routed.rephrasings, topic)
 
 
 def answer_study_request(request: AuthorisedQuestion, course: IndexedCourse) -> StudyAnswer | None:
@@ -781,12 +841,14 @@ def build_grounding(
     is_protected = np.array([passage.document in protected for passage in index.passages], bool)
     vectors = index.sentence_vectors[is_protected[index.sentence_rows]]
     vectors = vectors / np.linalg.norm(vectors, axis=1, keepdims=True)
-    sentences = [request.text[start:end] for start, end in split_sentences(request.text)]
+    question = routed.classification.query if routed.rephrasings else request.text
+    sentences = [question[start:end] for start, end in split_sentences(question)]
     question_vectors = course.classifier.encoder.encode(sentences)  # the query adapter would hide a copy
     is_about_task = (
         decision.reason == RelevanceReason.TASK
         or routed.asks_for_solution
         or (decision.reason == RelevanceReason.FOLLOW_UP and routed.task is not None)
+        or bool(request.assignment and routed.rephrasings)  # the history lacks the topic's attached work
         or bool(request.assignment and request.confirmed)  # an unclear request for a solution is borderline
         or bool(request.assignment and request.attached_text and decision.reason != RelevanceReason.TRACEBACK)
         or float((vectors @ question_vectors.T).max(initial=0.0)) >= PASTED_TASK_THRESHOLD
@@ -835,10 +897,10 @@ class GenerationThread(threading.Thread):
         return self._generator.backend.subprocess_memory if self._generator is not None else 0
 
     def submit(
-        self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float, reason: str = ""
+        self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float, plan: AnswerPlan
     ) -> None:
         """Queue a question and its sources, to be answered before `deadline` (monotonic seconds)."""
-        self._loop.call_soon_threadsafe(self._submit, request, grounding, deadline, reason)
+        self._loop.call_soon_threadsafe(self._submit, request, grounding, deadline, plan)
 
     def cancel(self, request_id: bytes) -> None:
         """Cancel a queued or running generation request."""
@@ -854,9 +916,10 @@ class GenerationThread(threading.Thread):
         with ExitStack() as stack:
             try:
                 backend = stack.enter_context(closing(loader.load_model(self._folder)))
+                generator = AnswerGenerator(backend, self._report)
                 with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
                     runner.run(warm_up(backend))
-                self._generator = AnswerGenerator(backend, self._report)
+                self._generator = generator
                 ready = ready_report(backend, self._notes)
             except ModelError as error:
                 ready = Ready("extractive", "", join_texts(as_text(error), self._notes))
@@ -870,16 +933,17 @@ class GenerationThread(threading.Thread):
             self.step_started_at = time.monotonic()
             if self._generator is not None:
                 self._generator.check_health()
+                self._generator.keep_warm(date.today())
             await asyncio.sleep(POLL_INTERVAL_S)
 
     def _submit(
-        self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float, reason: str
+        self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float, plan: AnswerPlan
     ) -> None:
         if self._generator is not None:
-            self._generator.submit(request, grounding, deadline, reason)
+            self._generator.submit(request, grounding, deadline, plan)
         else:
-            finished = AnswerFinished("extractive", extractive_answer(grounding.sources), ())
-            self._report(QuestionUpdate(request.id, finished))
+            for update in extractive_updates(request.id, grounding.sources, plan):
+                self._report(update)
 
     def _cancel(self, request_id: bytes) -> None:
         if self._generator is not None:

@@ -1,7 +1,9 @@
 """A language model's answers to twenty questions about the demo's readings, and their cost in CPU seconds.
 
 Set `LMS_BENCH_MODEL` to the model's directory. Each answer is printed beside the expected one, for a reader
-to judge. `--quick` asks every other question and stops at the first token.
+to judge. `--against` hides that output, so it is also appended to the file `LMS_BENCH_ANSWERS`, if set.
+`LMS_BENCH_ROWS` selects questions by number, such as "1,2,6". `--quick` asks every other question and stops
+at the first token.
 
 `first_token_cpu_s` includes the safety and relevance checks, retrieval and reranking. It and `answer_cpu_s`
 are medians. `cited` counts the answers with a citation, out of `generated`.
@@ -13,13 +15,14 @@ import re
 import shutil
 import statistics
 import tempfile
-from collections.abc import AsyncGenerator, Mapping
+from collections.abc import AsyncGenerator, Iterator, Mapping
 from contextlib import aclosing, closing
 from pathlib import Path
 from unittest import mock
 
 import psutil
 
+import lms_desktop
 from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.resources import resource
 from lms_desktop.tutor import standalone
@@ -32,6 +35,12 @@ READINGS = ("reefs.pdf", "zones.pdf", "searching.pdf")
 
 def measure(quick: bool) -> Mapping[str, float]:
     """Ask the questions one at a time."""
+    *_, summary = turns(quick)
+    return summary
+
+
+def turns(quick: bool) -> Iterator[dict[str, float]]:
+    """Yield empty results before each question, then the summary of all of them."""
     model = Path(os.environ["LMS_BENCH_MODEL"])
     backend = loader.load_model(model)
     backend.prefix_caches = min(1, getattr(backend, "prefix_caches", 0))  # one student needs only one
@@ -55,26 +64,43 @@ def measure(quick: bool) -> Mapping[str, float]:
             shutil.copy(resource("courses", reading), name)
         with closing(standalone.Trial(standalone.load_trial_course(Path(name)), Path(name), model)) as trial:
             trial.build_index(lambda _done, _total: None)
-            for row in list(csv.DictReader(QUESTIONS.read_text("utf-8").splitlines()))[:: 2 if quick else 1]:
+            for row in _select_rows()[:: 2 if quick else 1]:
+                yield {}
                 first_tokens.clear()
                 started = _cpu_seconds()
                 result = trial.ask(TrialQuestion(row["question"], row["previous"]))
                 if first_tokens:
                     first.append(first_tokens[0] - started)
                     total.append(_cpu_seconds() - started)
-                    print(f"first token after {first[-1]:.2f} CPU seconds")
                 answers.append(result.answer)
-                print(f"{row['kind']}: {row['previous']} {row['question']} ({result.reason})")
-                print(
-                    f"  expected: {row['expected']}\n  quoted: {result.quotes and result.quotes[0].quote!r}"
-                )
-                print(f"  answer: {result.answer!r}", flush=True)
+                _print_answer(row, result, first[-1] if first_tokens else 0.0)
     metrics = {"first_token_cpu_s": statistics.median(first)}
     if not quick:
         metrics["answer_cpu_s"] = statistics.median(total)
         metrics["generated"] = sum(map(bool, answers))
         metrics["cited"] = sum(bool(re.search(r"\[\d\]", answer)) for answer in answers)
-    return metrics
+    yield metrics
+
+
+def _select_rows() -> list[dict[str, str]]:
+    rows = list(csv.DictReader(QUESTIONS.read_text("utf-8").splitlines()))
+    numbers = os.environ.get("LMS_BENCH_ROWS")
+    return [rows[int(number) - 1] for number in numbers.split(",")] if numbers else rows
+
+
+def _print_answer(row: Mapping[str, str], result: standalone.TrialResult, first_token_s: float) -> None:
+    report = (
+        f"{row['kind']}: {row['previous']} {row['question']} ({result.reason})\n"
+        f"  build: {Path(lms_desktop.__file__).parents[1]}\n"
+        f"  first token after {first_token_s:.2f} CPU seconds\n"
+        f"  expected: {row['expected']}\n"
+        f"  quoted: {result.quotes and result.quotes[0].quote!r}\n"
+        f"  answer: {result.answer!r}"
+    )
+    print(report, flush=True)
+    if path := os.environ.get("LMS_BENCH_ANSWERS"):
+        with Path(path).open("a", encoding="utf-8") as file:
+            print(report, file=file)
 
 
 def _cpu_seconds() -> float:

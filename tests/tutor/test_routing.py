@@ -6,14 +6,13 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.protocol.tutor import Document, RelevanceReason
-from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
+from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, extractive_answer
 from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.llm.answer_filter import AnswerFilter
 from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClassifier, classify_questions
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
 from lms_desktop.tutor.retrieval.reranker import Reranker
-from lms_desktop.tutor.retrieval.search import extractive_answer
 from lms_desktop.tutor.worker import IndexedCourse, build_grounding, select_sources
 from tests.tutor.courses import make_question
 from tests.tutor.test_task_hints import INTEREST, REEFS, SHEET, SOLUTIONS, TEXTS, assignments

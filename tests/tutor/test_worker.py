@@ -42,6 +42,7 @@ from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalT
 from tests.support.polling import until
 from tests.tutor import scans
 from tests.tutor.courses import make_question
+from tests.tutor.llm.support import ON_TOPIC
 
 REEF = "The reef grows where the water is warm and clear. It bleaches when the water is too warm for long."
 HEAP = "A heap is a tree in which no child is smaller than its parent. Its smallest value stands at the root."
@@ -313,7 +314,9 @@ def test_blocked_generation_loop_counts_as_step_time(tmp_path: Path, encoder: En
     ready = reports.pop()
     assert isinstance(ready, Ready)
     assert ready.engine == "generative"
-    generation.submit(make_question("Why?"), GroundingChecker([SOURCE], encoder, {}), time.monotonic() + 60)
+    generation.submit(
+        make_question("Why?"), GroundingChecker([SOURCE], encoder, {}), time.monotonic() + 60, ON_TOPIC
+    )
     try:
         until(lambda: time.monotonic() - (generation.step_started_at or 0) > 2 * worker.POLL_INTERVAL_S)
     finally:

@@ -155,6 +155,11 @@ def states() -> dict[str, ExchangeState]:
         ).with_update(
             api.TutorAnswered(exchange(engine="extractive", text="“...” [1]", unsupported=()), None, "")
         ),
+        "deferred": answering.with_update(
+            api.TutorAnswered(
+                exchange(engine="extractive", text="“...” [1]", unsupported=(), is_deferred=True), None
+            )
+        ),
         "records": initial.with_update(
             api.TutorAnswered(exchange("when due", **ANSWERED_FROM_RECORDS, records=DUE), None)
         ),

@@ -8,6 +8,7 @@ from lms_desktop.client.tutor.chat import ExchangePhase, ExchangeState
 from lms_desktop.client.tutor.exchanges import AnswerStatus
 from lms_desktop.web.elements import Element
 from lms_desktop.web.screens.tutor import render_exchange
+from tests.views.sample_conversations import exchange
 from tests.web.test_rich_text import find
 
 SOURCE = Source(9, 3, "Ice is less dense.", title="Notes", file=1)
@@ -39,6 +40,11 @@ def test_citations_open_their_page_or_moment() -> None:
 def test_a_borderline_question_can_be_confirmed() -> None:
     answer = render(status=AnswerStatus.BORDERLINE, nearest=SOURCE)
     assert texts(answer, "button") == ["Answer anyway", "Ask the instructor"]
+
+
+def test_a_deferred_explanation_can_be_requested() -> None:
+    assert texts(render(exchange=exchange(is_deferred=True)), "button") == ["Explain"]
+    assert texts(render(exchange=exchange()), "button") == []
 
 
 def test_the_safety_message_replaces_a_refusal() -> None:

@@ -23,7 +23,7 @@ from lms_desktop.client.tutor.exchanges import (
     Exchange,
     attach_record_answers,
 )
-from lms_desktop.i18n import _, ngettext
+from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.tutor import RelevanceReason
 
 OFFER_REASONS = (RelevanceReason.PRACTICE, RelevanceReason.WHICH_DOCUMENT)  # shown as buttons, not as quotes
@@ -34,7 +34,6 @@ SEQUENCE_REASONS = (  # all their quotes belong to the answer
     RelevanceReason.TASK,
     RelevanceReason.HINT,
     RelevanceReason.DRAFT,
-    RelevanceReason.REPHRASE,
 )
 
 
@@ -42,6 +41,7 @@ _TOKEN = re.compile(r"[^\W_]+|\S")
 
 
 BUSY = "busy"
+DEFERRED_MESSAGE = N_("The tutor could not write an explanation just now. You can ask for one later.")
 
 
 class ExchangePhase(Enum):
@@ -123,7 +123,7 @@ class ExchangeState:
                     state_from_exchange(exchange),
                     nearest=self.nearest,
                     help_text=self.help_text,
-                    note=self.note,
+                    note="" if exchange.is_deferred else self.note,
                     is_unsynced=sent is not None and sent.is_pending,
                     save_error=problem,
                 )
@@ -158,6 +158,11 @@ class ExchangeState:
     def hides_refusal(self) -> bool:
         """True if the safety message replaces a refusal: a call for help is never "off topic"."""
         return bool(self.help_text) and self.status is AnswerStatus.DECLINED
+
+    @property
+    def is_deferred(self) -> bool:
+        """Whether the answer ended with its quotes, and the generated explanation can be requested."""
+        return self.exchange is not None and self.exchange.is_deferred
 
     @property
     def generated_text(self) -> str:
@@ -281,10 +286,12 @@ class Chat:
         attached_text: str = "",
         confirmed: bool = False,
         study: api.StudyTask | None = None,
+        explains: Exchange | None = None,
     ) -> None:
         """Send a question and stream the answer into `states`. Errors are recorded there, not raised.
 
-        If the previous question failed without being stored, this one replaces it.
+        If the previous question failed without being stored, this one replaces it. `explains` is the deferred
+        answer whose question this repeats.
         """
         if self.states and self.states[-1].failure and self.states[-1].exchange is None:
             self.states.pop()
@@ -304,6 +311,7 @@ class Chat:
             confirmed=confirmed,
         )
         self._request.study = study
+        self._request.explains = explains
         await asyncio.gather(self._check_safety(index), self._stream_updates(self._request, index))
 
     async def _stream_updates(self, request: api.TutorRequest, index: int) -> None:

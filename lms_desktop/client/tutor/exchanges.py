@@ -36,14 +36,13 @@ _FAILURE_MESSAGES = {
     "false_answer": N_("The answer could not be verified, so it is not shown."),
 }
 _WEAK_MATCH_MESSAGE = N_("These are the closest passages, but they may not answer your question.")
+_NOTHING_NEW_MESSAGE = N_("The tutor has nothing new to show you on this topic. Your instructor can help.")
 _REASON_MESSAGES = {
     "on_topic": "",
     "follow_up": "",
     "confirmed": _WEAK_MATCH_MESSAGE,
     "weak_match": _WEAK_MATCH_MESSAGE,
-    "rephrase": N_(
-        "Here is what the course says on this topic. If it is still unclear, ask your instructor."
-    ),
+    "rephrase": N_("Here is another look at this topic. If it is still unclear, ask your instructor."),
     "traceback": "",
     "task": "",
     "hint": N_(
@@ -139,6 +138,8 @@ class Exchange(ExchangeHeader):
         records: The current answer from the school's records, in place of `text`. It is computed only for the
             author and never stored.
         is_work_check: `reason` starts with what code found in the student's work.
+        is_deferred: The answer has only quotes, and its author can ask for the generated explanation.
+        is_explanation: The author asked this question again with **Explain**.
     """
 
     question: str = ""
@@ -156,6 +157,8 @@ class Exchange(ExchangeHeader):
     records: RecordAnswer | None = None
     study: StudyTask | None = None
     is_work_check: bool = False
+    is_deferred: bool = False
+    is_explanation: bool = False
 
     @property
     def is_records_lookup(self) -> bool:
@@ -292,13 +295,16 @@ class ExchangeVerifier:
         self, header: ExchangeHeader, question: TutorQuestion, answer: TutorAnswer
     ) -> Exchange:
         """Build an exchange from a question and an answer that passed `verify_answer`."""
+        reason = describe_reason(answer.reason, question)
+        if answer.reason == RelevanceReason.REPHRASE and not answer.sources:
+            reason = _(_NOTHING_NEW_MESSAGE)
         return Exchange(
             **asdict(header),
             question=question.text,
             attached_text=question.attached_text,
             confirmed=question.confirmed,
             score=answer.score,
-            reason=f"{answer.work_check} {describe_reason(answer.reason, question)}".strip(),
+            reason=f"{answer.work_check} {reason}".strip(),
             engine=answer.engine,
             text=answer.text,
             sources=tuple(build_source(self.documents, *astuple(source)) for source in answer.sources),
@@ -306,6 +312,8 @@ class ExchangeVerifier:
             answered_by=self.machines[answer.machine].name,
             reason_code=answer.reason,
             is_work_check=bool(answer.work_check),
+            is_deferred=answer.is_deferred,
+            is_explanation=question.will_wait,
             study=question.study,
         )
 

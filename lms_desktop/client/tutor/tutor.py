@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import time
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Iterable
 from dataclasses import dataclass
 
 from msgspec.structs import astuple
@@ -50,7 +50,7 @@ from lms_desktop.trust.tutor_messages import StudyKind as StudyKind
 from lms_desktop.trust.tutor_messages import StudyTask as StudyTask
 from lms_desktop.wire import WireError
 
-MAX_HISTORY_EXCHANGES = 6  # earlier exchanges sent as context
+MAX_HISTORY_EXCHANGES = 2 * tutor_messages.MAX_HISTORY_TURNS  # a turn and its explanation are two exchanges
 CANCEL_TIMEOUT_S = 5.0
 CHECK_WORK = StudyTask(StudyKind.CHECK)
 MAX_RESTARTS = 3
@@ -154,6 +154,8 @@ class TutorRequest:
         self.attached_text = ""
         """The student's draft or error message, sent with the question."""
         self.study: StudyTask | None = None
+        self.explains: Exchange | None = None
+        """The deferred answer whose question this repeats. Only the turns before it are sent as history."""
         self._started = self._stored = self._locked = False
         self._machine = 0
         self._documents: dict[int, DocumentRow] = {}
@@ -214,6 +216,7 @@ class TutorRequest:
                 confirmed=self._confirmed,
                 attached_text=self.attached_text,
                 study=self.study,
+                will_wait=self.explains is not None,
             ).sign(session.cluster_id, keys.signing)
         except WireError as error:
             raise InvalidInputError(str(error), location="question") from error
@@ -227,8 +230,9 @@ class TutorRequest:
         own_rows = [row for row in rows if row.author == self._session.person.number]
         pending = await list_pending_exchanges(self._session, course=self._course)
         own_rows += [row for row in reversed(pending) if row.conversation == self._conversation]
-        exchanges = await decrypt_own_exchanges(self._session, own_rows[-MAX_HISTORY_EXCHANGES:])
-        return [(exchange.question, exchange.text) for exchange in exchanges if exchange.text]
+        if self.explains is not None:
+            own_rows = [row for row in own_rows if row.asked_at < self.explains.asked_ms]
+        return build_history(await decrypt_own_exchanges(self._session, own_rows[-MAX_HISTORY_EXCHANGES:]))
 
     async def _send_question(self, question: TutorQuestion) -> None:
         try:
@@ -464,6 +468,21 @@ async def run_study_task(session: Session, *, course: int, task: StudyTask, text
     if exchange.status is AnswerStatus.UNFINISHED:
         raise ClientError(exchange.reason, hint=_("Try again in a few minutes."))
     return exchange
+
+
+def build_history(exchanges: Iterable[Exchange]) -> list[tuple[str, str]]:
+    """Return the (question, answer) pairs that the tutor needs as context.
+
+    The tutor counts the turns, so an explanation replaces the deferred answer that it directly follows, and
+    a request to rephrase is kept even if nothing new was left.
+    """
+    history: list[tuple[str, str]] = []
+    for exchange in exchanges:
+        if exchange.is_explanation and history and history[-1][0] == exchange.question:
+            history.pop()
+        if exchange.text or exchange.reason_code == tutor_protocol.RelevanceReason.REPHRASE:
+            history.append((exchange.question, exchange.text))
+    return history
 
 
 def check_question(text: str) -> None:

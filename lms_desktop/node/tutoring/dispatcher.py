@@ -3,13 +3,16 @@
 After a worker crash, queued questions go to the next worker. Those in progress are retried once, one at a
 time, so that a poison question cannot take others down; after a second crash it is quarantined. Questions and
 answers exist only in their in-memory streams.
+
+Quotes come first. Once a question has them, it ends with a signed answer unless it is cancelled, whatever
+happens to the language model.
 """
 
 import hashlib
 import time
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from lms_desktop import wire
 from lms_desktop.errors import Text, translatable
@@ -40,8 +43,10 @@ from lms_desktop.trust.tutor_messages import (
     MAX_UNSUPPORTED_SPANS,
     AnswerStatus,
     QuotedPassage,
+    StudyKind,
     TutorAnswer,
     TutorQuestion,
+    extractive_answer,
 )
 
 DEADLINE_GRACE_S = 5.0
@@ -80,6 +85,18 @@ class OpenQuestion:
     def request(self) -> TutorQuestion:
         return self.permit.request
 
+    @property
+    def needs_model(self) -> bool:
+        """Whether quotes are no substitute for generated text: in a quiz draft, or in a test of the host."""
+        study = self.request.study
+        is_draft = study is not None and study.kind is StudyKind.QUESTION_DRAFT
+        return is_draft or self.request.course == SAMPLE_COURSE
+
+    @property
+    def has_quotes(self) -> bool:
+        """Whether the sources so far can serve as the answer."""
+        return self.relevance is not None and bool(self.sources) and not self.needs_model
+
 
 class QuestionDispatcher:
     """Authorises questions, passes them to the local worker, and signs the answers.
@@ -109,7 +126,8 @@ class QuestionDispatcher:
         self._now_ms = now_ms
         self._questions: dict[bytes, OpenQuestion] = {}
         self._digests: dict[bytes, bytes] = {}
-        self._quarantine: dict[bytes, None] = {}
+        self._quarantine: dict[bytes, bool] = {}
+        """For each question that crashed two workers, whether it is safe without the language model."""
         self._rebalanced_ids: deque[bytes] = deque(maxlen=MAX_REBALANCED_IDS)
         self._rebalance_after = 0.0
         self.streams = StreamRegistry()
@@ -160,16 +178,15 @@ class QuestionDispatcher:
         self._digests[request.question_id] = digest
         question = OpenQuestion(permit, stream, time.monotonic() + self._timeouts.answer_deadline_s)
         self._questions[request.question_id] = question
-        if _fingerprint(request) in self._quarantine:
-            self._fail(
-                question,
-                "crashed",
-                translatable("The tutor crashed twice on this question and will not try it again."),
-                False,
-            )
-        else:
-            stream.add(QuestionQueued(self.open_count - 1, 0))
-            self.dispatch()
+        fingerprint = _fingerprint(request)
+        if fingerprint in self._quarantine:
+            if not self._quarantine[fingerprint]:
+                message = translatable("The tutor crashed twice on this question and will not try it again.")
+                self._fail(question, "crashed", message, False)
+                return
+            question.permit = replace(permit, hints_only=True)
+        stream.add(QuestionQueued(self.open_count - 1, 0))
+        self.dispatch()
 
     def cancel(self, question_id: bytes, owner: int) -> None:
         """Cancel a question if machine `owner` relayed it."""
@@ -209,6 +226,7 @@ class QuestionDispatcher:
                     request.study,
                     question.permit.published,
                     checking=question.permit.checking,
+                    will_wait=request.will_wait or question.needs_model,
                 )
             )
             if not question.sent:
@@ -233,7 +251,7 @@ class QuestionDispatcher:
                 return
             case AnswerFailed() | WorkerBusy():
                 question.sent = False
-                self._finish(question, update)
+                self._give_up(question, update)
                 return
             case QuestionQueued(position=position):
                 question.started = question.started or position == 0
@@ -262,7 +280,8 @@ class QuestionDispatcher:
                 continue
             question.crashes += 1
             if question.crashes > 1:
-                self._quarantine[_fingerprint(question.request)] = None
+                can_quote = question.has_quotes and not question.permit.hints_only
+                self._quarantine[_fingerprint(question.request)] = can_quote
                 if len(self._quarantine) > MAX_QUARANTINED:
                     del self._quarantine[next(iter(self._quarantine))]
                 self._fail(
@@ -282,7 +301,7 @@ class QuestionDispatcher:
                 )
 
     def fail_all(self, message: Text) -> None:
-        """Fail every open question with a retryable error."""
+        """End every open question with its quotes or a retryable error."""
         for question in list(self._questions.values()):
             self._fail(question, "interrupted", message, True)
 
@@ -338,7 +357,9 @@ class QuestionDispatcher:
 
     # --- Completion ---
 
-    def _sign_answer(self, question: OpenQuestion, done: AnswerFinished) -> None:
+    def _sign_answer(
+        self, question: OpenQuestion, done: AnswerFinished, *, is_deferred: bool = False
+    ) -> None:
         relevance, request = question.relevance, question.request
         if relevance is None:
             self._fail(
@@ -367,20 +388,27 @@ class QuestionDispatcher:
                 sources=sources,
                 unsupported=done.unsupported[:MAX_UNSUPPORTED_SPANS],
                 work_check=done.work_check,
+                is_deferred=is_deferred,
             )
             answer = wire.at_version(answer, self._authoriser.rules_version).sign(self._cluster_id, self._key)
         except (wire.WireError, ValueError):
-            self._fail(
-                question,
-                "too_long",
-                translatable("The answer is too long. Try asking a narrower question."),
-                True,
-            )
+            message = translatable("The answer is too long. Try asking a narrower question.")
+            self._finish(question, AnswerFailed("too_long", message, True))
             return
         self._finish(question, AnswerSigned(answer.raw))
 
     def _fail(self, question: OpenQuestion, code: str, message: Text, retryable: bool) -> None:
-        self._finish(question, AnswerFailed(code, message, retryable))
+        self._give_up(question, AnswerFailed(code, message, retryable))
+
+    def _give_up(self, question: OpenQuestion, failure: AnswerFailed | WorkerBusy) -> None:
+        """End a question with its quotes if it has any, and otherwise with the failure."""
+        is_cancelled = isinstance(failure, AnswerFailed) and failure.code == "cancelled"
+        if is_cancelled or not question.has_quotes:
+            self._finish(question, failure)
+            return
+        can_retry = isinstance(failure, WorkerBusy) or failure.retryable
+        quotes = AnswerFinished("extractive", extractive_answer(question.sources), ())
+        self._sign_answer(question, quotes, is_deferred=can_retry and not question.permit.hints_only)
 
     def _finish(self, question: OpenQuestion, update: AnswerSigned | AnswerFailed | WorkerBusy) -> None:
         question_id = question.request.question_id

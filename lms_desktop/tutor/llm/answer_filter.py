@@ -6,6 +6,7 @@ from typing import Final
 
 from lms_desktop.tutor.ingest.chunking import BLOCK_BREAK, Span, split_sentences
 from lms_desktop.tutor.llm.grounding import GroundingChecker, Unsupported
+from lms_desktop.tutor.retrieval.key_sentences import contains_text
 from lms_desktop.tutor.retrieval.text_analysis import detect_language
 
 MAX_ANSWER_CHARS: Final = 3_900
@@ -52,7 +53,24 @@ class AnswerFilter:
         is_complete: True once generation should stop.
     """
 
-    def __init__(self, question: str, grounding: GroundingChecker) -> None:
+    def __init__(
+        self,
+        question: str,
+        grounding: GroundingChecker,
+        *,
+        already_shown: str = "",
+        stop_at_unsupported: bool = False,
+    ) -> None:
+        """Create the filter for one answer.
+
+        Args:
+            question: The answer must be in its language.
+            grounding: Holds the sources.
+            already_shown: Sentences that occur in this text are skipped, so that a rewording is new.
+            stop_at_unsupported: End the answer before the first sentence that no source supports.
+        """
+        self._already_shown = already_shown
+        self._stop_at_unsupported = stop_at_unsupported
         self.sources = grounding.sources
         self.text = ""
         self.unsupported: list[Span] = []
@@ -84,7 +102,7 @@ class AnswerFilter:
                 continue
             if self._should_stop_at(sentence):
                 self.is_complete = True
-            else:
+            elif not contains_text(self._already_shown, sentence):
                 self._add_sentence(sentence)
         if is_final and self.text and not self.is_complete:
             self._release_held_back()  # a conclusion such as "So yes." resembles no passage
@@ -96,7 +114,9 @@ class AnswerFilter:
             result = self._grounding.check_block("\n".join(blocks))
         else:
             result = self._grounding.check(_LIST_MARKER.sub("", sentence.rpartition(":\n")[2]).strip())
-        if result is Unsupported.UNRELATED:
+        if self._stop_at_unsupported and isinstance(result, Unsupported):
+            self.is_complete = True
+        elif result is Unsupported.UNRELATED:
             self._held_back.append(sentence)
             self.is_complete = len(self._held_back) == MAX_UNRELATED_RUN
         elif result not in (Unsupported.SOLUTION, Unsupported.VERDICT):

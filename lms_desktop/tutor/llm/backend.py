@@ -46,6 +46,8 @@ class Backend(ABC):
         prefix_caches: How many concurrent requests fill its caches of prompt prefixes. 0 for a server.
         device: The GPU's name, `CPU_DEVICE`, or "" for a server.
         note: A warning for administrators, such as why the GPU is not used.
+        follows_instructions: False for a base model such as GPT-2, which has no chat template. It only
+            continues its prompt, and does not return to the sources once it has left them.
     """
 
     name: str
@@ -53,6 +55,7 @@ class Backend(ABC):
     prefix_caches = 0
     device = ""
     note: Text = ""
+    follows_instructions = True
 
     @abstractmethod
     def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:

@@ -2,8 +2,9 @@
 
 import asyncio
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import aclosing, suppress
+from datetime import date
 from functools import partial
 from typing import Final
 
@@ -15,10 +16,12 @@ from lms_desktop.protocol.tutor import (
     QuestionUpdate,
     Ready,
     RelevanceReason,
+    SourcesRetrieved,
     TextDelta,
     WorkerBusy,
     WorkerReport,
 )
+from lms_desktop.trust.tutor_messages import QuotedPassage, extractive_answer
 from lms_desktop.tutor.llm import scheduler
 from lms_desktop.tutor.llm.answer_filter import AnswerFilter, DraftFilter
 from lms_desktop.tutor.llm.backend import (
@@ -29,9 +32,8 @@ from lms_desktop.tutor.llm.backend import (
     PromptTooLongError,
 )
 from lms_desktop.tutor.llm.grounding import GroundingChecker
-from lms_desktop.tutor.llm.prompts import build_prompts, candidate_prompts
+from lms_desktop.tutor.llm.prompts import AnswerPlan, build_prompts, candidate_prompts
 from lms_desktop.tutor.llm.scheduler import FairQueue, QueueEntry
-from lms_desktop.tutor.retrieval.search import extractive_answer
 
 STALL_TIMEOUT_S: Final = 300.0
 """An engine that has had work for this long without producing a token is considered hung."""
@@ -42,6 +44,7 @@ _FAILURE_MESSAGES: Final = {
     scheduler.INTERRUPTED: translatable(
         "The language model stopped before it finished the answer. Try again."
     ),
+    scheduler.OUT_OF_MEMORY: translatable("The tutor ran out of memory. Try again later."),
     scheduler.TOO_LONG: translatable(
         "The question is too long for the language model. Try a shorter question."
     ),
@@ -67,7 +70,21 @@ def ready_report(backend: Backend, notes: Text) -> Ready:
     return Ready("generative", backend.name, join_texts(backend.note, notes), backend.device)
 
 
-def final_updates(request_id: bytes, answer_filter: AnswerFilter, reason: str) -> list[QuestionUpdate]:
+def extractive_updates(
+    request_id: bytes, sources: Sequence[QuotedPassage], plan: AnswerPlan
+) -> list[QuestionUpdate]:
+    """Return the last updates for a request without generated text."""
+    updates = []
+    if plan.rewording:  # without its rewording, the original quote is nothing new
+        sources = sources[:-1]
+        updates.append(QuestionUpdate(request_id, SourcesRetrieved(tuple(sources))))
+    finished = AnswerFinished("extractive", extractive_answer(sources), ())
+    return [*updates, QuestionUpdate(request_id, finished)]
+
+
+def final_updates(
+    request_id: bytes, answer_filter: AnswerFilter, plan: AnswerPlan, reason: str
+) -> list[QuestionUpdate]:
     """Return the last updates for a request that stopped for `reason` (a `scheduler` constant).
 
     Falls back to an extractive answer if no generated sentence passed the filter.
@@ -76,9 +93,9 @@ def final_updates(request_id: bytes, answer_filter: AnswerFilter, reason: str) -
         failed = AnswerFailed(reason, _FAILURE_MESSAGES[reason], retryable=reason != scheduler.TOO_LONG)
         return [QuestionUpdate(request_id, failed)]
     emitted = answer_filter.flush() if reason == scheduler.COMPLETE else ""
-    finished = AnswerFinished("generative", answer_filter.text, tuple(answer_filter.unsupported))
     if not answer_filter.text:
-        finished = AnswerFinished("extractive", extractive_answer(answer_filter.sources), ())
+        return extractive_updates(request_id, answer_filter.sources, plan)
+    finished = AnswerFinished("generative", answer_filter.text, tuple(answer_filter.unsupported))
     return [
         *(
             [QuestionUpdate(request_id, TextDelta(emitted, tuple(answer_filter.unsupported)))]
@@ -93,8 +110,8 @@ class AnswerGenerator:
     """Answers concurrent requests with one backend. Call its methods on one event loop.
 
     Every request ends with exactly one of `AnswerFinished`, `AnswerFailed` and `WorkerBusy`, unless
-    `check_health` raises. When requests start or stop failing, it reports `Ready` with a note for
-    administrators.
+    `check_health` raises. The node replaces the last two with the question's quotes. When requests start or
+    stop failing, the generator reports `Ready` with a note for administrators.
     """
 
     def __init__(
@@ -114,6 +131,8 @@ class AnswerGenerator:
         self._busy_s = 0.0  # total time with a running request
         self._silent_s = 0.0  # the part of it since the backend last responded
         self._timed_at = clock()
+        self._warmed_on = date.today()
+        self._warming: asyncio.Task[None] | None = None
 
     @property
     def load(self) -> tuple[int, int]:
@@ -126,35 +145,48 @@ class AnswerGenerator:
         return round(self._tokens / self._busy_s) if self._busy_s else 0
 
     def submit(
-        self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float, reason: str = ""
+        self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float, plan: AnswerPlan
     ) -> None:
-        """Queue a question. A request whose ID is already in progress is ignored.
+        """Queue a question, or report `WorkerBusy` if it would wait too long.
+
+        A request whose ID is already in progress is ignored.
 
         Args:
             request: The authorised question.
             grounding: Holds the retrieved passages, best first.
             deadline: The time on `clock` after which the request fails.
-            reason: The question's `RelevanceReason`, which selects the instruction.
+            plan: What to write.
         """
         if request.id in self._tasks:
             return
         self._count_time()
-        entry = self._queue.add(request.id, request.student)
+        max_wait_s = deadline - self._clock() if request.will_wait else scheduler.MAX_WAIT_S
+        is_too_long = self._queue.expected_wait_s > max(0.0, max_wait_s)
+        entry = None if is_too_long else self._queue.add(request.id, request.student)
         if entry is None:
             self._report(QuestionUpdate(request.id, WorkerBusy()))
             return
-        prompts = build_prompts(request, reason, grounding.sources)
-        filter_type = DraftFilter if reason == RelevanceReason.QUESTION_DRAFT else AnswerFilter
-        answer_filter = filter_type(request.text, grounding)
+        prompts = build_prompts(request, plan, grounding.sources)
+        answer_filter = self._create_filter(request, grounding, plan)
         task = self._tasks[request.id] = asyncio.create_task(
             self._answer(entry, prompts, answer_filter, deadline)
         )
-        task.add_done_callback(partial(self._finish, entry, answer_filter))
+        task.add_done_callback(partial(self._finish, entry, answer_filter, plan))
 
     def cancel(self, request_id: bytes) -> None:
         """Cancel a request, which then ends with `AnswerFailed`. Unknown IDs are ignored."""
         if request_id in self._tasks:
             self._tasks[request_id].cancel()
+
+    def keep_warm(self, today: date) -> None:
+        """Refill the prefix caches once a day, when idle.
+
+        Some chat templates, such as SmolLM3's and Llama 3.2's, put the local date before the instructions, so
+        the cached prefix expires at midnight.
+        """
+        if today != self._warmed_on and not self._tasks:
+            self._warmed_on = today
+            self._warming = asyncio.create_task(warm_up(self.backend))
 
     def check_health(self) -> None:
         """Raise `EngineStoppedError` if the engine has died or hangs, or any unexpected error of a request.
@@ -162,10 +194,29 @@ class AnswerGenerator:
         Open requests are then left unfinished, so that the node gives them to the next worker.
         """
         self._count_time()
+        if self._warming is not None and self._warming.done():
+            self._warming.result()
         if self._fault is None and (not self.backend.is_alive or self._silent_s > STALL_TIMEOUT_S):
             self._fault = EngineStoppedError()
         if self._fault is not None:
             raise self._fault
+
+    def _create_filter(
+        self, request: AuthorisedQuestion, grounding: GroundingChecker, plan: AnswerPlan
+    ) -> AnswerFilter:
+        if plan.reason == RelevanceReason.QUESTION_DRAFT:
+            return DraftFilter(request.text, grounding)
+        already_shown = ""
+        if plan.rewording:
+            already_shown = " ".join(
+                [grounding.sources[-1].quote, *(answer for _, answer in request.history)]
+            )
+        return AnswerFilter(
+            f"{plan.topic} {request.text}".lstrip(),
+            grounding,
+            already_shown=already_shown,
+            stop_at_unsupported=not self.backend.follows_instructions,
+        )
 
     async def _answer(
         self, entry: QueueEntry, prompts: Iterator[Prompt], answer_filter: AnswerFilter, deadline: float
@@ -182,7 +233,9 @@ class AnswerGenerator:
             return scheduler.DEADLINE
         except BackendError as error:
             self._record_response(as_text(error))
-            return scheduler.INTERRUPTED if answer_filter.text else scheduler.LENGTH  # falls back to quotes
+            return scheduler.INTERRUPTED
+        except MemoryError:
+            return scheduler.OUT_OF_MEMORY
 
     async def _stream(self, request_id: bytes, prompt: Prompt, answer_filter: AnswerFilter) -> str:
         async with aclosing(self.backend.stream(prompt)) as chunks:
@@ -197,10 +250,12 @@ class AnswerGenerator:
                     return scheduler.COMPLETE
         return scheduler.LENGTH
 
-    def _finish(self, entry: QueueEntry, answer_filter: AnswerFilter, task: "asyncio.Task[str]") -> None:
+    def _finish(
+        self, entry: QueueEntry, answer_filter: AnswerFilter, plan: AnswerPlan, task: "asyncio.Task[str]"
+    ) -> None:
         try:
             reason = scheduler.CANCELLED if task.cancelled() else task.result()
-            updates = final_updates(entry.id, answer_filter, reason)
+            updates = final_updates(entry.id, answer_filter, plan, reason)
         except Exception as error:  # raised again by `check_health`; asyncio would only log it
             self._fault = error
         if self._fault is None:

@@ -27,6 +27,7 @@ from lms_desktop.tutor.llm.backend import (
     PromptTooLongError,
     answer_budget,
 )
+from lms_desktop.tutor.llm.gguf_header import read_gguf_header
 from lms_desktop.tutor.llm.llama_server import API_KEY_VARIABLE
 from lms_desktop.tutor.llm.remote import EndpointConfig, RemoteBackend
 
@@ -75,6 +76,7 @@ class LlamaBackend(Backend):
                 "llama.cpp exited with status {status}", status=str(self._process.returncode)
             )
             raise BackendError(next(iter(self._startup_errors), fallback))
+        self.follows_instructions = "tokenizer.chat_template" in read_gguf_header(file).metadata
         self._server = RemoteBackend(EndpointConfig(self._address, name, api_key=api_key), timeout_s=None)
 
     async def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:

@@ -1,13 +1,14 @@
 """The language model's prompts.
 
 Reading the prompt takes most of a CPU's time, so the instructions and examples form a constant prefix, which
-engines cache. Only short evidence, the question and a one-line instruction follow it.
+engines cache. Only the key sentences of the quotes, the question and at most one line of instruction
+follow it.
 """
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
-from typing import Final
+from typing import Final, NamedTuple
 
 from lms_desktop.protocol.tutor import AuthorisedQuestion, RelevanceReason
 from lms_desktop.trust.tutor_messages import QuotedPassage, StudyKind
@@ -38,10 +39,6 @@ _EXAMPLES: Final = (
         "Wages went up because there were too few workers after the plague.",
     ),
 )
-# Small models ignore this in the system prompt, but follow it after the question. Repeating it in the
-# examples weakens it again.
-_CHECK_PREMISE: Final = "If the question assumes something false, say so first."
-# Asked to check a calculation's premise, they dispute its numbers instead of using them.
 _CALCULATE: Final = "Work it out in one or two short steps."
 _CALCULATION: Final = re.compile(
     r"\b(?:how (?:many|much|long|far|fast)|calcul|compute\b|work out|combien|wie viel|cu[aá]nt)"
@@ -49,11 +46,16 @@ _CALCULATION: Final = re.compile(
     re.IGNORECASE,
 )
 _INSTRUCTIONS: Final[Mapping[str, str]] = {
-    RelevanceReason.REPHRASE: "Explain it again in new, everyday words, as if to a child.",
     RelevanceReason.TRACEBACK: "Explain what the error means and which line to check.",
     RelevanceReason.SUMMARY: "Summarise the text above in three short sentences.",
     RelevanceReason.EXPLANATION: "Explain why the correct answer is right.",
 }
+REWORDINGS: Final = (
+    "Explain it in everyday words, as if to a child.",
+    "Explain it with one concrete example.",
+    "Explain it by comparing it with something from everyday life.",
+)
+"""The instructions for the first, second and third request to rephrase an answer."""
 _EXPLAIN_CONCEPT: Final = "Explain the idea that this question tests. Do not say which answer is correct."
 _DRAFT_INSTRUCTION: Final = (
     "Write one multiple-choice question about the main fact of the text, in the language of the text. Give "
@@ -71,7 +73,8 @@ _DRAFT_EXAMPLES: Final = (
         "Wrong: The lungs\nWrong: The intestines\nWrong: The tonsils",
     ),
 )
-EVIDENCE_CHARS: Final = 450  # further quotes are added to the best one while they fit
+KEY_SENTENCE_CHARS: Final = 220
+EVIDENCE_CHARS: Final = 450  # without key sentences, further quotes are added to the best one while they fit
 ANSWER_LABEL: Final = "Answer:"
 
 STUDENT_WORK_LABEL: Final = "What I have so far:"
@@ -90,11 +93,29 @@ _CONTROL_TOKEN: Final = re.compile(
 """The turn markers of common chat templates. Servers honour them even inside a message."""
 
 
+class AnswerPlan(NamedTuple):
+    """What a language model is asked to write.
+
+    Attributes:
+        reason: The question's `RelevanceReason`, which selects the instruction.
+        excerpts: The key sentences of the sources. If there are none, the model reads the best quotes.
+        rewording: Which of the `REWORDINGS` to use, from 1, or 0 for an ordinary answer. The last source is
+            then the quote to reword, which the student has already seen.
+        topic: For a rewording, the question that the student asked first.
+    """
+
+    reason: str
+    excerpts: tuple[str, ...] = ()
+    rewording: int = 0
+    topic: str = ""
+
+
 def build_prompts(
-    request: AuthorisedQuestion, reason: str, sources: Sequence[QuotedPassage]
+    request: AuthorisedQuestion, plan: AnswerPlan, sources: Sequence[QuotedPassage]
 ) -> Iterator[Prompt]:
-    """Return the `candidate_prompts` for a question, given its `RelevanceReason` and its sources."""
-    quotes = [source.quote for source in sources]
+    """Return the `candidate_prompts` for a question and its sources."""
+    reason = plan.reason
+    quotes = [source.quote for source in (sources[-1:] if plan.rewording else sources)]
     if reason == RelevanceReason.QUESTION_DRAFT:
         return iter([_draft_prompt(_CONTROL_TOKEN.sub(" ", quotes[0]))])
     if reason == RelevanceReason.SUMMARY:
@@ -102,19 +123,21 @@ def build_prompts(
     # The first source for a task is the task itself.
     while len(quotes) > 1 + (reason == RelevanceReason.TASK) and sum(map(len, quotes)) > EVIDENCE_CHARS:
         del quotes[-1]
-    question = request.text
-    instruction = _INSTRUCTIONS.get(reason, _CALCULATE if _CALCULATION.search(question) else _CHECK_PREMISE)
+    question = f"{plan.topic} {request.text}".lstrip()
+    language = detect_language(question)
+    instruction = _INSTRUCTIONS.get(reason, _CALCULATE if _CALCULATION.search(question) else "")
+    if plan.rewording:
+        instruction = REWORDINGS[plan.rewording - 1]
     if request.study is not None and request.study.kind is StudyKind.CONCEPT:
         instruction = _EXPLAIN_CONCEPT
     if request.attached_text:
         label = "" if reason == RelevanceReason.EXPLANATION else f"{STUDENT_WORK_LABEL} "
         question += f"\n{label}{request.attached_text[-MAX_STUDENT_WORK_CHARS:]}"
-    if detect_language(request.text) != "en":
-        instruction += " Answer in the language of the question."
-    is_new_topic = reason in (RelevanceReason.ON_TOPIC, RelevanceReason.SUMMARY)
-    return candidate_prompts(
-        question, () if is_new_topic else request.history[-MAX_HISTORY_TURNS:], quotes, instruction
-    )
+    if language != "en":
+        instruction = f"{instruction} Answer in the language of the question.".lstrip()
+    stands_alone = plan.rewording or reason in (RelevanceReason.ON_TOPIC, RelevanceReason.SUMMARY)
+    history = () if stands_alone else request.history[-MAX_HISTORY_TURNS:]
+    return candidate_prompts(question, history, plan.excerpts or quotes, instruction)
 
 
 def candidate_prompts(

@@ -16,10 +16,13 @@ from lms_desktop.protocol.tutor import QuestionQueued, QuestionUpdate
 
 MAX_QUEUED: Final = 128
 MAX_PER_STUDENT: Final = 3  # running or queued
+MAX_WAIT_S: Final = 30.0
+"""A question is not queued if its estimated wait is longer, unless its author chose to wait."""
 _INITIAL_DURATION_S: Final = 10.0  # estimate until an answer has been timed
 _DURATION_SMOOTHING: Final = 0.2  # weight in the exponential moving average
 
 CANCELLED, DEADLINE, INTERRUPTED, TOO_LONG = "cancelled", "deadline", "interrupted", "too_long"
+OUT_OF_MEMORY = "out_of_memory"
 COMPLETE, LENGTH = "complete", "length"
 
 
@@ -54,6 +57,12 @@ class FairQueue:
         self._students: OrderedDict[int, list[QueueEntry]] = OrderedDict()  # in round-robin order
         self._running: set[QueueEntry] = set()
         self._mean_duration_s = _INITIAL_DURATION_S
+
+    @property
+    def expected_wait_s(self) -> float:
+        """The estimated time until a new request would get a slot."""
+        waiting, running = self.load
+        return 0.0 if running < self._slots else self._wait_s(waiting + 1)
 
     def add(self, request_id: bytes, student: int) -> QueueEntry | None:
         """Queue a request. Return None if the queue, or the student's share of it, is full."""
@@ -93,5 +102,8 @@ class FairQueue:
     def _set_position(self, entry: QueueEntry, position: int) -> None:
         if entry.position != position:
             entry.position = position
-            eta_ms = round(1000 * position * self._mean_duration_s / self._slots)
+            eta_ms = round(1000 * self._wait_s(position))
             self._report(QuestionUpdate(entry.id, QuestionQueued(position, eta_ms)))
+
+    def _wait_s(self, position: int) -> float:
+        return position * self._mean_duration_s / self._slots

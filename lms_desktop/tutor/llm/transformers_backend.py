@@ -121,7 +121,8 @@ class TransformersBackend(Backend):
             raise BackendError(translatable("the tokenizer does not match the model"))
         self.name, self.slots = info.name, _count_slots(model, context_length)
         self.device = torch.cuda.get_device_name() if device == "cuda" else CPU_DEVICE
-        self.prefix_caches = int(bool(self._tokenizer.chat_template))  # a base model gets no instructions
+        self.follows_instructions = bool(self._tokenizer.chat_template)
+        self.prefix_caches = int(self.follows_instructions)
         self._max_prompt_tokens = context_length - answer_budget(context_length)
         eos = model.generation_config.eos_token_id
         self._stop_tokens = {*(eos if isinstance(eos, list) else [eos]), self._tokenizer.eos_token_id} - {

@@ -32,7 +32,7 @@ _TEMPERATURE: Final = 0.25  # of the softmax over a passage's sentence scores
 _PASSED_WEIGHT: Final = 0.3
 _KEPT_WEIGHT: Final = 0.9  # a quote starts as late as it can with this share of the best run's weight
 _HEADING: Final = re.compile(r"(?:[\d.]+ )?[A-Z](?:[^.\n=]{2,60}[a-zA-Z]$|[\w ]{4,18}\n[A-Z])")
-_CONTINUATION: Final = re.compile(r"(?:It|They|This|These|That|Such|He|She|Thus|Therefore|Cela|Dies|Esto)\b")
+CONTINUATION: Final = re.compile(r"(?:It|They|This|These|That|Such|He|She|Thus|Therefore|Cela|Dies|Esto)\b")
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,15 +125,6 @@ def source_sentence_vectors(course: CourseIndex, sources: Sequence[QuotedPassage
     return embeddings
 
 
-def extractive_answer(sources: Sequence[QuotedPassage]) -> str:
-    """Format the sources as an answer, with one quote and `[n]` citation per paragraph.
-
-    A source without a quote is a suggested page and appears as a bare citation.
-    """
-    paragraphs = (f"“{source.quote}” [{number}]" for number, source in enumerate(sources, 1))
-    return "\n\n".join(paragraph.removeprefix("“” ") for paragraph in paragraphs)
-
-
 def quotable_sentences(passage: Passage) -> list[int]:
     """Return the indices of a passage's explanations, and of any single question that introduces one."""
     skipped, count = passage.non_answers, len(passage.sentences)
@@ -193,7 +184,7 @@ def _extract_quote(hit: Hit) -> QuotedPassage:
     totals = {first: sum(weights[first : end_of_run(first) + 1]) for first in explanations}
     first = max(first for first, total in totals.items() if total >= _KEPT_WEIGHT * max(totals.values()))
     last = end_of_run(first)
-    if _CONTINUATION.match(texts[first]) and fits(first - 1, last):
+    if CONTINUATION.match(texts[first]) and fits(first - 1, last):
         first -= 1
     while fits(first - 1, last) and is_below_table_header(passage.layout, passage.text, spans[first][0]):
         first -= 1

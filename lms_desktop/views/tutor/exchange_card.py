@@ -14,6 +14,7 @@ from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.tutor.chat import (
     BUSY,
+    DEFERRED_MESSAGE,
     OFFER_REASONS,
     SEQUENCE_REASONS,
     ExchangeState,
@@ -455,6 +456,10 @@ class ExchangeCard(QFrame):
             retry = self._actions.retry
             name = f"{self.objectName()}.again"
             buttons.append(button(_("Try again"), name, kind="primary", on_click=lambda: retry(state)))
+        if state.is_deferred and self._actions.retry is not None:
+            self._footer.addWidget(label(_(DEFERRED_MESSAGE), "small", wrap=True))
+            explain = partial(self._actions.retry, state)
+            buttons.append(button(_("Explain"), f"{self.objectName()}.explain", on_click=explain))
         if state.failure and state.failure != "cancelled" and self._actions.ask_instructor is not None:
             buttons.append(self._create_instructor_button(state, _("Ask the instructor"), ""))
         elif state.exchange and state.exchange.may_need_instructor and self._actions.ask_instructor:

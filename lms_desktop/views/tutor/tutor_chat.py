@@ -21,7 +21,7 @@ from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor import tutor_settings as settings_api
 from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.conversations import Conversation
-from lms_desktop.client.tutor.exchanges import AnswerStatus
+from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange
 from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import N_, _, format_integer, ngettext
 from lms_desktop.school.changes import ChangeSet
@@ -446,7 +446,13 @@ class TutorChatPage(Page):
         self.composer.setFocus()
 
     def _start(
-        self, text: str, attached_text: str, *, confirmed: bool = False, study: api.StudyTask | None = None
+        self,
+        text: str,
+        attached_text: str,
+        *,
+        confirmed: bool = False,
+        study: api.StudyTask | None = None,
+        explains: Exchange | None = None,
     ) -> None:
         if not self._chat.is_running:
             chat = self._chat
@@ -458,12 +464,21 @@ class TutorChatPage(Page):
                 card.deleteLater()
             # Owned by the shell, so the answer keeps streaming if the user leaves the page.
             self.context.run_in_background(
-                chat.ask(text, attached_text=attached_text, confirmed=confirmed, study=study)
+                chat.ask(
+                    text, attached_text=attached_text, confirmed=confirmed, study=study, explains=explains
+                )
             )
             self._update_controls()
 
     def _retry(self, state: ExchangeState) -> None:
-        self._start(state.question, state.attached_text, confirmed=state.confirmed, study=state.study)
+        """Repeat a question that failed, or whose explanation was deferred."""
+        self._start(
+            state.question,
+            state.attached_text,
+            confirmed=state.confirmed,
+            study=state.study,
+            explains=state.exchange if state.is_deferred else None,
+        )
         self.composer.setFocus()
 
     def _confirm(self, state: ExchangeState) -> None:

@@ -13,6 +13,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.chat import (
+    DEFERRED_MESSAGE,
     OFFER_REASONS,
     SEQUENCE_REASONS,
     Chat,
@@ -177,16 +178,21 @@ async def _send(app: App, topic: str, text: str, study: StudyTask | None) -> Eff
 
 
 async def ask_again(app: App, *, topic: str, index: str, confirm: bool = False, document: str = "") -> Effect:
-    """Repeat a question, to retry it, to confirm that it is on topic, or to choose one of its sources."""
+    """Repeat a question: to retry it, have it explained, confirm its topic or choose one of its sources."""
     chat = await _idle_chat(app, topic)
     state = chat.states[int(index)]
     study, confirmed = state.study, confirm or state.confirmed
     if document:
         source = state.sources[int(document)]
         study = StudyTask(StudyKind.SUMMARY, source.document, source.file)
-    await _start(
-        app, chat.ask(state.question, attached_text=state.attached_text, confirmed=confirmed, study=study)
+    answering = chat.ask(
+        state.question,
+        attached_text=state.attached_text,
+        confirmed=confirmed,
+        study=study,
+        explains=state.exchange if state.is_deferred else None,
     )
+    await _start(app, answering)
     return Effect()
 
 
@@ -222,6 +228,8 @@ def render_exchange(state: ExchangeState, course: int, topic: str, index: int) -
         actions.append(button(_("Stop"), call("tutor.stop", topic=topic), "stop"))
     elif state.failure and state.retryable:
         actions.append(button(_("Try again"), call("tutor.ask_again", **key)))
+    elif state.is_deferred:
+        actions.append(button(_("Explain"), call("tutor.ask_again", **key)))
     elif state.status is AnswerStatus.BORDERLINE:
         actions.append(button(_("Answer anyway"), call("tutor.ask_again", confirm=True, **key)))
     elif state.reason_code == RelevanceReason.WHICH_DOCUMENT:
@@ -243,6 +251,7 @@ def render_exchange(state: ExchangeState, course: int, topic: str, index: int) -
         not state.hides_refusal and _answer(state, course),
         banner(state.problem or state.failure_message or unsaved, "warning"),
         h("p.muted" if state.is_running else "p.unseen", progress_text(state) or ending, data_announce=True),
+        state.is_deferred and h("p.muted", _(DEFERRED_MESSAGE)),
         h("div.actions", actions),
         data_reveal=state.is_running,
     )

@@ -7,6 +7,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import aclosing, asynccontextmanager
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -178,6 +179,25 @@ def test_follow_up_history_omits_declined_questions(classroom: Classroom) -> Non
                 "Who won the cup?",
                 "why?",
             ]
+
+    asyncio.run(run())
+
+
+def test_explanation_has_the_history_of_the_deferred_question_and_then_replaces_it(
+    classroom: Classroom,
+) -> None:
+    async def run() -> None:
+        async with scripted_session(classroom) as (session, link):
+            ask = partial(new_request, session, classroom, conversation=tutor.new_conversation_id())
+            await await_answer(ask("Why halve?"))
+            deferred = await await_answer(ask("Simpler, please"))
+            explain = ask(deferred.question)
+            explain.explains = deferred
+            await await_answer(explain)
+            await await_answer(ask("And then?"))
+            _, original, repeated, following = link.questions
+            assert (repeated.will_wait, repeated.history) == (True, original.history)
+            assert [question for question, _ in following.history] == ["Why halve?", "Simpler, please"]
 
     asyncio.run(run())
 

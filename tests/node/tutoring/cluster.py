@@ -119,6 +119,7 @@ class TutorCluster:
         confirmed: bool = False,
         study: StudyTask | None = None,
         question_id: bytes | None = None,
+        will_wait: bool = False,
     ) -> TutorQuestion:
         """Return a signed question, by default from Alice."""
         author = author or self.school.alice
@@ -132,6 +133,7 @@ class TutorCluster:
             history=tuple(history),
             confirmed=confirmed,
             study=study,
+            will_wait=will_wait,
         ).sign(self.school.cluster_id, key or author.key)
 
     def set_gpu_host(self, machine: int, enabled: bool = True) -> None:

@@ -5,10 +5,11 @@ from collections.abc import Callable
 
 import pytest
 
+from lms_desktop import wire
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.tutoring.authorisation import QuestionAuthoriser
-from lms_desktop.node.tutoring.dispatcher import QuestionDispatcher
+from lms_desktop.node.tutoring.dispatcher import DEADLINE_GRACE_S, QuestionDispatcher
 from lms_desktop.node.tutoring.streams import TERMINAL_UPDATES
 from lms_desktop.protocol.tutor import (
     SAMPLE_COURSE,
@@ -30,10 +31,18 @@ from lms_desktop.protocol.tutor import (
 from lms_desktop.school.courses.courses import CourseArchive, CourseUnenrol
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorMode
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, TutorQuestion
+from lms_desktop.trust.tutor_messages import (
+    AnswerStatus,
+    QuotedPassage,
+    StudyKind,
+    StudyTask,
+    TutorAnswer,
+    TutorQuestion,
+)
 from tests.node.endpoints import now_ms
 from tests.node.in_process import SeededSchool
 from tests.node.log_builder import Author, LedgerReplica
+from tests.node.tutoring.cluster import final_answer
 
 MACHINE, WORKSTATION = 4, 6
 SOURCE = QuotedPassage(7, 1, "The smallest value of a heap stands at its root.", 700)
@@ -67,7 +76,11 @@ class Harness:
         return self.worker_up
 
     def ask(
-        self, text: str = "Where is the root?", author: Author | None = None, course: int | None = None
+        self,
+        text: str = "Where is the root?",
+        author: Author | None = None,
+        course: int | None = None,
+        study: StudyTask | None = None,
     ) -> bytes:
         author = author or self.school.alice
         question = TutorQuestion(
@@ -77,6 +90,7 @@ class Harness:
             question_id=random_bytes(16),
             time_ms=now_ms(),
             text=text,
+            study=study,
         ).sign(self.school.cluster_id, author.key)
         self.dispatcher.submit(question.raw, WORKSTATION)
         return question.question_id
@@ -101,6 +115,14 @@ class Harness:
 
     def start_answer(self, question_id: bytes) -> None:
         self.dispatcher.on_update(QuestionUpdate(question_id, QuestionQueued(0, 0)))
+
+    def quote(self, question_id: bytes) -> None:
+        """Report the question's sources, after which it would wait for the language model."""
+        for update in (QuestionQueued(0, 0), RELEVANT, SourcesRetrieved((SOURCE,))):
+            self.dispatcher.on_update(QuestionUpdate(question_id, update))
+
+    def answer(self, question_id: bytes) -> TutorAnswer:
+        return final_answer(self.messages(question_id))
 
     def crash(self) -> None:
         """Crash the worker and start its replacement."""
@@ -257,6 +279,90 @@ def test_question_times_out_without_a_worker() -> None:
     assert harness.failure(question_id) == "deadline"
 
 
+@pytest.mark.parametrize(
+    ("failure", "is_deferred"),
+    [
+        (WorkerBusy(), True),
+        (AnswerFailed("deadline", "", True), True),
+        (AnswerFailed("interrupted", "", True), True),
+        (AnswerFailed("out_of_memory", "", True), True),
+        (AnswerFailed("too_long", "", False), False),
+    ],
+)
+def test_failed_generation_ends_with_the_quotes(
+    failure: AnswerFailed | WorkerBusy, is_deferred: bool
+) -> None:
+    harness = Harness()
+    question_id = harness.ask()
+    harness.quote(question_id)
+    harness.dispatcher.on_update(QuestionUpdate(question_id, TextDelta("Half an answer.")))
+    harness.dispatcher.on_update(QuestionUpdate(question_id, failure))
+    answer = harness.answer(question_id)
+    assert (answer.engine, answer.sources, answer.is_deferred) == ("extractive", (SOURCE,), is_deferred)
+    assert answer.text == f"“{SOURCE.quote}” [1]"
+
+
+def test_quotes_outlive_a_hung_or_stopped_worker() -> None:
+    harness = Harness(Timeouts(answer_deadline_s=-2 * DEADLINE_GRACE_S))
+    hung = harness.ask()
+    harness.quote(hung)
+    harness.dispatcher.tick()
+    stopped = harness.ask()
+    harness.quote(stopped)
+    harness.dispatcher.fail_all("The tutor is down.")
+    assert harness.answer(hung).is_deferred
+    assert harness.answer(stopped).is_deferred
+    assert harness.cancelled() == [hung, stopped]
+
+
+def test_cancelled_question_is_not_answered_with_its_quotes() -> None:
+    harness = Harness()
+    question_id = harness.ask()
+    harness.quote(question_id)
+    harness.dispatcher.cancel(question_id, WORKSTATION)
+    assert harness.failure(question_id) == "cancelled"
+
+
+def test_question_that_crashes_the_model_gets_quotes_from_then_on() -> None:
+    harness = Harness()
+    question_id = harness.ask()
+    for _ in range(2):
+        harness.quote(question_id)
+        harness.crash()
+    answer = harness.answer(question_id)
+    assert (answer.sources, answer.is_deferred) == ((SOURCE,), False)
+    again = harness.ask(author=harness.school.bob)
+    request = harness.sent[-1]
+    assert isinstance(request, AuthorisedQuestion)
+    assert (request.id, request.hints_only) == (again, True)
+
+
+def test_quiz_draft_and_host_test_wait_for_the_model_and_report_its_failure() -> None:
+    harness = Harness()
+    draft = harness.ask(author=harness.school.instructor, study=StudyTask(StudyKind.QUESTION_DRAFT))
+    sample = harness.ask(author=harness.school.admin, course=SAMPLE_COURSE)
+    assert [request.will_wait for request in harness.sent if isinstance(request, AuthorisedQuestion)] == [
+        True
+    ] * 2
+    for question_id in (draft, sample):
+        harness.quote(question_id)
+        harness.dispatcher.on_update(QuestionUpdate(question_id, AnswerFailed("deadline", "", True)))
+        assert harness.failure(question_id) == "deadline"
+
+
+def test_school_on_the_first_rules_gets_quotes_that_its_apps_can_read(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(wire, "RULES_VERSION", 1)
+    harness = Harness()
+    question_id = harness.ask()
+    harness.quote(question_id)
+    harness.dispatcher.on_update(QuestionUpdate(question_id, WorkerBusy()))
+    answer = harness.answer(question_id)
+    assert (answer.engine, answer.sources) == ("extractive", (SOURCE,))
+    assert wire.required_version(answer) == 1
+
+
 def test_abandoned_question_is_cancelled() -> None:
     harness = Harness(Timeouts(answer_abandoned_after_s=-1.0))
     question_id = harness.ask()
@@ -313,6 +419,9 @@ def test_every_question_ends_once_whatever_happens(seed: int) -> None:
             lambda question_id: QuestionUpdate(question_id, QuestionQueued(source.randrange(2), 0))
         ),
         lambda: send_random_update(lambda question_id: QuestionUpdate(question_id, RELEVANT)),
+        lambda: send_random_update(
+            lambda question_id: QuestionUpdate(question_id, SourcesRetrieved((SOURCE,)))
+        ),
         lambda: send_random_update(lambda question_id: QuestionUpdate(question_id, TextDelta("piece"))),
         lambda: send_random_update(
             lambda question_id: QuestionUpdate(question_id, AnswerFinished("extractive", "At the root.", ()))

@@ -13,6 +13,7 @@ from lms_desktop.protocol.tutor import (
     CPU_DEVICE,
     AnswerFailed,
     AnswerRestarted,
+    AnswerSigned,
     AnswerUpdate,
     Ready,
     SourcesRetrieved,
@@ -47,6 +48,11 @@ def tiny(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def texts(updates: Sequence[AnswerUpdate]) -> list[str]:
     return [update.text for update in updates if isinstance(update, TextDelta)]
+
+
+def llama_process(host: TutorNode) -> psutil.Process:
+    (engine,) = (child for child in psutil.Process(host.worker_pid).children() if "llama" in child.cmdline())
+    return engine
 
 
 async def wait_for_model(host: TutorNode) -> None:
@@ -111,9 +117,7 @@ def test_question_survives_llama_cpp_being_killed(tmp_path: Path) -> None:
             host = cluster.node(HOST)
             model_store.add_model(model, host.folder / "tutor")
             await wait_for_model(host)
-            (engine,) = (
-                child for child in psutil.Process(host.worker_pid).children() if "llama" in child.cmdline()
-            )
+            engine = llama_process(host)
             engine.suspend()
             question = cluster.make_question()
             try:
@@ -162,6 +166,51 @@ def test_model_that_is_replaced_under_the_same_name_is_loaded(tmp_path: Path) ->
             model_store.add_model(model, host.folder / "tutor")
             await wait_for_model(host)
             assert host.tutoring.state().model == "reciter"
+
+    run(scenario())
+
+
+@pytest.mark.llm
+def test_thirty_questions_at_once_all_get_a_signed_answer(tmp_path: Path) -> None:
+    model = write_scripted_gguf(tmp_path / "reciter", " ".join(HEAPS))
+    timeouts = replace(LONG_TIMEOUTS, answer_deadline_s=LOAD_S)
+
+    async def scenario() -> None:
+        async with tutor_cluster(
+            tmp_path, HOST, WORKSTATION, hosts=[HOST], students=30, timeouts=timeouts
+        ) as cluster:
+            workstation, host = cluster.node(WORKSTATION), cluster.node(HOST)
+            model_store.add_model(model, host.folder / "tutor")
+            await wait_for_model(host)
+            await eventually(lambda: workstation.tutoring.candidates(0)[:1] == [HOST])
+            questions = [cluster.make_question(author=student) for student in cluster.students]
+
+            def last_has_ended() -> bool:
+                # Reading a stream keeps its question alive.
+                updates = [updates_for(workstation, question.question_id) for question in questions]
+                return AnswerSigned in map(type, updates[-1])
+
+            engine = llama_process(host)
+            engine.suspend()  # so that the queue fills up
+            try:
+                for question in questions:
+                    await workstation.tutoring.relay.submit(question.raw)
+                await eventually(last_has_ended, timeout_s=LOAD_S)
+                explain = cluster.make_question(author=cluster.students[-1], will_wait=True)
+                await workstation.tutoring.relay.submit(explain.raw)
+                await eventually(
+                    lambda: SourcesRetrieved in map(type, updates_for(workstation, explain.question_id))
+                )
+            finally:
+                engine.resume()
+            answers = [
+                final_answer(await wait_finished(workstation, question.question_id, LOAD_S))
+                for question in (*questions, explain)
+            ]
+            assert all(answer.sources for answer in answers)
+            endings = [(answer.engine, answer.is_deferred) for answer in answers]
+            assert set(endings) == {("generative", False), ("extractive", True)}
+            assert endings[-2:] == [("extractive", True), ("generative", False)]
 
     run(scenario())
 

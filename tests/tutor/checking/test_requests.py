@@ -142,6 +142,11 @@ def test_model_sees_neither_earlier_work_nor_a_quiz_answer(tutor: WorkTutor) -> 
     assert not request.attached_text
 
 
+def test_model_does_not_reword_a_check(tutor: WorkTutor) -> None:
+    assert tutor.ask("i still dont get it", history=((ABOUT_EVENTS, TEXTS[0]),)).generated_for is not None
+    assert tutor.ask("i still dont get it", history=((NEITHER, TEXTS[0]),)).generated_for is None
+
+
 def test_limited_checking_names_no_mistake_and_confirms_no_solution(tutor: WorkTutor) -> None:
     tutor.ask("52 - 37 = 25", checking=CheckingLevel.ARITHMETIC)
     assert tutor.work_check.endswith("the two sides are not equal.")

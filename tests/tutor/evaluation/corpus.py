@@ -10,7 +10,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from lms_desktop.protocol.tutor import AuthorisedQuestion, Document, IndexCourse, IndexProgress, WorkerReport
-from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
+from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, extractive_answer
 from lms_desktop.tutor.relevance.classifier import (
     Classification,
     Features,
@@ -20,7 +20,6 @@ from lms_desktop.tutor.relevance.classifier import (
 )
 from lms_desktop.tutor.retrieval.encoder import FloatArray, load_encoder
 from lms_desktop.tutor.retrieval.reranker import load_reranker
-from lms_desktop.tutor.retrieval.search import extractive_answer
 from lms_desktop.tutor.worker import IndexedCourse, IndexerThread, select_sources
 from tests.tutor.courses import make_question
 from tests.tutor.evaluation import Course, Question, build_courses

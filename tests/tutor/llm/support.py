@@ -9,13 +9,14 @@ from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.llm.backend import Backend, Prompt
 from lms_desktop.tutor.llm.generation import AnswerGenerator
 from lms_desktop.tutor.llm.grounding import GroundingChecker
-from lms_desktop.tutor.llm.prompts import candidate_prompts
+from lms_desktop.tutor.llm.prompts import AnswerPlan, candidate_prompts
 
 TEXT = "The reef grows where the water is warm and clear. It bleaches when the water is too warm for long. "
 SOURCE = QuotedPassage(1, 1, TEXT, 900)
 SENTENCES = ("Reefs grow in warm and clear water.", " They bleach when it is too warm for long.")
 ANSWER = "".join(SENTENCES)
 DEADLINE_S = 500.0
+ON_TOPIC = AnswerPlan("on_topic")
 
 
 def make_request(number: int, text: str) -> AuthorisedQuestion:
@@ -42,7 +43,7 @@ def run_generator(backend: Backend, *questions: str, grounding: GroundingChecker
     async def ask() -> None:
         generator = AnswerGenerator(backend, reports.append)
         for number, text in enumerate(questions):
-            generator.submit(make_request(number, text), grounding, time.monotonic() + DEADLINE_S)
+            generator.submit(make_request(number, text), grounding, time.monotonic() + DEADLINE_S, ON_TOPIC)
         await wait_until_idle(generator)
 
     asyncio.run(ask())

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncGenerator
+from datetime import date, timedelta
 
 import pytest
 from msgspec.structs import replace
@@ -11,6 +12,7 @@ from lms_desktop.protocol.tutor import (
     AnswerFinished,
     QuestionUpdate,
     Ready,
+    SourcesRetrieved,
     WorkerBusy,
     WorkerReport,
 )
@@ -22,10 +24,26 @@ from lms_desktop.tutor.llm.generation import (
     warm_up,
 )
 from lms_desktop.tutor.llm.grounding import GroundingChecker
-from lms_desktop.tutor.llm.prompts import MAX_PROMPT_CHARS, build_prompts, candidate_prompts
+from lms_desktop.tutor.llm.prompts import (
+    MAX_PROMPT_CHARS,
+    REWORDINGS,
+    AnswerPlan,
+    build_prompts,
+    candidate_prompts,
+)
+from lms_desktop.tutor.llm.scheduler import MAX_WAIT_S
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from tests.support.polling import eventually
-from tests.tutor.llm.support import ANSWER, DEADLINE_S, SOURCE, make_prompt, make_request, wait_until_idle
+from tests.tutor.llm.support import (
+    ANSWER,
+    DEADLINE_S,
+    ON_TOPIC,
+    SENTENCES,
+    SOURCE,
+    make_prompt,
+    make_request,
+    wait_until_idle,
+)
 
 
 def test_prompt_is_trimmed_in_priority_order() -> None:
@@ -59,17 +77,31 @@ def test_code_keeps_its_layout() -> None:
 def test_only_short_evidence_and_the_question_follow_the_constant_prefix() -> None:
     request = replace(make_request(1, "Why does ice sink?"), history=(("earlier", "reply"),))
     sources = [replace(SOURCE, quote=word * 50) for word in ("alpha ", "beta ")]
-    *prefix, last = next(build_prompts(request, "on_topic", sources)).messages
+    *prefix, last = next(build_prompts(request, ON_TOPIC, sources)).messages
     assert prefix == make_prompt("Why?").messages[:-1]
     assert "alpha" in last["content"]
     assert "beta" not in last["content"]
-    assert "assumes something false" in last["content"].partition(request.text)[2]
-    assert "earlier" in str(next(build_prompts(request, "follow_up", sources)).messages)
+    assert last["content"].endswith(request.text)
+    assert "earlier" in str(next(build_prompts(request, AnswerPlan("follow_up"), sources)).messages)
+
+
+def test_key_sentences_replace_the_quotes() -> None:
+    plan = AnswerPlan("on_topic", ("It bleaches.",))
+    prompt = next(build_prompts(make_request(1, "Why?"), plan, [SOURCE]))
+    assert prompt.messages[-1]["content"] == "From the course:\nIt bleaches.\n\nQuestion: Why?"
+
+
+def test_each_rewording_has_its_own_instruction_and_the_original_question() -> None:
+    request = replace(make_request(1, "i still dont get it"), history=(("Why does it bleach?", "Heat."),))
+    plans = [AnswerPlan("rephrase", (), step + 1, "Why does it bleach?") for step in range(len(REWORDINGS))]
+    contents = {next(build_prompts(request, plan, [SOURCE])).messages[-1]["content"] for plan in plans}
+    assert len(contents) == len(plans)
+    assert all("Why does it bleach?" in content for content in contents)
 
 
 @pytest.mark.parametrize("text", ["How many atmospheres at 350 metres?", "what current flows with 12V"])
 def test_calculation_is_worked_out_rather_than_disputed(text: str) -> None:
-    prompt = next(build_prompts(make_request(1, text), "on_topic", [SOURCE]))
+    prompt = next(build_prompts(make_request(1, text), ON_TOPIC, [SOURCE]))
     assert prompt.messages[-1]["content"].partition(text)[2].startswith("\nWork it out")
 
 
@@ -95,9 +127,11 @@ class ManualBackend(Backend):
     def __init__(self) -> None:
         self.output = asyncio.Queue[Chunk | Exception]()
         self.open_streams = 0
+        self.requests = 0
 
     async def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:
         self.open_streams += 1
+        self.requests += 1
         try:
             while isinstance(item := await self.output.get(), Chunk):
                 yield item
@@ -119,15 +153,27 @@ class Harness:
         self.generator = AnswerGenerator(self.backend, self.reports.append, lambda: self.now)
         self._grounding = GroundingChecker([SOURCE], encoder, {})
 
-    def ask(self, *numbers: int, deadline_s: float = DEADLINE_S) -> None:
+    def ask(
+        self,
+        *numbers: int,
+        deadline_s: float = DEADLINE_S,
+        student: int = 1,
+        will_wait: bool = False,
+        plan: AnswerPlan = ON_TOPIC,
+    ) -> None:
         for number in numbers:
-            request = replace(make_request(number, "Why does the reef bleach?"), student=1)
-            self.generator.submit(request, self._grounding, self.now + deadline_s)
+            request = replace(
+                make_request(number, "Why does the reef bleach?"), student=student, will_wait=will_wait
+            )
+            self.generator.submit(request, self._grounding, self.now + deadline_s, plan)
 
     async def respond(self, *items: Chunk | Exception) -> None:
         for item in items:
             self.backend.output.put_nowait(item)
         await wait_until_idle(self.generator)
+
+    def updates(self) -> list[object]:
+        return [report.update for report in self.reports if isinstance(report, QuestionUpdate)]
 
     def endings(self) -> list[tuple[int, str]]:
         endings = []
@@ -169,13 +215,79 @@ def test_deadline_ends_running_and_queued_requests(harness: Harness) -> None:
     assert harness.endings() == [(1, "deadline"), (2, "deadline")]
 
 
-def test_failing_backend_gives_quotes_and_a_note_until_it_recovers(harness: Harness) -> None:
+def test_only_a_student_who_chose_to_wait_joins_a_long_queue(harness: Harness) -> None:
+    async def scenario() -> None:
+        for student in range(1, 7):
+            harness.ask(student, student=student)
+        harness.ask(7, student=7, will_wait=True)
+        harness.ask(8, student=8, will_wait=True, deadline_s=MAX_WAIT_S)
+        await harness.respond(*[Chunk(ANSWER, is_stop=True)] * 5)
+
+    asyncio.run(scenario())
+    assert [number for number, ending in harness.endings() if ending == "busy"] == [5, 6, 8]
+    assert (7, "generative") in harness.endings()
+
+
+def test_request_that_runs_out_of_memory_does_not_stop_the_others(harness: Harness) -> None:
+    async def scenario() -> None:
+        harness.ask(1, 2)
+        await harness.respond(MemoryError(), Chunk(ANSWER, is_stop=True))
+
+    asyncio.run(scenario())
+    assert harness.endings() == [(1, "out_of_memory"), (2, "generative")]
+
+
+@pytest.mark.parametrize("follows_instructions", [True, False])
+def test_base_model_stops_before_its_first_unsupported_sentence(
+    harness: Harness, follows_instructions: bool
+) -> None:
+    first, last = SENTENCES
+    harness.backend.follows_instructions = follows_instructions
+
+    async def scenario() -> None:
+        harness.ask(1)
+        await harness.respond(Chunk(f"{first} Reefs in Norway bleached in 1998.{last}", is_stop=True))
+
+    asyncio.run(scenario())
+    finished = harness.updates()[-1]
+    assert isinstance(finished, AnswerFinished)
+    assert (finished.text == f"{first} [1]") != follows_instructions
+
+
+def test_rewording_that_copies_the_quote_is_not_shown_again(harness: Harness) -> None:
+    async def scenario() -> None:
+        harness.ask(1, plan=AnswerPlan("rephrase", rewording=1))
+        await harness.respond(Chunk(SOURCE.quote, is_stop=True))
+
+    asyncio.run(scenario())
+    assert harness.updates()[1:] == [SourcesRetrieved(()), AnswerFinished("extractive", "", ())]
+
+
+def test_prefix_is_read_again_once_a_day_when_idle(harness: Harness) -> None:
+    backend, generator = harness.backend, harness.generator
+    backend.prefix_caches = 1
+    tomorrow = date.today() + timedelta(days=1)
+
+    async def scenario() -> None:
+        harness.ask(1)
+        generator.keep_warm(tomorrow)
+        await harness.respond(Chunk(ANSWER, is_stop=True))
+        assert backend.requests == 1
+        for _ in range(2):
+            generator.keep_warm(tomorrow)
+        await eventually(lambda: backend.requests > 1)
+        assert backend.requests == 2
+
+    asyncio.run(scenario())
+
+
+def test_failing_backend_gives_a_note_until_it_recovers(harness: Harness) -> None:
     async def scenario() -> None:
         harness.ask(1, 2, 3)
         await harness.respond(BackendError("down"), BackendError("down"), Chunk(ANSWER, is_stop=True))
 
     asyncio.run(scenario())
-    assert harness.endings() == [(1, "extractive"), (2, "extractive"), (3, "generative")]
+    assert harness.endings() == [(1, "interrupted"), (2, "interrupted"), (3, "generative")]
     assert [report.notes for report in harness.reports if isinstance(report, Ready)] == ["down", ""]
 
 
@@ -213,5 +325,5 @@ def test_silent_engine_counts_as_hung_only_while_it_has_work(harness: Harness) -
 @pytest.mark.parametrize("kind", [StudyKind.EXPLANATION, StudyKind.CONCEPT])
 def test_only_a_released_answer_is_justified(kind: StudyKind) -> None:
     request = replace(make_request(1, "Which organ makes bile?"), study=StudyTask(kind))
-    content = next(build_prompts(request, "explanation", [SOURCE])).messages[-1]["content"]
+    content = next(build_prompts(request, AnswerPlan("explanation"), [SOURCE])).messages[-1]["content"]
     assert ("why the correct answer is right" in content) == (kind is StudyKind.EXPLANATION)

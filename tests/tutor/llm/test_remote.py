@@ -16,7 +16,7 @@ import pytest
 
 from lms_desktop.cli.tutor import main
 from lms_desktop.demo.nodes import release_ports, reserve_ports
-from lms_desktop.protocol.tutor import AnswerFinished, TextDelta
+from lms_desktop.protocol.tutor import AnswerFailed, AnswerFinished, TextDelta
 from lms_desktop.tutor.llm import loader, model_store
 from lms_desktop.tutor.llm.backend import BackendError, PromptTooLongError
 from lms_desktop.tutor.llm.grounding import GroundingChecker
@@ -24,7 +24,6 @@ from lms_desktop.tutor.llm.llama_backend import LlamaBackend
 from lms_desktop.tutor.llm.model_store import ModelError
 from lms_desktop.tutor.llm.remote import MAX_RESPONSE_BYTES, EndpointConfig, RemoteBackend, probe_endpoint
 from lms_desktop.tutor.retrieval.encoder import Encoder
-from lms_desktop.tutor.retrieval.search import extractive_answer
 from tests.support.timeouts import WAIT_S
 from tests.tutor.llm.support import ANSWER, SOURCE, generate, make_prompt, run_generator
 from tests.tutor.model_folders import write_scripted_llama
@@ -61,7 +60,7 @@ def wait_for_server(process: subprocess.Popen[bytes], address: str, model: str) 
 
 
 @pytest.mark.llm
-def test_streams_and_falls_back_when_server_dies(
+def test_streams_and_fails_when_server_dies(
     server: tuple[subprocess.Popen[bytes], str, str],
     tmp_path: Path,
     encoder: Encoder,
@@ -85,7 +84,9 @@ def test_streams_and_falls_back_when_server_dies(
 
     process.kill()
     events = run_generator(backend, "Why does it bleach?", grounding=grounding)
-    assert events[-1].update == AnswerFinished("extractive", extractive_answer([SOURCE]), ())
+    failure = events[-1].update
+    assert isinstance(failure, AnswerFailed)
+    assert (failure.code, failure.retryable) == ("interrupted", True)
 
 
 @pytest.mark.llm

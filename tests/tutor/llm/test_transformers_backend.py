@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from lms_desktop.protocol.tutor import CPU_DEVICE, AnswerFinished, Ready
+from lms_desktop.protocol.tutor import CPU_DEVICE, AnswerFailed, Ready
 from lms_desktop.tutor import cuda
 from lms_desktop.tutor.llm import loader, model_store, transformers_backend
 from lms_desktop.tutor.llm.backend import (
@@ -186,8 +186,8 @@ def test_students_get_quotes_while_memory_is_short(folder: Path, encoder: Encode
     with closing(loader.load_model(folder)) as backend:
         fail_forward_passes(backend, repeat(torch.OutOfMemoryError()))
         reports = run_generator(backend, *["Why?"] * (backend.slots + 1), grounding=grounding)
-        engines = [report.update.engine for report in reports if isinstance(report.update, AnswerFinished)]
-        assert engines == ["extractive"] * (backend.slots + 1)
+        codes = [report.update.code for report in reports if isinstance(report.update, AnswerFailed)]
+        assert codes == ["interrupted"] * (backend.slots + 1), "which the node replaces with the quotes"
         assert backend.is_alive
 
 

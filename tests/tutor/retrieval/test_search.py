@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from lms_desktop.documents.text.layout import table_row
-from lms_desktop.trust.tutor_messages import QuotedPassage
+from lms_desktop.trust.tutor_messages import QuotedPassage, extractive_answer
 from lms_desktop.tutor.ingest.chunking import Passage, chunk_page
 from lms_desktop.tutor.ingest.non_answers import mark_non_answers
 from lms_desktop.tutor.retrieval.bm25 import Bm25Index
@@ -15,7 +15,6 @@ from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.search import (
     MAX_QUOTE_CHARS,
     Hit,
-    extractive_answer,
     retrieve,
     select_quotes,
 )

@@ -1,6 +1,7 @@
 """A student's revision for a test and the instructor's tools, in real windows with a real tutor."""
 
 import asyncio
+import json
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -33,7 +34,9 @@ from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material, MaterialPublish
+from lms_desktop.tutor.llm.remote import EndpointConfig, activate_endpoint
 from lms_desktop.views.screen.page import Route
+from tests.tutor.llm.test_remote import DONE, stub_server
 from tests.tutor.scripted_gguf import write_scripted_gguf
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
@@ -86,10 +89,13 @@ class Biology:
     async def start_tutor(self, model: Path | None) -> None:
         if model is not None:
             share_model(model, self.school.nodes[0].data)
+        await self.wait_for_tutor("generative" if model else "extractive")
+
+    async def wait_for_tutor(self, engine: str) -> None:
         await host_tutor(await open_session(self.school, "ines"), self.school.nodes[0])
         while True:
             state = await tutor.get_tutor_state(self.student, course=self.course)
-            if state.engine == ("generative" if model else "extractive") and state.done >= len(PAGES):
+            if state.engine == engine and state.done >= len(PAGES):
                 return
             await asyncio.sleep(0.1)
 
@@ -125,6 +131,38 @@ def say(actor: Actor, text: str) -> ExchangeState:
     actor.type("ask.question", text)
     actor.press("ask.send")
     return answer(actor, number)
+
+
+def test_explain_asks_for_the_answer_that_the_model_could_not_give(
+    biology: Biology, open_app: OpenApp, run: Runner
+) -> None:
+    prompts: list[bytes] = []
+
+    def respond(body: bytes) -> tuple[int, bytes]:
+        prompts.append(body)
+        if len(prompts) == 1:
+            return 500, b"out of memory"
+        event = json.dumps({"choices": [{"delta": {"content": GENERATED}}]})
+        return 200, f"data: {event}\n\n".encode() + DONE
+
+    with stub_server(respond) as address:
+        folder = biology.school.nodes[0].data / "tutor"
+        folder.mkdir(exist_ok=True)
+        activate_endpoint(EndpointConfig(address, "stub"), folder)
+        run(biology.wait_for_tutor("generative"), timeout_s=TIMEOUT_S)
+        mia = open_app("A").sign_in("mia")
+        visit(mia, Route("ask", biology.course))
+
+        quoted = say(mia, "Why does an enzyme stop working when it is too hot?")
+        assert "loses its shape" in quoted.sources[0].quote
+        assert not quoted.generated_text
+        say(mia, "What is an enzyme?")
+        mia.press("ask.exchange.1.explain")
+        explained = answer(mia, 3)
+    assert explained.generated_text.startswith(GENERATED)
+    assert explained.exchange is not None
+    assert explained.exchange.is_explanation
+    assert prompts[2] == prompts[0]
 
 
 def choose(actor: Actor, option: int) -> None:

@@ -140,6 +140,7 @@ EXPECTED_BUTTONS = {
     "answered": {"source.1", "more"},
     "doubted": {"source.1", "more"},
     "extractive": {"source.1", "more"},
+    "deferred": {"source.1", "more", "explain"},
     "borderline": {"nearest", "yes", "instructor"},
     "declined": {"nearest", "instructor"},
     "records": {"records.open"},

@@ -1,0 +1,78 @@
+"""Finds something new to show a student who still does not understand an answer.
+
+Nodes keep no state per conversation, so a topic's alternatives form a fixed sequence, and the number of
+requests in a row selects one: an example, other passages, and last the answer's key sentence on its own.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import islice
+from typing import Final
+
+from lms_desktop.trust.tutor_messages import QuotedPassage
+from lms_desktop.tutor.retrieval.key_sentences import contains_text, key_sentences
+from lms_desktop.tutor.retrieval.search import Hit, select_quotes
+from lms_desktop.tutor.task_hints import find_worked_example
+
+MAX_REPHRASINGS: Final = 4
+"""Less than `MAX_HISTORY_TURNS`, so that the topic is still in the history of the last one."""
+_SIMILARITY_RATIO: Final = 0.75  # of the best sentence's cosine; anything lower is about something else
+_SHORTER_RATIO: Final = 0.6  # of the answer's length; a longer key sentence would only repeat it
+
+
+def find_alternative(
+    hits: Sequence[Hit],
+    answer_hits: Sequence[Hit],
+    history: Sequence[tuple[str, str]],
+    rephrasings: int,
+    *,
+    allow_example: bool = True,
+) -> QuotedPassage | None:
+    """Return the next passage about a topic, or None if the student has seen them all.
+
+    Args:
+        hits: The topic's search results, with plain cosines as their scores.
+        answer_hits: The same after reranking, as the topic's first answer quoted them. May be empty.
+        history: The conversation's (question, answer) pairs. Answers may be empty or generated.
+        rephrasings: The number of requests since the topic's question, including this one.
+        allow_example: Whether to look for a worked example.
+    """
+    answers = [answer for _, answer in history]
+    topic_turn = len(answers) - rephrasings
+    quoted = select_quotes(answer_hits, 1)  # further sources are collapsed, so they do not count as read
+    shown = " ".join([*answers[:topic_turn], *(source.quote for source in quoted)])
+    if answer_hits:  # the reranker has put them in order, and dropped those about something else
+        by_passage = {hit.passage: hit for hit in hits}
+        hits = [by_passage[hit.passage] for hit in answer_hits if hit.passage in by_passage]
+    alternatives = list(islice(_unseen_passages(hits, shown, allow_example), MAX_REPHRASINGS - 1))
+    for key_sentence in key_sentences(answer_hits, max_chars=0):
+        if len(key_sentence.quote) <= _SHORTER_RATIO * len(quoted[0].quote):
+            alternatives.append(key_sentence)
+    shown_since = " ".join(answers[topic_turn + 1 :])
+    remaining = alternatives[rephrasings - 1 :]
+    return next((source for source in remaining if not contains_text(shown_since, source.quote)), None)
+
+
+def _unseen_passages(hits: Sequence[Hit], shown: str, allow_example: bool) -> Iterator[QuotedPassage]:
+    """Yield an example, if there is one, and then other passages. No sentence is quoted twice."""
+    min_score = _SIMILARITY_RATIO * max((hit.score for hit in hits), default=0.0)
+    for hit in hits if allow_example else ():
+        example = find_worked_example([hit]) if hit.score >= min_score else None
+        if example is not None and not _shown_sentences(hit, example.quote) & _shown_sentences(hit, shown):
+            shown += f" {example.quote}"
+            yield example
+            break
+    for hit in hits:
+        skipped = hit.passage.non_answers | _shown_sentences(hit, shown)
+        scores = [score for number, score in enumerate(hit.sentence_scores) if number not in skipped]
+        if not scores or max(scores) < min_score:
+            continue
+        rest = replace(hit, passage=replace(hit.passage, non_answers=skipped))
+        for source in select_quotes([rest]):
+            shown += f" {source.quote}"
+            yield source
+
+
+def _shown_sentences(hit: Hit, text: str) -> frozenset[int]:
+    numbers = range(len(hit.passage.sentences))
+    return frozenset(number for number in numbers if contains_text(text, hit.passage.sentence(number)))
