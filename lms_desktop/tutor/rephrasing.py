@@ -11,7 +11,8 @@ from typing import Final
 
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.retrieval.key_sentences import contains_text, key_sentences
-from lms_desktop.tutor.retrieval.search import Hit, select_quotes
+from lms_desktop.tutor.retrieval.search import Hit, quotable_sentences, select_quotes
+from lms_desktop.tutor.retrieval.text_analysis import content_words, detect_language
 from lms_desktop.tutor.task_hints import find_worked_example
 
 MAX_REPHRASINGS: Final = 4
@@ -26,6 +27,7 @@ def find_alternative(
     history: Sequence[tuple[str, str]],
     rephrasings: int,
     *,
+    topic: str = "",
     allow_example: bool = True,
 ) -> QuotedPassage | None:
     """Return the next passage about a topic, or None if the student has seen them all.
@@ -35,16 +37,22 @@ def find_alternative(
         answer_hits: The same after reranking, as the topic's first answer quoted them. May be empty.
         history: The conversation's (question, answer) pairs. Answers may be empty or generated.
         rephrasings: The number of requests since the topic's question, including this one.
+        topic: The question that the student asked first, if its words name the topic.
         allow_example: Whether to look for a worked example.
     """
     answers = [answer for _, answer in history]
     topic_turn = len(answers) - rephrasings
     quoted = select_quotes(answer_hits, 1)  # further sources are collapsed, so they do not count as read
     shown = " ".join([*answers[:topic_turn], *(source.quote for source in quoted)])
-    if answer_hits:  # the reranker has put them in order, and dropped those about something else
+    min_score = _SIMILARITY_RATIO * max((hit.score for hit in hits), default=0.0)
+    alternatives = []
+    if allow_example and (example := _find_example(hits, topic, shown, min_score)):
+        alternatives.append(example)
+        shown += f" {example.quote}"
+    if answer_hits:  # the reranker has put them in order, and dropped those that do not answer
         by_passage = {hit.passage: hit for hit in hits}
         hits = [by_passage[hit.passage] for hit in answer_hits if hit.passage in by_passage]
-    alternatives = list(islice(_unseen_passages(hits, shown, allow_example), MAX_REPHRASINGS - 1))
+    alternatives += islice(_unseen_passages(hits, shown, min_score), MAX_REPHRASINGS - 1 - len(alternatives))
     for key_sentence in key_sentences(answer_hits, max_chars=0):
         if len(key_sentence.quote) <= _SHORTER_RATIO * len(quoted[0].quote):
             alternatives.append(key_sentence)
@@ -53,15 +61,28 @@ def find_alternative(
     return next((source for source in remaining if not contains_text(shown_since, source.quote)), None)
 
 
-def _unseen_passages(hits: Sequence[Hit], shown: str, allow_example: bool) -> Iterator[QuotedPassage]:
-    """Yield an example, if there is one, and then other passages. No sentence is quoted twice."""
-    min_score = _SIMILARITY_RATIO * max((hit.score for hit in hits), default=0.0)
-    for hit in hits if allow_example else ():
-        example = find_worked_example([hit]) if hit.score >= min_score else None
+def _find_example(hits: Sequence[Hit], topic: str, shown: str, min_score: float) -> QuotedPassage | None:
+    """Return the first unseen example that resembles the topic or names it.
+
+    An example is mostly about its own case, so both the encoder and the reranker can score it low. It names
+    the topic if it has every word that the question shares with the most similar passage.
+    """
+    if not hits:
+        return None
+    closest = max(hits, key=lambda hit: hit.score)
+    topic_words = {*content_words(topic, detect_language(topic))} & {*content_words(closest.passage.text)}
+    for hit in hits:
+        names_topic = bool(topic_words) and topic_words <= set(content_words(hit.passage.text))
+        if not quotable_sentences(hit.passage) or not (names_topic or hit.score >= min_score):
+            continue
+        example = find_worked_example([replace(hit, score=max(hit.score, 0.0))])
         if example is not None and not _shown_sentences(hit, example.quote) & _shown_sentences(hit, shown):
-            shown += f" {example.quote}"
-            yield example
-            break
+            return example
+    return None
+
+
+def _unseen_passages(hits: Sequence[Hit], shown: str, min_score: float) -> Iterator[QuotedPassage]:
+    """Yield a quote from each passage that is similar enough. No sentence is quoted twice."""
     for hit in hits:
         skipped = hit.passage.non_answers | _shown_sentences(hit, shown)
         scores = [score for number, score in enumerate(hit.sentence_scores) if number not in skipped]

@@ -781,7 +781,7 @@ def _select_new_sources(
     evidence = routed.evidence or course.router.search(request, routed.classification)
     excluded = {*request.closed, *request.solutions, *course.tasks}
     hits = retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded)
-    alternative = find_alternative(hits, evidence.hits, request.history, routed.rephrasings)
+    alternative = find_alternative(hits, evidence.hits, request.history, routed.rephrasings, topic=query)
     original = evidence.quotes[:1] if will_generate and _can_reword(routed) else ()
     return rephrased, (alternative, *original) if alternative else original
 
