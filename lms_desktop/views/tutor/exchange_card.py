@@ -202,6 +202,9 @@ class ExchangeCard(QFrame):
         self.stop = button(_("Stop"), f"{name}.cancel", icon_name="stop", on_click=self._on_cancel)
         self._waiting = wrap_layout(hbox(IconLabel("clock", "muted", 16), self._progress, self.stop, None))
         self._footer = vbox(gap=8)
+        self._explain = hbox(gap=8)
+        self._explain_row = wrap_layout(self._explain)
+        self._explain_row.hide()
         self.setLayout(
             vbox(
                 self._safety_card,
@@ -213,7 +216,8 @@ class ExchangeCard(QFrame):
                 self._relevance,
                 self._generated,
                 self._footer,
-                self._pages,  # last, because three quotes can be taller than the window
+                self._pages,  # below the notices, because three quotes can be taller than the window
+                self._explain_row,
                 gap=10,
             )
         )
@@ -286,6 +290,7 @@ class ExchangeCard(QFrame):
             clear_layout(self._footer)
             self._show_footer(state)
             self._pages.raise_()  # Tab follows the order of the children.
+            self._show_explain(state)
         if state.generated_text:
             self._place_generated(has_supported_text(state.generated_text, state.unsupported))
 
@@ -432,6 +437,17 @@ class ExchangeCard(QFrame):
             _("Not found in the course materials: {sentences}").format(sentences=marked) if marked else ""
         )
 
+    def _show_explain(self, state: ExchangeState) -> None:
+        """End an answer that has only its quotes with the offer to generate the rest."""
+        clear_layout(self._explain)
+        retry = self._actions.retry if state.is_deferred else None
+        self._explain_row.setVisible(retry is not None)
+        if retry is not None:
+            name = f"{self.objectName()}.explain"
+            self._explain.addWidget(button(_("Explain"), name, on_click=partial(retry, state)))
+            self._explain.addWidget(label(_(DEFERRED_MESSAGE), "small", wrap=True), 1)
+            self._explain_row.raise_()
+
     def _show_footer(self, state: ExchangeState) -> None:
         if state.problem:
             self._footer.addWidget(Banner(state.problem, "danger"))
@@ -456,10 +472,6 @@ class ExchangeCard(QFrame):
             retry = self._actions.retry
             name = f"{self.objectName()}.again"
             buttons.append(button(_("Try again"), name, kind="primary", on_click=lambda: retry(state)))
-        if state.is_deferred and self._actions.retry is not None:
-            self._footer.addWidget(label(_(DEFERRED_MESSAGE), "small", wrap=True))
-            explain = partial(self._actions.retry, state)
-            buttons.append(button(_("Explain"), f"{self.objectName()}.explain", on_click=explain))
         if state.failure and state.failure != "cancelled" and self._actions.ask_instructor is not None:
             buttons.append(self._create_instructor_button(state, _("Ask the instructor"), ""))
         elif state.exchange and state.exchange.may_need_instructor and self._actions.ask_instructor:

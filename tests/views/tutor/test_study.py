@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+from PySide6.QtCore import QPoint
 from PySide6.QtWidgets import QRadioButton
 
 from lms_desktop.assessment.items import QuizItem
@@ -157,6 +158,10 @@ def test_explain_asks_for_the_answer_that_the_model_could_not_give(
         assert "loses its shape" in quoted.sources[0].quote
         assert not quoted.generated_text
         say(mia, "What is an enzyme?")
+        quote_y, button_y = (
+            mia.find(f"ask.exchange.1.{name}").mapToGlobal(QPoint()).y() for name in ("source.1", "explain")
+        )
+        assert quote_y < button_y
         mia.press("ask.exchange.1.explain")
         explained = answer(mia, 3)
     assert explained.generated_text.startswith(GENERATED)
