@@ -126,6 +126,8 @@ def build_prompts(
     question = f"{plan.topic} {request.text}".lstrip()
     language = detect_language(question)
     instruction = _INSTRUCTIONS.get(reason, _CALCULATE if _CALCULATION.search(question) else "")
+    if plan.excerpts and instruction != _CALCULATE:  # a calculation can need any figure of its quote
+        quotes = list(plan.excerpts)
     if plan.rewording:
         instruction = REWORDINGS[plan.rewording - 1]
     if request.study is not None and request.study.kind is StudyKind.CONCEPT:
@@ -137,7 +139,7 @@ def build_prompts(
         instruction = f"{instruction} Answer in the language of the question.".lstrip()
     stands_alone = plan.rewording or reason in (RelevanceReason.ON_TOPIC, RelevanceReason.SUMMARY)
     history = () if stands_alone else request.history[-MAX_HISTORY_TURNS:]
-    return candidate_prompts(question, history, plan.excerpts or quotes, instruction)
+    return candidate_prompts(question, history, quotes, instruction)
 
 
 def candidate_prompts(

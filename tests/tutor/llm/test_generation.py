@@ -105,6 +105,12 @@ def test_calculation_is_worked_out_rather_than_disputed(text: str) -> None:
     assert prompt.messages[-1]["content"].partition(text)[2].startswith("\nWork it out")
 
 
+def test_calculation_gets_its_whole_quote() -> None:
+    plan = ON_TOPIC._replace(excerpts=("One key sentence.",))
+    prompt = next(build_prompts(make_request(1, "How many atmospheres at 350 metres?"), plan, [SOURCE]))
+    assert SOURCE.quote in prompt.messages[-1]["content"]
+
+
 def test_warm_up_reaches_every_cache_at_once_and_survives_errors() -> None:
     async def scenario() -> None:
         backend = ManualBackend()
