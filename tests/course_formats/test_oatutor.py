@@ -115,6 +115,9 @@ def test_courses_that_share_a_lesson_id_keep_their_own_problems(
         ("Find the area.", r"$$9\pi r$$", ["9 pi r", "9πr"], ["9r"]),
         ("Find the point.", "$$(6,9)$$", ["(6, 9)"], ["6.9"]),
         ("Find the vertex.", "(2,-3)", ["(2, -3)"], ["(-3,2)"]),
+        ("How many of each?", "25,140", ["25,140", "25, 140"], ["140,25"]),
+        ("How many in all?", "25,140", ["25,140", "25140"], ["25.14"]),
+        ("Expand $$x(x+5)$$", "$$x^2$$ + $$5x$$", ["5x+x^2"], ["x(x+5)"]),
         ("Is it a function?", "Yes", ["yes"], ["sey", "no"]),
     ],
 )
@@ -139,6 +142,8 @@ def test_right_answers_are_marked_right_and_copies_of_the_question_wrong(
         (r"What is $$\frac{20}{3}$$?", "$$6.67$$", "$$6.57$$"),
         (r"Evaluate $$\sqrt{50}$$ to the nearest whole number.", "$$7$$", "$$8$$"),
         ("Solve $$3x=10$$", "$$3.33$$", "$$30$$"),
+        (r"Find the value of the variable: $$\frac{6}{8}=\frac{y}{4}$$", "$$3$$", "$$24$$"),
+        ("Combine the terms of $$2w+3w$$", "$$5w$$", "$$6w$$"),
     ],
 )
 def test_a_key_that_contradicts_its_question_is_held_back(
@@ -156,6 +161,7 @@ def test_a_key_that_contradicts_its_question_is_held_back(
         (r"Find the reciprocal of $$\frac{2}{7}$$", r"$$\frac{7}{2}$$"),
         (r"Simplify $$\left(1+i\right)^2$$", "$$2i$$"),
         ("Evaluate $$2sin(30)$$", "$$1$$"),
+        (r"Evaluate cos $$\frac{\pi}{3}$$", r"$$\frac{1}{2}$$"),
     ],
 )
 def test_a_key_that_cannot_be_recomputed_is_trusted(convert: Convert, question: str, key: str) -> None:
@@ -187,6 +193,7 @@ def test_nested_hints_follow_their_parent(convert: Convert) -> None:
         r"$$\frac{1}{2$$",
         r"$$\left(x+1$$",
         r"\frac{1}{2}",
+        r"\sqrt x+1",
         "$$5% of x$$",
     ],
 )
@@ -194,6 +201,11 @@ def test_a_broken_formula_anywhere_is_held_back(convert: Convert, text: str) -> 
     assert "formula is broken" in reason(convert(step(text, "$$1$$")))
     assert "formula is broken" in reason(convert(step("Which?", "one", "one", text)))
     assert "formula is broken" in reason(convert(step("How many?", "$$1$$", hints=[hint(text)])))
+
+
+def test_a_symbol_outside_of_a_formula_is_not_a_broken_formula(convert: Convert) -> None:
+    item = accepted(convert(step(r"Is \alpha \neq \theta?\nu is 1.", "Yes")))
+    assert item_plain_text(item.text) == "Practice Is α ≠ θ? u is 1."
 
 
 def test_text_is_shown_as_it_was_written(convert: Convert) -> None:
@@ -265,9 +277,15 @@ def test_each_question_names_its_own_licence_and_that_of_its_hints(convert: Conv
     assert licence in item.attribution
 
 
-@pytest.mark.parametrize(
-    "licence", ["", "CC4.0", "openstax", "https://book.example/terms <All rights reserved>"]
-)
+def test_a_hint_that_states_no_licence_has_that_of_its_problem(convert: Convert) -> None:
+    hints = [hint("Count.", oer="", license="")]
+    item = accepted(convert(step("How many?", "$$1$$", hints=hints)))
+    assert [entry.text for entry in item.hints] == ["Count."]
+    assert item_plain_text(item.attribution) == "Our Algebra, CC BY 4.0"
+    assert reason(convert(step("How many?", "$$1$$", hints=hints), license="")) == "It states no licence."
+
+
+@pytest.mark.parametrize("licence", ["CC4.0", "openstax", "https://book.example/terms <All rights reserved>"])
 def test_nothing_is_imported_without_a_licence(convert: Convert, licence: str) -> None:
     assert "licence" in reason(convert(step("How many?", "$$1$$"), license=licence))
     question = convert(step("How many?", "$$1$$", hints=[hint("Count."), hint("Again.", license=licence)]))

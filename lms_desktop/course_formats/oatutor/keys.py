@@ -21,6 +21,8 @@ TypedBody = Numeric | Algebraic | ShortAnswer
 
 _MAX_WORDS: Final = 3
 _BRACKETED: Final = re.compile(r"[(\[][^()\[\]]*[)\]]")
+_SPLIT_AT_OPERATOR: Final = re.compile(r"(?<=\S)\$\$ +([-+*]) +\$\$")
+_NUMBER_OR_PAIR: Final = re.compile(r"\d{1,3},\d{3}")
 
 
 class UnmarkableKeyError(InvalidItemError):
@@ -29,7 +31,8 @@ class UnmarkableKeyError(InvalidItemError):
 
 def read_key(key: str) -> Expression | None:
     """Return a key as an expression, or None if it is words or anything else."""
-    parts = [part for part in split_formulas(key) if part.strip()]
+    joined = _SPLIT_AT_OPERATOR.sub(r"\1", key)
+    parts = [part for part in split_formulas(joined) if part.strip()]
     if len(parts) != 1 or re.fullmatch(r"[^\W\d]{2,}", key.strip()):
         return None
     return read_expression(parts[0])
@@ -46,6 +49,10 @@ def typed_body(keys: Sequence[str], formulas: Sequence[str], *, is_text: bool) -
     Raises:
         UnmarkableKeyError: There is no such body.
     """
+    plain = keys[0].strip().replace("$$", "")
+    if len(keys) == 1 and _NUMBER_OR_PAIR.fullmatch(plain):
+        spellings = (plain, plain.replace(",", ", "), plain.replace(",", ""))
+        return ShortAnswer(tuple(WeightedAnswer(text, FULL_CREDIT) for text in spellings))
     expressions = [expression for key in keys if (expression := read_key(key))]
     if len(expressions) < len(keys) or (is_text and keys[0].strip().isalpha()):
         return _text_body(keys)

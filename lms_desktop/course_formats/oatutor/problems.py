@@ -107,7 +107,7 @@ class _StepConverter:
         question = Wording(own.words or titled.words, own.formulas or titled.formulas)
         body = self._body(step, question, variables)
         hints = self._read_hints(name)
-        sources = [credit, *(attribution(hint.oer, hint.license) or "" for hint in hints)]
+        sources = [credit, *filter(None, map(self._hint_credit, hints))]
         return QuizItem(
             "\n\n".join(filter(None, paragraphs)),
             body,
@@ -125,10 +125,15 @@ class _StepConverter:
             self._notes.append(_("Its hints are missing from the collection."))
             return []
         hints = list(_flatten(self._files.read_json(path, tuple[OATutorHint, ...])))
-        if not all(attribution(hint.oer, hint.license) for hint in hints):
+        if not all(map(self._hint_credit, hints)):
             self._notes.append(_("Its hints were left out, because they do not all state an open licence."))
             return []
         return hints
+
+    def _hint_credit(self, hint: OATutorHint) -> str | None:
+        """A hint is part of its problem, whose source and licence apply unless it states its own."""
+        problem = self._problem.content
+        return attribution(hint.oer or problem.oer, hint.license or problem.license)
 
     def _convert_hint(self, hint: OATutorHint, inherited: Variables) -> list[PracticeHint]:
         variables = inherited | hint.variabilization

@@ -10,18 +10,18 @@ from decimal import Decimal
 from typing import Final
 
 from lms_desktop.assessment.algebra.comparison import Domains, matches
-from lms_desktop.assessment.algebra.expressions import Expression, format_expression, value_at
+from lms_desktop.assessment.algebra.expressions import FUNCTIONS, Expression, format_expression, value_at
 from lms_desktop.course_formats.oatutor.notation import Wording, read_expression
 
 _REWRITE: Final = re.compile(
     r"\b(simplif(y|ying)|evaluat(e|ing)|add(ing)?|subtract(ing)?|multiply(ing)?|divid(e|ing)|expand(ing)?"
-    r"|rationaliz(e|ing)|(?<!common )factor(ing)?|calculate|compute"
+    r"|rationaliz(e|ing)|combin(e|ing)|simplest|(?<!common )factor(ing)?|calculate|compute"
     r"|find the (value|sum|difference|product|quotient))\b"
 )
 _VALUE: Final = re.compile(
     r"(what is( the value of)?|simplify|evaluate|calculate|compute)?( when| if| for| and)*"
 )
-_SOLVE: Final = re.compile(r"\bsolv(e|ing)\b")
+_SOLVE: Final = re.compile(r"\b(solv(e|ing)|find the value of the variable)\b")
 _ROUND: Final = re.compile(r"\b(round\w*|nearest|approximat\w*|estimate)\b")
 _ASSIGNMENT: Final = re.compile(r"([A-Za-z]) *=([^=]*)")
 _ANGLE: Final = re.compile("sin|cos|tan")
@@ -36,6 +36,8 @@ def contradicted_formula(question: Wording, key: Expression, *, is_subquestion: 
     instruction = " ".join(question.words)
     values, formulas = _split_assignments(question.formulas)
     if len(formulas) != 1 or _ANGLE.search(formulas[0]):  # An angle may be in degrees.
+        return None
+    if not FUNCTIONS.keys().isdisjoint(question.words):  # The formula is only that function's argument.
         return None
     margin = _rounding_margin(key, is_rounded=bool(_ROUND.search(instruction)))
     sides = [read_expression(side) for side in formulas[0].split("=")]

@@ -5,6 +5,7 @@ closing `##` is optional.
 """
 
 import re
+import unicodedata
 from collections.abc import Callable
 from functools import lru_cache
 from typing import Final
@@ -14,12 +15,13 @@ from lms_desktop.assessment.types.base import InvalidItemError
 from lms_desktop.course_formats.oatutor.files import Variables
 from lms_desktop.course_formats.parsing import clean_text
 from lms_desktop.formats.markdown import TEX, escape_markdown, image_markdown
-from lms_desktop.formats.tex_text import parse_tex
+from lms_desktop.formats.tex_text import parse_tex, replace_tex
 from lms_desktop.i18n import _
 
 FIGURE: Final = re.compile(r"##([^\s#\\]+)(?:##)? *")
 VARIABLE: Final = re.compile(r"@\{([^{}]*)\}")
-_NOT_EQUAL: Final = re.compile(r"\\neq(?![a-z])")
+_COMMAND: Final = re.compile(r"\\(?:neq(?![a-z])|(?!n)[a-zA-Z]+)")
+"""Any other command that starts with n is a line break followed by a word."""
 _STRAY_MARKUP: Final = re.compile(r"\*\*|\\[a-zA-Z()\[\]=,]|[\^_]\{")
 
 
@@ -37,8 +39,15 @@ def fill_variables(text: str, variables: Variables) -> str:
 def split_formulas(text: str) -> list[str]:
     """Return prose and formulas in turn, starting and ending with prose. Line breaks become real ones."""
     parts = clean_text(text).strip().split("$$")
-    parts[::2] = [_NOT_EQUAL.sub("≠", prose).replace("\\n", "\n") for prose in parts[::2]]
+    parts[::2] = [_COMMAND.sub(_symbol, prose).replace("\\n", "\n") for prose in parts[::2]]
     return parts
+
+
+def _symbol(command: re.Match[str]) -> str:
+    """Return the character of a command such as that for α, which authors also use outside of formulas."""
+    text = replace_tex(f"$${command[0]}$$").strip()
+    is_symbol = len(text) == 1 and unicodedata.category(text) in ("Ll", "Lu", "Sm")
+    return text if is_symbol and not text.isascii() and text != "√" else command[0]
 
 
 def to_markdown(text: str, add_figure: Callable[[str], str]) -> str:
