@@ -43,7 +43,7 @@ from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.quizzes.quiz_records import ExamKey, PracticeKey, QuizAnswerKey
 from lms_desktop.school.quizzes.quizzes import QuizRow, QuizSettingsEdit, get_quiz
 from lms_desktop.school.records import RecordAddress, RecordBlob, RecordContent, RecordRow, list_records
-from lms_desktop.school.schema import AttachedBlob
+from lms_desktop.school.schema import ERASED_HASH, AttachedBlob
 from lms_desktop.trust.item_encryption import generate_item_key, pad, unpad
 from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
 from lms_desktop.wire import InvalidDataError, added_fields, at_version, decode, encode
@@ -270,8 +270,11 @@ async def load_student_paper(session: Session, quiz: QuizRow) -> QuizPaper:
 
 
 async def find_practice_key(session: Session, quiz: QuizRow) -> RecordBlob | None:
-    """Return the latest correction of a practice quiz's key, or None. Raises like `load_record`."""
-    if not quiz.settings.practice:
+    """Return the latest correction of a practice quiz's key. Raises like `load_record`.
+
+    An erased quiz has none, because a correction holds all of its questions.
+    """
+    if not quiz.settings.practice or quiz.manifest == ERASED_HASH:
         return None
     record = await load_record(
         session, PracticeKey, course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot

@@ -37,12 +37,11 @@ class PracticeKey(RecordContent):
 
     TYPE = "practice-key"
     POLICY = RecordPolicy(
-        label=N_("Answer key"),
+        label=N_("Corrected practice quiz"),
         changes=Changes.QUIZZES,
         writers=Writers.INSTRUCTORS,
         readers=Readers.EVERYONE,
         versions=2,
-        audited=False,
         since=2,
     )
 

@@ -34,7 +34,7 @@ from lms_desktop.school.encrypted_items import (
 )
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint, QuizAnswerKey
+from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint, PracticeKey, QuizAnswerKey
 from lms_desktop.school.records import RecordAddress, unlink_blobs
 from lms_desktop.school.rules import (
     CommandContext,
@@ -465,21 +465,27 @@ def is_attempt_submitted(db: Database, attempt: int) -> bool:
 def current_quiz_manifests(db: Database, now_ms: int, courses: Collection[int] | None = None) -> list[bytes]:
     """Return the encrypted questions that a computer keeps, so that an attempt can start on it or move to it.
 
+    They include the latest `PracticeKey` of each quiz, which students use instead.
+
     Args:
         courses: The courses to include, or None for all. Any other contributes the quizzes with an open
             attempt that began in the last six hours.
     """
-    sql = """
-        SELECT a.quiz_manifest FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
+    sql = f"""
+        SELECT a.quiz_manifest, (
+            SELECT i.manifest FROM school_records d CROSS JOIN school_items i ON i.item = d.item
+            WHERE d.course = a.course AND d.type = '{PracticeKey.TYPE}' AND d.assignment = a.stable_id
+                AND d.student = 0 AND d.slot = a.quiz_key_slot AND i.manifest <> zeroblob(32)
+            ORDER BY d.position DESC LIMIT 1)
+        FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
         WHERE a.quiz_manifest <> zeroblob(32) AND NOT a.archived AND r.due > ? AND (
             ? OR a.course IN (SELECT value FROM json_each(?)) OR EXISTS (
                 SELECT 1 FROM school_attempts t
                 WHERE t.assignment = a.assignment AND t.submission IS NULL AND t.started > ?))
         ORDER BY r.due"""
     due, started = now_ms - 14 * deadlines.DAY, now_ms - deadlines.DAY // 4
-    return [
-        manifest for (manifest,) in db.execute(sql, (due, courses is None, str(list(courses or ())), started))
-    ]
+    rows = db.execute(sql, (due, courses is None, str(list(courses or ())), started))
+    return [manifest for row in rows for manifest in row if manifest is not None]
 
 
 class AttemptRow(Row):

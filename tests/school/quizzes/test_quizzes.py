@@ -19,6 +19,7 @@ from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role
+from lms_desktop.school.quizzes.quiz_records import PracticeKey
 from lms_desktop.school.quizzes.quizzes import (
     LOST_START_WINDOW_MS,
     AttemptExtend,
@@ -34,6 +35,8 @@ from lms_desktop.school.quizzes.quizzes import (
     list_attempts,
     list_running_exams,
 )
+from lms_desktop.school.records import RecordSave
+from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.school.submissions.submission_status import list_assignment_statuses
 from lms_desktop.school.submissions.submissions import (
     Submission,
@@ -245,6 +248,17 @@ def test_questions_are_distributed_and_backed_up_until_erased(classroom: Classro
     assert material_manifests(world.db) == current_quiz_manifests(world.db, world.now) == [seed("questions")]
     world.accept(ADMIN, Purge((published_at,), "Wrong course"))
     assert material_manifests(world.db) == current_quiz_manifests(world.db, world.now) == []
+
+
+def test_latest_correction_of_a_practice_quiz_is_distributed_with_it(classroom: Classroom) -> None:
+    world, course = classroom.world, classroom.course
+    quiz = world.add_quiz(classroom.instructor, course, QuizSettings(practice=True))
+    save = RecordSave(PracticeKey.TYPE, course, quiz, None, 0, None, fake_encrypted_item())
+    for name in ("first", "second"):
+        blob = AttachedBlob(seed(name), 100)
+        world.accept(classroom.instructor, replace(save, blob=blob, disclosed_key=seed("key")))
+    assert current_quiz_manifests(world.db, world.now, [course]) == [seed("questions"), seed("second")]
+    assert current_quiz_manifests(world.db, world.now, []) == []
 
 
 def test_a_recovery_does_not_let_students_skip_the_start_for_ever(classroom: Classroom, exam: int) -> None:
