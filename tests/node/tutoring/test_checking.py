@@ -14,14 +14,16 @@ from lms_desktop.protocol.tutor import (
     RelevanceChecked,
     RelevanceReason,
 )
-from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, list_assignments
+from lms_desktop.school.courses.quiz_definition import QuizDefinition
+from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import AttemptStart, SittingEnd
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorHelpLevel, TutorMode
 from lms_desktop.trust.tutor_messages import AnswerStatus, TutorAnswer
 from lms_desktop.wire import required_version
 from tests.node.tutoring.test_dispatcher import Harness
 from tests.school.conftest import classroom
-from tests.school.world import START, Classroom, fake_encrypted_item
+from tests.school.world import START, ZONE, Classroom, fake_encrypted_item, seed
 
 __all__ = ["classroom"]
 
@@ -64,6 +66,32 @@ def test_limit_of_an_assignment_applies_on_the_course_page_until_it_is_due(
     )
     assert level(classroom, classroom.ann) is CheckingLevel.ARITHMETIC
     assert level(classroom, classroom.ann, START + 2 * DAY) is CheckingLevel.FULL
+
+
+def test_limit_of_an_assignment_applies_on_its_own_page_after_it_is_due(classroom: Classroom) -> None:
+    world, course = classroom.world, classroom.course
+    assignment = world.add_assignment(classroom.instructor, course, due=START + DAY)
+    world.accept(
+        classroom.instructor, TutorConfigure(course, assignment, None, TutorMode.HINTS, None, None, None, "")
+    )
+    later = START + 2 * DAY
+    assert checking_level(world.db, classroom.ann, course, assignment, later) is CheckingLevel.ARITHMETIC
+
+
+def test_worker_is_told_to_check_nothing_for_the_student_who_has_an_attempt() -> None:
+    harness = Harness()
+    school = harness.school
+    definition = QuizDefinition(QuizSettings(), seed("questions"), 4_136, seed("key"))
+    content = Assignment("Quiz", "", None, NO_DUE_DATE, ZONE, 1_000)
+    school.execute(school.instructor, AssignmentPublish(school.course, content, None, definition))
+    harness.apply()
+    (quiz,) = [row for row in list_assignments(harness.replica.db, school.course) if row.quiz]
+    school.execute(school.alice, AttemptStart(quiz.assignment, 1, fake_encrypted_item(student=1)))
+    harness.apply()
+    harness.ask()
+    (request,) = harness.sent
+    assert isinstance(request, AuthorisedQuestion)
+    assert request.checking is CheckingLevel.OFF
 
 
 def test_worker_is_told_the_level() -> None:

@@ -6,6 +6,7 @@ import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import gguf
 import msgspec
@@ -234,6 +235,18 @@ def test_weights_are_kept_if_the_result_does_not_read_back(
     assert not mirror.seen
 
 
+def test_weights_are_kept_if_the_result_cannot_be_installed(
+    mirror: Mirror, model: QuantizedModel, store: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as locked_store:
+        locked_store.setattr(model_store, "install_staged", Mock(side_effect=ModelError("In use")))
+        with pytest.raises(ModelError, match="In use"):
+            model_setup.install(model, store)
+    mirror.seen.clear()
+    assert_only_gguf_remains(model_setup.install(model, store), store)
+    assert not mirror.seen
+
+
 def test_space_for_the_weights_and_the_result_is_checked_before_downloading(
     mirror: Mirror, model: QuantizedModel, store: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -274,6 +287,15 @@ def test_other_weights_under_a_catalogue_name_are_never_replaced(
 ) -> None:
     model_store.add_model(write_model(tmp_path / "fine-tuned"), store, name=model.name)
     assert tutor.get_model(model.name, store).architecture == "GPT2LMHeadModel"
+
+
+def test_fine_tuned_copy_of_the_original_is_never_replaced(
+    model: QuantizedModel, store: Path, tmp_path: Path
+) -> None:
+    weights = write_original(tmp_path / "fine-tuned") / "model.safetensors"
+    weights.write_bytes(weights.read_bytes()[:-2] + bytes(2))
+    model_store.add_model(weights.parent, store, name=model.name)
+    assert not tutor.get_model(model.name, store).is_gguf
 
 
 @pytest.mark.usefixtures("model")
