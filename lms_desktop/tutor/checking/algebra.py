@@ -132,6 +132,8 @@ def _check_solving(equations: Sequence[_Equation]) -> dict[int, StepFinding]:
     """Check equations in the same variables. After a solution, one that does not fit starts a new problem."""
     findings: dict[int, StepFinding] = {}
     problem: list[_Equation] = []
+    if [equation.is_solved for equation in equations] == [True, False]:  # "does x = 5 solve 3x + 1 = 10?"
+        equations = equations[::-1]
     for equation in equations:
         if not problem:
             problem = [] if equation.is_solved else [equation]
@@ -159,6 +161,8 @@ def _check_step(problem: Sequence[_Equation], step: _Equation) -> StepFinding:
         return StepFinding(StepResult.UNCHECKED)  # squaring or clearing a denominator adds solutions
     if any(_states(step, root) for equation in problem for root in equation.roots or ()):
         return StepFinding(StepResult.UNCHECKED)  # a candidate that the student may go on to reject
+    if step.is_solved and len(given.roots) > 1 and step.written.may_be_list:
+        return StepFinding(StepResult.UNCHECKED)
     return StepFinding(StepResult.NOT_IMPLIED, _explain_step(problem[-1], step))
 
 
@@ -204,7 +208,7 @@ def _find_lost_root(problem: Sequence[_Equation]) -> dict[int, StepFinding]:
         return {}
     if all(any(_mentions(step, root) for step in partial) for root in roots):
         return {}
-    has_alternative = any(step.written.right.neighbour for step in partial)  # "x = 2 or 3"
+    has_alternative = any(step.written.may_be_list for step in partial)
     return {
         partial[0].position: StepFinding(StepResult.UNCHECKED if has_alternative else StepResult.LOST_ROOT)
     }

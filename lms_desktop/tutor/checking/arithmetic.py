@@ -146,8 +146,9 @@ def _guesses(equality: Equality) -> Iterator[tuple[Equality, Notation]]:
     yield equality, Notation(percent_as_unit=True)
     for side in chain(_other_left_sides(left), _percentage_changes(left)):
         yield equality._replace(left=side), PLAIN
-    is_fraction = [symbol.text for symbol in right.symbols[1::2]] == ["/"] and not left.symbols[0].unit
-    if equality.is_continued and right.numbers and not (is_fraction and _is_tight(right)):
+    is_fraction = [symbol.text for symbol in right.symbols[1::2]] == ["/"] and _is_tight(right)
+    has_fractions = any(symbol.text == "/" for symbol in left.symbols) and not left.symbols[0].unit
+    if equality.is_continued and right.numbers and not (is_fraction and has_fractions):
         yield equality._replace(right=Side(right.numbers[:1])), PLAIN  # 3 + 4 = 7 * 2 = 14
     units = _units(left) | _units(right)
     if len(units) > 1:
@@ -165,6 +166,9 @@ def _other_left_sides(left: Side) -> Iterator[Side]:
     if left.neighbour is not None:  # the word between them may be an operator
         for operator in "+-*/":
             yield _joined(left.neighbour, operator, left)
+    first = left.symbols[0]
+    if first.text == "-" and first.start == 0 and not _is_tight(left):  # it may be a bullet
+        yield Side(left.symbols[1:])
     for index, symbol in enumerate(left.symbols):
         if symbol.text == ":":  # it may end a label
             yield Side(left.symbols[index + 1 :])

@@ -40,7 +40,8 @@ _OPERATORS: Final = {"x": "*", "X": "*", ":": "÷", "±": "+"}
 _POINT_AS_THOUSANDS: Final = re.compile(r"[1-9]\d{0,2}\.\d{3}")
 _FRACTION_AS_DIVISOR: Final = re.compile(r"(÷ ?|/ )([\d.]+/[\d.]+)")
 _FRACTION_BEFORE_FRACTION: Final = re.compile(r"(?<![\d./])([\d.]+/[\d.]+/)([\d.]+/[\d.]+)")
-_PRODUCT_AS_DIVISOR: Final = re.compile(r"([/÷] ?)([\d.]+(?: ?[*×·] ?10|[^\W\d]+)(?:\^-?\d+|[⁰¹²³⁴-⁹⁻]+)?)")
+_EXPONENT: Final = r"(?:\^-?\d+|[⁰¹²³⁴-⁹⁻]+)"
+_PRODUCT_AS_DIVISOR: Final = re.compile(rf"([/÷] ?)([\d.]+(?: ?[*×·] ?10{_EXPONENT}|[^\W\d]+{_EXPONENT}?))")
 _ANGLE: Final = re.compile(r"(sin|cos|tan) ?\(([^()]*)\)")
 
 

@@ -5,6 +5,7 @@ word ends the mathematics. Where that may have cut a side short, the side says s
 """
 
 import re
+import unicodedata
 from collections.abc import Iterator, Sequence
 from enum import Enum, auto
 from itertools import pairwise
@@ -74,31 +75,38 @@ class Equality(NamedTuple):
     """Two neighbouring sides of a chain such as `a = b = c`.
 
     Attributes:
-        text: As the student wrote it.
+        text: As the student wrote it, with normalised signs and spaces.
         line: Counted from 1.
+        end: The index in the normalised line at which `right` ends.
         is_approximate: It was written with ≈.
         follows_prose: Words come directly before `left`.
         is_continued: Another equals sign follows `right`.
+        may_be_list: `right` may be one of several values, as in "x = 2 or -3" and "x = 2,3".
     """
 
     text: str
     line: int
+    end: int
     left: Side
     right: Side
     is_approximate: bool = False
     follows_prose: bool = False
     is_continued: bool = False
+    may_be_list: bool = False
 
 
 class OtherMathematics(NamedTuple):
-    """A line without an equality that has an inequality, or is nothing but an expression."""
+    """Text that cannot be checked: an inequality, an expression alone on its line, or a conclusion."""
 
     text: str
     line: int
 
 
 _SUPERSCRIPT: Final = "⁰¹²³⁴-⁹⁻"
-_LETTER: Final = rf"[^\W\d_{_SUPERSCRIPT}¼-¾⅐-⅞π]"
+_MARKS: Final = "".join(filter(lambda char: unicodedata.category(char)[0] == "M", map(chr, range(0x2000))))
+"""Accents and the vowel signs of scripts such as Devanagari, which `re` does not count as letters."""
+_LETTER: Final = rf"(?:[^\W\d_{_SUPERSCRIPT}¼-¾⅐-⅞π]|[{_MARKS}])"
+_SIGN_VARIANTS: Final = str.maketrans("٫٬٪％＋－＊／＝（）✕", ".'%%+-*/=()×")
 _CURRENCY: Final = "[$¢-¥₠-₿]"
 _NUMBER: Final = (
     rf"(?:\d+ ?)?{VULGAR_FRACTION}|\d+ \d{{1,2}}/\d+(?![.,]?\d)"
@@ -107,11 +115,11 @@ _NUMBER: Final = (
 )
 _SYMBOL: Final = re.compile(
     rf"(?:(?P<before>{_CURRENCY}) ?)?(?P<NUMBER>(?:{_NUMBER})(?: ?%)?)(?: ?(?P<after>{_CURRENCY}(?!\d)|°))?"
-    r"|(?P<STOP>[-=]+>|<=>|[→⇒⇔∴;,?\"“”«»`。，、؟،]"
+    r"|(?P<STOP>[-=]+>|<=>|[→⇒⇔∴;,?\"“”«»`。，、؟،।]"
     r"|\.(?!\d)|(?<![\d)])(?<![\d)] ):|:(?! ?[\d(])|(?<! ): |(?<![\d)])!(?!=)"
-    r"|^ *[-*•] (?=.*=))"
-    r"|(?P<UNKNOWN>[<>!=+*/-]=+|//)"
-    r"|(?P<EQUALS>[=≈＝])"
+    r"|^[*•] (?=.*=))"
+    r"|(?P<UNKNOWN>[<>!=+*/-]=+|//|\\[A-Za-z]+|\bd/d[a-z]\b)"  # also TeX commands and derivatives
+    r"|(?P<EQUALS>[=≈])"
     r"|(?P<OPERATOR>\*\*|[-+−–*×·⋅/÷^±:]|(?:(?<=[\d)%])|(?<=\d ))[xX](?=\.?\d))"
     rf"|(?P<FUNCTION>√|(?:{'|'.join(FUNCTIONS)})(?= ?\())"
     r"|(?P<CONSTANT>π|pi\b)"
@@ -127,9 +135,11 @@ _UNIT: Final = re.compile(
     rf"| ?\((?P<remark>{_LETTER}{{2}}[^()\d=]*)\)"
 )
 _AFTER_UNIT: Final = re.compile(rf" *(?:(?P<equals>[=≈])|[-+−–*×·⋅/÷)]|[xX] *[\d(.]|[xX] *{_CURRENCY})")
+_NEGATIVE_VALUE: Final = re.compile(r" [-−]\d[^=]*$")
 _ATTACHED_LETTERS: Final = re.compile(rf"(?<=\d){_LETTER}+")
 _SINGLE_LETTER: Final = re.compile(rf"(?<!{_LETTER})[A-Za-zα-ω](?!{_LETTER}|['’])")
 _LIST_MARKER: Final = re.compile(r"^ *\(?\w{1,2}[.)] ")
+_PLUS_MINUS: Final = re.compile(r"(?<==) ?\+/?-")
 _INEQUALITY: Final = re.compile(r"[\w)] *(?:[<>]=?|[≤≥≠]) *[-(]?\d")
 _MAX_PRODUCT_LETTERS: Final = 3  # as in 2abc
 _PROSE: Final = (SymbolKind.WORD, SymbolKind.STOP, SymbolKind.UNKNOWN)
@@ -140,8 +150,8 @@ def read_work(text: str) -> Iterator[Equality | OtherMathematics]:
     """Yield the mathematics in a text, in order. A line that starts with `=` continues the one above."""
     above = Side(())
     above_text = ""
-    for number, raw_line in enumerate(text.splitlines(), 1):
-        line = _LIST_MARKER.sub("", " ".join(raw_line.split()))
+    lines = _normalise_lines(text)
+    for number, line in enumerate(lines, 1):
         symbols = _resolve_times(_resolve_remarks(list(_scan(line))))
         runs = list(_find_runs(symbols))
         for start, end in runs:
@@ -149,28 +159,69 @@ def read_work(text: str) -> Iterator[Equality | OtherMathematics]:
             sides = _split_sides(symbols, start, signs, end)
             for position, (left, right) in enumerate(pairwise(sides)):
                 sign = symbols[signs[position]]
-                written = line[(left.symbols or [sign])[0].start : (right.symbols or [sign])[-1].end]
+                right_end = (right.symbols or [sign])[-1].end
+                written = line[(left.symbols or [sign])[0].start : right_end]
                 is_continuation = signs[position] == 0
                 yield Equality(
                     f"{above_text} {written}".strip() if is_continuation else written,
                     number,
+                    right_end,
                     above if is_continuation else left,
                     right,
                     is_approximate=sign.text == "≈",
                     follows_prose=position == 0 and start > 0 and symbols[start - 1].kind is SymbolKind.WORD,
                     is_continued=position + 1 < len(signs),
+                    may_be_list=_may_be_list(right, symbols[end : end + 4]),
                 )
             above = sides[-1]
             above_text = line[above.symbols[0].start : above.symbols[-1].end] if above.symbols else ""
         if symbols and (not runs or any(symbol.kind is SymbolKind.WORD for symbol in symbols[runs[-1][1] :])):
             above = above._replace(is_cut=True)
-        if _is_other_mathematics(line, symbols) and not _is_continued(text, number):
+        if _is_other_mathematics(line, symbols) and not _is_continued(lines, number):
             yield OtherMathematics(line, number)
+
+
+def find_conclusion(text: str, last: Equality) -> OtherMathematics | None:
+    """Return the last text after `last` that has a number other than its result, such as "so it is 84"."""
+    lines = _normalise_lines(text)
+    lines[last.line - 1] = lines[last.line - 1][last.end :]
+    is_result = last.right.is_number and (not last.left.variables or len(last.left.symbols) == 1)
+    result = _signed_numbers(last.right.symbols) if is_result else set()
+    for number in range(len(lines), last.line - 1, -1):
+        line = lines[number - 1]
+        if _signed_numbers(list(_scan(line))) - result:
+            return OtherMathematics(line.strip(" ,.;"), number)
+    return None
 
 
 def has_words(text: str) -> bool:
     """Return whether a text has anything besides mathematics, units and punctuation."""
-    return any(symbol.kind is SymbolKind.WORD for line in text.splitlines() for symbol in _scan(line))
+    return any(symbol.kind is SymbolKind.WORD for line in _normalise_lines(text) for symbol in _scan(line))
+
+
+def _normalise_lines(text: str) -> list[str]:
+    """Unify signs and spaces, and remove list markers. A dash is one only if every equality has it."""
+    lines = [" ".join(line.split()) for line in text.translate(_SIGN_VARIANTS).splitlines()]
+    lines = [_PLUS_MINUS.sub(" ±", _LIST_MARKER.sub("", line)) for line in lines]
+    equalities = [line for line in lines if "=" in line]
+    if len(equalities) > 1 and all(line.startswith("- ") for line in equalities):
+        return [line.removeprefix("- ") for line in lines]
+    return lines
+
+
+def _signed_numbers(symbols: Sequence[Symbol]) -> set[tuple[bool, str]]:
+    """Return (whether a minus comes before it, digits) for each number."""
+    return {
+        (index > 0 and symbols[index - 1].text in "-−", symbol.text)
+        for index, symbol in enumerate(symbols)
+        if symbol.kind is SymbolKind.NUMBER
+    }
+
+
+def _may_be_list(side: Side, following: Sequence[Symbol]) -> bool:
+    kinds = {symbol.kind for symbol in following}
+    has_comma = any("," in number.text for number in side.numbers)
+    return has_comma or (SymbolKind.NUMBER in kinds and SymbolKind.EQUALS not in kinds)
 
 
 def _is_other_mathematics(line: str, symbols: Sequence[Symbol]) -> bool:
@@ -181,8 +232,8 @@ def _is_other_mathematics(line: str, symbols: Sequence[Symbol]) -> bool:
     return is_expression or bool(_INEQUALITY.search(line))
 
 
-def _is_continued(text: str, line_number: int) -> bool:
-    return "".join(text.splitlines()[line_number : line_number + 1]).lstrip().startswith(("=", "≈"))
+def _is_continued(lines: Sequence[str], line_number: int) -> bool:
+    return line_number < len(lines) and lines[line_number].startswith(("=", "≈"))
 
 
 def _scan(line: str) -> Iterator[Symbol]:
@@ -241,7 +292,8 @@ def _with_unit(
         starts_new_chain = follows_equals and following["equals"]  # "= 12 and the total = 5"
         if starts_new_chain or len(match["rest"].split()[-1]) == 1:
             following = None
-    if following is not None:
+    is_alternative = follows_equals and _NEGATIVE_VALUE.match(line, match.end())  # "x = 3 or -3"
+    if following is not None and not is_alternative:
         return number._replace(end=match.end(), unit=unit)
     is_plain_word = first is None or (
         match[0][0] == " " and "/" not in match[0] and match["first"] == first[0]
@@ -327,6 +379,10 @@ def _split_sides(symbols: Sequence[Symbol], start: int, signs: Sequence[int], en
 def _with_preceding(side: Side, nearest_first: Sequence[Symbol]) -> Side:
     if _starts_with_operator(side):
         return side._replace(is_cut=True)  # "total + 3"
+    before = nearest_first[0]
+    first = side.symbols[0]
+    if before.kind is SymbolKind.WORD and first.kind is SymbolKind.OPEN and before.end == first.start:
+        return side._replace(is_cut=True)  # an unknown function, as in "log2(8)"
     match [symbol.kind for symbol in nearest_first]:
         case [SymbolKind.STOP, *_] | [_, SymbolKind.NUMBER, SymbolKind.EQUALS]:  # "= 12 so 12 + 1"
             return side

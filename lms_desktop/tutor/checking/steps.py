@@ -8,7 +8,13 @@ from lms_desktop.tutor.checking.algebra import check_algebra
 from lms_desktop.tutor.checking.arithmetic import check_arithmetic
 from lms_desktop.tutor.checking.findings import StepFinding, StepResult
 from lms_desktop.tutor.checking.mistakes import Mistake
-from lms_desktop.tutor.checking.reading import Equality, OtherMathematics, SymbolKind, read_work
+from lms_desktop.tutor.checking.reading import (
+    Equality,
+    OtherMathematics,
+    SymbolKind,
+    find_conclusion,
+    read_work,
+)
 
 MAX_COST: Final = 1_500
 """The budget for one text. Each symbol costs 1."""
@@ -28,6 +34,8 @@ class CheckedStep(NamedTuple):
 
 def check_work(text: str, *, allows_algebra: bool = True) -> list[CheckedStep]:
     """Return the steps in a text, in order. Names and given values, such as `mass = 60 g`, are not steps.
+
+    If the last step holds, any later text with another number is added as an `UNCHECKED` step.
 
     Args:
         text: Prose or lines of working, in any language.
@@ -51,10 +59,18 @@ def check_work(text: str, *, allows_algebra: bool = True) -> list[CheckedStep]:
     indexes = list(algebra)
     for position, finding in check_algebra(list(algebra.values())).items():
         findings[indexes[position]] = finding if allows_algebra else StepFinding(StepResult.WITHHELD)
-    return [
+    steps = [
         CheckedStep(parts[index].text, parts[index].line, index in algebra, *findings[index])
         for index in sorted(findings)
     ]
+    if steps and steps[-1].result.is_confirmed:
+        last = parts[max(findings)]
+        assert isinstance(last, Equality)
+        if indexes[:1] == [max(findings)] and last.right.is_number:  # a value proposed before its equation
+            last = algebra[indexes[-1]]
+        if conclusion := find_conclusion(text, last):
+            steps.append(CheckedStep(conclusion.text, conclusion.line, False, StepResult.UNCHECKED))
+    return steps
 
 
 def _is_naming(part: Equality | OtherMathematics) -> bool:

@@ -58,16 +58,13 @@ def write_verdict(steps: Sequence[CheckedStep], *, names_mistakes: bool = True) 
         mistake = steps[wrong].mistake
         advice = _MISTAKES[mistake] if mistake is not None and names_mistakes else ""
         return join_texts(_describe_wrong(steps[wrong]), advice, *_describe_unchecked(steps[:wrong]))
-    confirmed = [step for step in steps if step.result.is_confirmed]
-    unchecked = _describe_unchecked(steps)
-    if not confirmed:
-        return join_texts(*unchecked, METHOD_NOT_CHECKED) if unchecked else NOTHING_TO_CHECK
-    rounded = [
-        translatable("{step} holds only after rounding.", step=_quote(step))
-        for step in confirmed
-        if step.result is StepResult.ROUNDED
-    ]
-    return join_texts(_describe_confirmed(confirmed), *rounded[:1], *unchecked, METHOD_NOT_CHECKED)
+    notes = []
+    if exact := [step for step in steps if step.result is StepResult.HOLDS]:
+        notes.append(_describe_exact(exact))
+    if rounded := [step for step in steps if step.result is StepResult.ROUNDED]:
+        notes.append(_describe_rounded(rounded))
+    notes += _describe_unchecked(steps)
+    return join_texts(*notes, METHOD_NOT_CHECKED) if notes else NOTHING_TO_CHECK
 
 
 def _describe_wrong(step: CheckedStep) -> Text:
@@ -92,15 +89,26 @@ def _describe_wrong(step: CheckedStep) -> Text:
     )
 
 
-def _describe_confirmed(steps: Sequence[CheckedStep]) -> Text:
+def _describe_rounded(steps: Sequence[CheckedStep]) -> Text:
+    first = _quote(steps[0])
+    if len(steps) == 1:
+        return translatable("{step} is not exact: it holds only after rounding.", step=first)
+    return translatable(
+        "{count} steps are not exact, starting with {step}: they hold only after rounding.",
+        count=len(steps),
+        step=first,
+    )
+
+
+def _describe_exact(steps: Sequence[CheckedStep]) -> Text:
     is_algebra = any(step.is_algebra for step in steps)
     if len(steps) == 1:
         if is_algebra:
             return translatable("The algebra holds in {step}.", step=_quote(steps[0]))
         return translatable("The arithmetic holds in {step}.", step=_quote(steps[0]))
     if is_algebra:
-        return translatable("The algebra holds in the {count} steps that I checked.", count=len(steps))
-    return translatable("The arithmetic holds in the {count} steps that I checked.", count=len(steps))
+        return translatable("The algebra holds in {count} steps.", count=len(steps))
+    return translatable("The arithmetic holds in {count} steps.", count=len(steps))
 
 
 def _describe_unchecked(steps: Sequence[CheckedStep]) -> list[Text]:

@@ -12,15 +12,17 @@ from lms_desktop.protocol.tutor import (
     CheckingLevel,
     Document,
     QuestionUpdate,
+    RelevanceReason,
     SourcesRetrieved,
 )
 from lms_desktop.trust.tutor_messages import StudyKind, StudyTask
+from lms_desktop.tutor.checking.requests import screen_for_work
 from lms_desktop.tutor.checking.verdicts import NOTHING_TO_CHECK, OFF_DURING_ATTEMPT
 from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClassifier
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import IndexStore
-from lms_desktop.tutor.worker import IndexedCourse, RetrievalThread
+from lms_desktop.tutor.worker import IndexedCourse, RetrievalThread, without_work
 from tests.tutor.courses import make_question
 
 TEXTS = (
@@ -33,6 +35,10 @@ TEXTS = (
 NEITHER = (
     "Two independent events each have probability 0.3. The probability that neither happens is "
     "1 - 0.3 * 0.3 = 0.91. Is my answer right?"
+)
+TRACEBACK = (
+    'Traceback (most recent call last):\n  File "count.py", line 1, in <module>\n    x = x + 1\n'
+    "NameError: name 'x' is not defined"
 )
 ABOUT_EVENTS = "what are independent events"
 
@@ -104,6 +110,14 @@ def test_request_without_mathematics_never_reaches_the_model(tutor: WorkTutor, t
     assert tutor.generated_for is None
 
 
+@pytest.mark.parametrize("text", ["x = 5 for 3x+1=10?", "does x = 5 solve the equation 3x + 1 = 10"])
+def test_value_proposed_before_its_equation_is_work(tutor: WorkTutor, text: str) -> None:
+    assert tutor.ask(text).generated_for is None
+    assert (
+        "mistake that I found is in “x = 5”" in tutor.ask(text, study=StudyTask(StudyKind.CHECK)).work_check
+    )
+
+
 def test_declared_request_is_checked_whatever_it_says(tutor: WorkTutor) -> None:
     assert tutor.ask(ABOUT_EVENTS, study=StudyTask(StudyKind.CHECK)).work_check == str(NOTHING_TO_CHECK)
     assert tutor.generated_for is None
@@ -140,6 +154,20 @@ def test_model_sees_neither_earlier_work_nor_a_quiz_answer(tutor: WorkTutor) -> 
     request = tutor.ask(ABOUT_EVENTS, attached_text="My answer: 0.9", study=explain).generated_for
     assert request is not None
     assert not request.attached_text
+
+
+def test_model_does_not_see_earlier_steps_that_asked_for_nothing(tutor: WorkTutor) -> None:
+    request = tutor.ask(ABOUT_EVENTS, history=(("why does 3x + 1 = 10 give x = 5", TEXTS[2]),)).generated_for
+    assert request is not None
+    assert not request.history
+
+
+def test_model_sees_a_failed_program_unless_it_is_asked_for_a_verdict(course: IndexedCourse) -> None:
+    request = replace(make_question("why does the assignment fail"), attached_text=TRACEBACK)
+    assert screen_for_work(request, RelevanceReason.TRACEBACK, course.classifier).allows_generation
+    assert without_work(request, course).attached_text == TRACEBACK
+    request = replace(request, text="Is my answer right?")
+    assert not screen_for_work(request, RelevanceReason.TRACEBACK, course.classifier).allows_generation
 
 
 def test_model_does_not_reword_a_check(tutor: WorkTutor) -> None:

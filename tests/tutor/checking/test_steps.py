@@ -48,7 +48,17 @@ def verdict(work: str) -> str:
         "sin(30) = 0.5",
         "√16 + 2³ = 12",
         "1) 3 + 4 = 7\n2) 7 * 2 = 14",
-        "- 3 + 4 = 7",
+        "- 3 + 4 = 7\n- 7 * 2 = 14",
+        "- 3 + 5 = 2",
+        "- 2x + 3 = 11\n- 2x = 8\nx = -4",
+        "٢٫٥ + ١٫٥ = ٤",
+        "١٬٠٠٠ × ٢٠٪ = ٢٠٠",
+        "３＋４＝７",
+        "उत्तर है ३ किलो + ४ किलो = ७ किलो।",
+        "x^2 = 9\nx = +-3",
+        "x^2 = 9\nx = +/- 3",
+        "12 * 4 = 48, so the answer is 48.",
+        "2x = 8\nx = 4\nThe answer is 4",
         "(since 3 + 4 = 7)",
         "2 + 3 * 4\n= 2 + 12\n= 14",
         "٣ + ٤ = ٧",
@@ -65,6 +75,7 @@ def verdict(work: str) -> str:
         "x^2 - 2x + 1 = 0\nx = 1",
         "$45 / 3 = $15/hour",
         "100 = 5a\n20 = a",
+        "is x = 3 the solution of 3x + 1 = 10",
         "12/n = 4\n12 = 4n\nn = 3",
         "2x = 4\nx = 2\n3x = 9\nx = 3",
         "v = u + a*t\nv - u = a*t",
@@ -80,6 +91,42 @@ def test_sound_work_holds(work: str) -> None:
 def test_rounding_is_accepted_and_mentioned(work: str) -> None:
     assert [step.result for step in check_work(work)] == [StepResult.ROUNDED]
     assert "only after rounding" in verdict(work)
+
+
+@pytest.mark.parametrize("work", ["2.5 * 3 = 7", "1/2 + 1/3 = 1", "2x = 7\nx = 4"])
+def test_step_that_needs_rounding_is_not_said_to_hold_as_written(work: str) -> None:
+    assert "is not exact" in verdict(work)
+    assert "holds in" not in verdict(work)
+
+
+@pytest.mark.parametrize(
+    ("work", "conclusion"),
+    [
+        ("2x + 3 = 11\n2x = 8\n5", "5"),
+        ("2x + 3 = 11\n2x = 8\nx vaut 8\nC'est bon ?", "x vaut 8"),
+        ("2x + 3 = 11\n2x = 8\nX = 5", "X = 5"),
+        ("12 * 4 = 48, so the answer is 84", "so the answer is 84"),
+        ("12 * 4 = 48\n48 plus 7 is 56", "48 plus 7 is 56"),
+        ("3 - 8 = -5\nanswer = 5", "answer = 5"),
+    ],
+)
+def test_conclusion_after_the_last_step_is_reported_as_not_checked(work: str, conclusion: str) -> None:
+    assert f"I could not check “{conclusion}”" in verdict(work)
+
+
+@pytest.mark.parametrize(
+    "work",
+    [
+        "x^2 = 9\nx = 3, -3",
+        "x^2 = 9\nx = 3 ou -3",
+        "x^2 - 5x + 6 = 0\nx = 2,3",
+        "3 + 4 = 7 + 2 = 9",
+        "5 * 4 = 20/2 = 10",
+    ],
+)
+def test_listed_solutions_and_running_totals_are_not_called_mistakes(work: str) -> None:
+    assert first_wrong(work) is None
+    assert "could not check" in verdict(work)
 
 
 @pytest.mark.parametrize(
@@ -100,6 +147,9 @@ def test_rounding_is_accepted_and_mentioned(work: str) -> None:
         ("20% of 50 = 12", "50 = 12", None),
         ("64 + 57 = 120", "64 + 57 = 120", None),
         ("10/3 = 3.4", "10/3 = 3.4", None),
+        ("60/2*10 = 3", "60/2*10 = 3", Mistake.OTHER_OPERATION),
+        ("मेरा जवाब है ३ + ४ = ८", "३ + ४ = ८", None),
+        ("٢٫٥ + ١٫٥ = ٥", "= ٥", None),
         ("2(x + 3) = 2x + 3", "2(x + 3) = 2x + 3", Mistake.PARTLY_DISTRIBUTED),
         ("5 - (x + 2)\n= 5 - x + 2", "5 - (x + 2) = 5 - x + 2", Mistake.PARTLY_DISTRIBUTED),
         ("(x + 3)² = x² + 9", "(x + 3)² = x² + 9", Mistake.POWER_OF_SUM),
@@ -139,6 +189,11 @@ def test_lost_root_is_found(work: str, step: str) -> None:
         "1/0 = 0",
         "2x + 1 < 7",
         "9^9^9^9 = 1",
+        "- 3 - 5 = -2",
+        "log2(8) = 3",
+        "racine(9 + 16) = 5",
+        "d/dx(x^2 + 3x) = 2x + 3",
+        r"10 \div 2 + 1 = 6",
     ],
 )
 def test_doubtful_work_is_reported_as_not_checked(work: str) -> None:
