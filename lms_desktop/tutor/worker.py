@@ -64,6 +64,7 @@ from lms_desktop.resources import resource
 from lms_desktop.system.limited_process import lower_thread_priority
 from lms_desktop.system.subprocesses import exit_with_parent
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, extractive_answer
+from lms_desktop.tutor.checking.reading import has_words
 from lms_desktop.tutor.checking.requests import screen_for_work, shows_work
 from lms_desktop.tutor.ingest.assignment_tasks import Task, parse_tasks
 from lms_desktop.tutor.ingest.chunking import split_sentences
@@ -658,7 +659,9 @@ class RetrievalThread(threading.Thread):
         routed = course.route(request, classification)
         decision = routed.classification.decision
         sources: tuple[QuotedPassage, ...] = ()
-        if decision.verdict is AnswerStatus.ANSWERED and decision.reason in _QUOTED_BESIDE_CHECK:
+        is_related = decision.verdict is AnswerStatus.ANSWERED and decision.reason in _QUOTED_BESIDE_CHECK
+        # Bare mathematics names no topic, and matches any passage with similar digits.
+        if is_related and (has_words(request.text) or has_words(request.attached_text)):
             decision, sources = select_sources(request, course, routed, will_generate=False)
         if decision.reason != RelevanceReason.DRAFT:
             decision = replace(decision, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.WORK_CHECK)

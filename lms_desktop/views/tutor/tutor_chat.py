@@ -197,6 +197,9 @@ class TutorChatPage(Page):
             else _("Your question about this assignment"),
             api.MAX_QUESTION_LENGTH,
         )
+        self.composer.setPlaceholderText(
+            "\n".join((self.composer.placeholderText(), _("Shift+Enter starts a new line.")))
+        )
         self._draft = TextAutosave(self.composer, self.context)
         self.privacy_note = label(
             _("Your instructors and teaching assistants can read this conversation. Other students cannot.")

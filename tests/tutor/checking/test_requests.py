@@ -136,6 +136,16 @@ def test_question_with_equalities_is_answered_as_usual(tutor: WorkTutor, text: s
     assert not tutor.work_check
 
 
+@pytest.mark.parametrize("text", ["3x + 1 = 10\n3x = 11", "1/3 + 1/10 = 2/13"])
+def test_bare_mathematics_gets_no_quotes(tutor: WorkTutor, text: str) -> None:
+    assert "mistake" in tutor.ask(text).work_check
+    assert not tutor.has_quotes
+
+
+def test_work_that_names_its_topic_gets_quotes(tutor: WorkTutor) -> None:
+    assert tutor.ask(NEITHER).has_quotes
+
+
 def test_attached_calculation_is_checked(tutor: WorkTutor) -> None:
     assert "(line 2)" in tutor.ask("what is density", attached_text="m = 60 g\n60 / 20 = 4").work_check
 
