@@ -239,6 +239,9 @@ class CourseImportDialog(_CourseTransferDialog):
             self.cancel_button.hide()
             relabel(self.submit_button, _("Close"))
             self.show_report(_("The course was imported, with these further problems."), problems)
+        elif self._choice is not None:
+            self.messages.success(_("Lessons imported. Publish their drafts on the Plan tab."))
+            self.accept()
         else:
             self.messages.success(_("Course imported"))
             self.accept()

@@ -79,6 +79,7 @@ def test_a_student_practises_an_imported_lesson(
     assert imported_names(omar, bank) == []
     omar.press("course_import.ok", settle=False)
     omar.wait_until_closed("course_import")
+    omar.wait_for_text("Publish their drafts on the Plan tab.")
     assert imported_names(omar, bank) == ["Practice (cube1a)"]
 
     drafts = omar.run(load_records(bank.session, QuizDraft, course=bank.course))
