@@ -62,7 +62,8 @@ async def quiz_result_screens(camera: Camera, school: DemoSchool) -> None:
 
 
 async def _capture_hints(camera: Camera, window: AppWindow, course: int) -> None:
-    await camera.capture_page("practice-question", window, Route("practice", course, "", "guided practice"))
+    route = Route("practice", course, "Introduction to Algorithms", "guided practice")
+    await camera.capture_page("practice-question", window, route)
     for name in ("practice.check", "hints.next"):
         control = window.findChild(QPushButton, name)
         assert control is not None

@@ -33,6 +33,7 @@ from lms_desktop.formats.course_references import Reference, parse_reference
 from lms_desktop.i18n import _
 from lms_desktop.protocol.tutor import REVIEW_QUESTIONS_PER_ANSWER
 from lms_desktop.school.courses.assignments import list_assignments
+from lms_desktop.school.quizzes.practice_results import PracticeResult
 from lms_desktop.school.quizzes.quizzes import QuizRow, list_running_exams
 from lms_desktop.school.records import RecordBlob
 
@@ -44,12 +45,16 @@ REVIEW_QUESTIONS_PER_SKILL: Final = 3
 
 @dataclass(frozen=True, slots=True, eq=False)
 class QuizQuestion:
-    """A question of a practice quiz, with the text-only item that introduces it, if any."""
+    """A question of a practice quiz, with the text-only item that introduces it, if any.
+
+    `token` names its result. A corrected question keeps it, so that a new try replaces an unsent result.
+    """
 
     quiz: QuizRow
     item: QuizItem
     prompt: ItemPrompt
     introduction: ItemPrompt | None
+    token: str
 
     @property
     def skills(self) -> tuple[str, ...]:
@@ -111,6 +116,7 @@ class PracticeRound:
         self._session, self._course = session, course
         self._has_quizzes = False
         self._corrections: dict[int, RecordBlob | None] = {}  # the latest applied, by quiz
+        self._tried: set[QuizQuestion] = set()
         self._previous: PracticeQuestion | None = None
         self._review_offset: int | None = 0 if quiz is None and not skills else None
         self._asked_ms = 0
@@ -199,14 +205,18 @@ class PracticeRound:
         """Show the current question's answer, unless it has hints and the response is not correct.
 
         A wrong response then starts the `walkthrough`. One that cannot be marked does not.
+        A first try is noted at once, because a student who is stuck may never go on to the next question.
         """
         question = self.queue[0]
-        if not (isinstance(question, QuizQuestion) and question.item.hints):
+        if not isinstance(question, QuizQuestion):
             self.reveal()
             return
         self.response = self.response or Response(question.prompt.item)
         scored = question.score(self.response)
-        if scored.result.review.credit == FULL_CREDIT:
+        is_correct = scored.result.review.credit == FULL_CREDIT
+        if not scored.is_manual:
+            self._note_first_try(question, is_correct=is_correct)
+        if is_correct or not question.item.hints:
             self.reveal()
             return
         self.needs_retry = True
@@ -227,7 +237,7 @@ class PracticeRound:
         if self.walkthrough is not None:
             is_correct = False
         question = self._previous = self.queue.popleft()
-        if isinstance(question, QuizQuestion) and is_correct is not None and question not in self.missed:
+        if isinstance(question, QuizQuestion) and is_correct is not None:
             self._note_first_try(question, is_correct=is_correct)
         self._clear_work()
         if is_correct is None:
@@ -239,16 +249,17 @@ class PracticeRound:
             self.queue.insert(RETRY_GAP, question)
 
     def _note_first_try(self, question: QuizQuestion, *, is_correct: bool) -> None:
-        scored = question.score(self.response or Response(question.prompt.item))
-        note_result(
-            self._session,
-            question.quiz,
-            question.prompt.item,
-            time_ms=self._asked_ms,
-            skills=question.skills,
-            is_correct=is_correct,
-            is_self_marked=scored.is_manual and self.walkthrough is None,
+        if question in self._tried:
+            return
+        self._tried.add(question)
+        quiz = question.quiz
+        index = question.prompt.item
+        is_self_marked = question.score(self.response or Response(index)).is_manual
+        results = (
+            PracticeResult(skill, quiz.assignment, index, self._asked_ms, is_correct, is_self_marked)
+            for skill in question.skills
         )
+        note_result(self._session, quiz.course, results, question.token)
 
     def _clear_work(self) -> None:
         self.response = None
@@ -324,9 +335,8 @@ class PracticeRound:
             if not prompt.fields:
                 introduction = prompt
             elif prompt.item not in quiz.withdrawn and prompt.kind != FileUpload.kind():
-                questions.append(
-                    QuizQuestion(quiz, paper.answer_key.items[prompt.item], prompt, introduction)
-                )
+                item = paper.answer_key.items[prompt.item]
+                questions.append(QuizQuestion(quiz, item, prompt, introduction, secrets.token_hex(8)))
         return questions
 
 

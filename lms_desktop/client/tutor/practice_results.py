@@ -22,7 +22,6 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.tutor.mastery import question_skills
 from lms_desktop.school import limits
 from lms_desktop.school.quizzes.practice_results import PADDED_RESULTS_BYTES, PracticeResult, PracticeResults
-from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.records import list_records
 from lms_desktop.wire import Number, Record, encode
 
@@ -51,26 +50,17 @@ def keeps_results(session: Session) -> bool:
     return session.person.role is Role.STUDENT and session.supports(PracticeResults)
 
 
-def note_result(
-    session: Session,
-    quiz: QuizRow,
-    index: int,
-    *,
-    skills: Sequence[str],
-    time_ms: int,
-    is_correct: bool,
-    is_self_marked: bool = False,
-) -> None:
-    """Keep a first try at question `index` on this computer for `send_results`, if the user `keeps_results`.
+def note_result(session: Session, course: int, results: Iterable[PracticeResult], token: str) -> None:
+    """Keep a first try on this computer for `send_results`, if the user `keeps_results`.
 
     It never waits. A failure to write is reported through `Session.on_draft_error`.
+
+    Args:
+        results: One for each skill of the question.
+        token: A random name for the try. It replaces an unsent try with the same name.
     """
     if keeps_results(session):
-        results = tuple(
-            PracticeResult(skill, quiz.assignment, index, time_ms, is_correct, is_self_marked)
-            for skill in skills
-        )
-        session.drafts.save_soon(_PREFIX + secrets.token_hex(8), _UnsentResults(quiz.course, results))
+        session.drafts.save_soon(_PREFIX + token, _UnsentResults(course, tuple(results)))
 
 
 class AttemptResults:
@@ -91,15 +81,16 @@ class AttemptResults:
         self._tried.add(response.item)
         item = key.items[response.item]
         scored = score_response(item, prompt, response, ResponseMark())
-        if not scored.is_manual:
-            note_result(
-                self._session,
-                attempt.quiz,
-                response.item,
-                skills=question_skills(item, attempt.quiz.title),
-                time_ms=attempt.clock.now_ms(),
-                is_correct=scored.result.review.credit == FULL_CREDIT,
-            )
+        if scored.is_manual:
+            return
+        quiz = attempt.quiz
+        is_correct = scored.result.review.credit == FULL_CREDIT
+        time_ms = attempt.clock.now_ms()
+        results = (
+            PracticeResult(skill, quiz.assignment, response.item, time_ms, is_correct, False)
+            for skill in question_skills(item, quiz.title)
+        )
+        note_result(self._session, quiz.course, results, secrets.token_hex(8))
 
 
 async def send_results(session: Session) -> None:

@@ -359,7 +359,9 @@ class StudentDashboard(DashboardPage):
                         f"dashboard.{group.name.lower()}", _(heading), items, build_row, count=len(items)
                     )
                 )
-        main += review_cards(self.context, self._reviews)
+        reviews = review_cards(self.context, self._reviews)
+        if not overview.due:
+            main += reviews
         if not overview.progress:
             message = _("Your courses will appear here once an instructor enrols you.")
             main.append(Card(EmptyState("book", _("You are not enrolled in any courses"), message)))
@@ -386,6 +388,8 @@ class StudentDashboard(DashboardPage):
                 else _("Feedback")
             )
             side.append(ListCard("dashboard.grades", heading, overview.feedback, self._build_feedback_row))
+        if overview.due:  # Below the assignments, they would be out of view.
+            side += reviews
         if overview.progress:
             side.append(progress_card(overview.progress))
         self.fill_columns(main, side)

@@ -5,6 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 from msgspec.structs import replace
+from PySide6.QtCore import QPoint
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.items import PracticeHint, QuizItem
@@ -16,8 +17,11 @@ from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.quizzes.publishing import load_staff_paper, load_student_paper, replace_answer_key
 from lms_desktop.client.records import load_records, save_record, upload_blob
 from lms_desktop.client.session import Session
+from lms_desktop.client.tutor.practice_results import load_own_history
+from lms_desktop.client.tutor.reviews import DueReview
 from lms_desktop.school.quizzes.quiz_records import PracticeKey
 from lms_desktop.school.quizzes.quizzes import QuizRow
+from lms_desktop.views.home import dashboard
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.screen.page import Route
@@ -69,6 +73,12 @@ def is_in_view(widget: QWidget) -> bool:
     return widget.visibleRegion().boundingRect() == widget.rect()
 
 
+def first_tries(mia: Actor, quiz: QuizRow) -> list[bool]:
+    """Return whether each saved result of the quiz was right, once per try rather than per skill."""
+    results = mia.run(load_own_history(mia.window.session, quiz.course)).results
+    return [result.is_correct for result in results if result.skill == GUIDED.skills[0]]
+
+
 def test_hints_follow_a_wrong_answer_one_at_a_time(omar: Actor, mia: Actor) -> None:
     practise(mia, publish(omar, GUIDED))
     assert "Ada Author, CC BY 4.0" in shown(mia)
@@ -114,6 +124,53 @@ def test_an_unreadable_answer_costs_no_hint_and_reveals_nothing(omar: Actor, mia
     mia.wait_for_text("Right the first time: 1 of 1")
 
 
+@pytest.mark.parametrize(("text", "is_correct"), [("10", False), ("7", True)])
+def test_a_first_try_counts_once_even_if_the_student_leaves_before_the_next_question(
+    omar: Actor, mia: Actor, text: str, is_correct: bool
+) -> None:
+    quiz = publish(omar, GUIDED)
+    practise(mia, quiz)
+    answer(mia, text)
+    mia.window.shell.navigate(Route("assignment", quiz.assignment))
+    mia.settle()
+    assert first_tries(mia, quiz) == [is_correct]
+    mia.press("quiz.practise")
+    if not is_correct:
+        answer(mia, "7")
+    mia.press("practice.next")
+    assert first_tries(mia, quiz) == [is_correct]
+
+
+def test_buttons_stay_in_place_while_a_wrong_answer_is_changed(omar: Actor, mia: Actor) -> None:
+    practise(mia, publish(omar, GUIDED))
+    answer(mia, "10")
+    mia.press("hints.next")
+    mia.type("hint.2.answer", "20")
+    mia.press("hint.2.check")
+    buttons = [mia.find(name) for name in ("practice.check", "hint.2.check")]
+    positions = [button.mapTo(mia.window, QPoint()) for button in buttons]
+    mia.type("item.0.answer", "7")
+    mia.type("hint.2.answer", "14")
+    mia.settle()
+    assert "Incorrect" not in shown(mia)
+    assert [button.mapTo(mia.window, QPoint()) for button in buttons] == positions
+
+
+def test_practice_starts_at_the_question_and_enter_checks_a_typed_answer(omar: Actor, mia: Actor) -> None:
+    practise(mia, publish(omar, GUIDED))
+    mia.settle()
+    assert mia.window.focusWidget().objectName() == "item.0.text"
+    mia.find("item.0.answer").setFocus()
+    mia.press_keys("Return")
+    assert "SECRET" not in shown(mia)
+    mia.type("item.0.answer", "10")
+    mia.press_keys("Return")
+    mia.press("hints.next")
+    mia.type("hint.2.answer", "14")
+    mia.press_keys("Return")
+    assert mia.find("hints.next").isEnabled()
+
+
 def test_input_survives_other_pages_and_other_practice(omar: Actor, mia: Actor) -> None:
     quiz = publish(omar, GUIDED)
     other = publish(omar, ITEMS["short_answer"])
@@ -145,6 +202,19 @@ def test_the_question_and_the_newest_of_many_hints_stay_in_view(omar: Actor, mia
     mia.wait_until(lambda: all(map(is_in_view, widgets)))
 
 
+def test_a_due_review_is_in_view_however_much_else_is_due(
+    omar: Actor, mia: Actor, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    quizzes = [publish(omar, GUIDED) for _quiz in range(10)]
+    review = DueReview(quizzes[0].course, "Testing", GUIDED.skills, ())
+    monkeypatch.setattr(dashboard, "load_due_reviews", AsyncMock(return_value=(review,)))
+    mia.window.resize(1366, 600)
+    practise(mia, quizzes[-1])
+    mia.window.shell.navigate(Route("student"))
+    mia.settle()
+    assert is_in_view(mia.find(f"dashboard.review.{review.course}"))
+
+
 def report(mia: Actor, text: str) -> None:
     mia.press("practice.report")
     mia.type("report_problem.text", text)
@@ -174,6 +244,7 @@ def test_staff_correct_a_reported_question_while_the_student_is_on_it(omar: Acto
     mia.press("practice.check")
     mia.press("practice.next")
     mia.wait_for_text("Right the first time: 1 of 1")
+    assert first_tries(mia, quiz) == [True]
     paper = mia.run(load_student_paper(mia.window.session, quiz))
     assert paper.answer_key.items == (GUIDED,)
 

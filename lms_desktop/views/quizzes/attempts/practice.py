@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from PySide6.QtCore import QTimer
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QBoxLayout, QPushButton, QWidget
 
@@ -97,6 +98,8 @@ class PracticePage(Page):
     async def load(self) -> None:
         await self.round.load()
         self._show_round()
+        if not self.is_loaded:  # The question can take the focus only once the page is shown.
+            QTimer.singleShot(0, self, self._focus_question)
         if not self.round.queue:
             self._send_results()
         if not self.round.queue or not self.is_loaded:
@@ -177,12 +180,13 @@ class PracticePage(Page):
         if self.round.response is not None:
             view.set_response(self.round.response)
         view.changed.connect(lambda: self.round.enter(view.response()))
-        view.changed.connect(lambda: view.show_review(None))
+        view.changed.connect(view.hide_review)
         self._add(view)
         if self.round.needs_retry:
             result = question.score(view.response()).result.without_answers()
             view.show_review(result.review, verdict=retry_verdict(result.review))
         if not self.round.is_checked:
+            view.answer.entered.connect(self._check)
             return self._check_buttons()
         view.set_read_only(True)
         scored = question.score(view.response())

@@ -92,6 +92,8 @@ class AnswerWidget(QWidget):
     """A question's text and inputs. A subclass implements `build` and registers one input per field."""
 
     changed = Signal()
+    entered = Signal()
+    """Emitted when Enter is pressed in a one-line input and no input is empty."""
     marked = Signal(bool)
     """Emitted with whether a score is now shown with the answer."""
 
@@ -117,7 +119,13 @@ class AnswerWidget(QWidget):
         """Add an input with the methods of `TextInput`, and return it."""
         self.inputs.append(field)
         field.changed.connect(self._on_input)
+        if isinstance(field, QLineEdit):
+            field.returnPressed.connect(self._on_enter)
         return field
+
+    def _on_enter(self) -> None:
+        if all(field.value().strip() for field in self.inputs):
+            self.entered.emit()
 
     def _on_input(self, *_args: object) -> None:
         self.changed.emit()

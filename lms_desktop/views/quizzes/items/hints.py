@@ -45,6 +45,7 @@ class HintCard(Card):
         self.view = ItemView(hint.prompt, name=name)
         self.view.set_response(hint.response)
         self.view.changed.connect(self._on_input)
+        self.view.answer.entered.connect(self._check)
         heading = _("Hint {number}").format(number=hint.number)
         if hint.title:
             heading = _("Hint {number}: {title}").format(number=hint.number, title=replace_tex(hint.title))
@@ -60,11 +61,12 @@ class HintCard(Card):
     def _on_input(self) -> None:
         self._hint.response = self.view.response()
         self._hint.review = None
-        self._show_result()
+        self.view.hide_review()
 
     def _check(self) -> None:
-        self._hint.check()
-        self._on_marked()
+        if not self._hint.is_done:
+            self._hint.check()
+            self._on_marked()
 
     def _reveal(self) -> None:
         self._hint.reveal()

@@ -91,6 +91,16 @@ class ItemView(QWidget):
             feedback.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
             self._review.addWidget(feedback)
 
+    def hide_review(self) -> None:
+        """Hide the review of an answer that is being changed, but keep its space so that nothing moves."""
+        self.answer.marked.emit(False)
+        for index in range(self._review.count()):
+            widget = self._review.itemAt(index).widget()
+            policy = widget.sizePolicy()
+            policy.setRetainSizeWhenHidden(True)
+            widget.setSizePolicy(policy)
+            widget.hide()
+
     def _result(self, review: ItemReview) -> tuple[str, str]:
         if review.credit is None and review.solution:
             return _("Not marked: this answer cannot be checked automatically."), "accent"
