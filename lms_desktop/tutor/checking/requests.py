@@ -26,6 +26,8 @@ from lms_desktop.tutor.relevance.intent import Intent
 CLEAR_REQUEST_PROB: Final = 0.4
 POSSIBLE_REQUEST_PROB: Final = 0.15
 """From here on a message gets no generated text, and any steps in it are checked."""
+POSSIBLE_RESULT_PROB: Final = 0.05
+"""From here on a message with a number gets no generated text: it may propose a result."""
 _MIN_CALCULATIONS: Final = 2  # a single one may be the subject of a question: "why is 2^0 = 1?"
 _UNREAD: Final = (StepResult.UNCHECKED, StepResult.TOO_LARGE)
 
@@ -73,14 +75,19 @@ def screen_for_work(
         if request.checking is CheckingLevel.OFF:
             return WorkScreening(OFF_DURING_ATTEMPT)
         return WorkScreening(write_verdict(steps, names_mistakes=request.checking is CheckingLevel.FULL))
-    may_be_work = bool(request.attached_text) or has_steps or probability >= POSSIBLE_REQUEST_PROB
+    may_be_work = bool(request.attached_text) or has_steps or _may_ask(request.text, probability)
     return WorkScreening(allows_generation=not may_be_work)
 
 
 def shows_work(text: str, classifier: RelevanceClassifier) -> bool:
     """Return whether an earlier message may hold work, so that a language model must not be shown it."""
     has_steps = any(step.result is not StepResult.UNCHECKED for step in check_work(text))
-    return has_steps or _request_probability(text, classifier) >= POSSIBLE_REQUEST_PROB
+    return has_steps or _may_ask(text, _request_probability(text, classifier))
+
+
+def _may_ask(text: str, probability: float) -> bool:
+    has_number = any(character.isdecimal() for character in text)
+    return probability >= (POSSIBLE_RESULT_PROB if has_number else POSSIBLE_REQUEST_PROB)
 
 
 def _count_calculations(steps: Sequence[CheckedStep]) -> int:

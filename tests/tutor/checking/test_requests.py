@@ -110,6 +110,18 @@ def test_request_without_mathematics_never_reaches_the_model(tutor: WorkTutor, t
     assert tutor.generated_for is None
 
 
+@pytest.mark.parametrize(
+    "text", ["is the density 4?", "es la densidad 4?", "where did I go wrong with density, I got 4"]
+)
+def test_proposed_result_never_reaches_the_model(tutor: WorkTutor, text: str) -> None:
+    assert tutor.ask(text).generated_for is None
+
+
+def test_question_about_an_error_is_not_a_request_for_a_verdict(course: IndexedCourse) -> None:
+    request = replace(make_question("what does this error mean"), attached_text=TRACEBACK)
+    assert screen_for_work(request, RelevanceReason.TRACEBACK, course.classifier).allows_generation
+
+
 @pytest.mark.parametrize("text", ["x = 5 for 3x+1=10?", "does x = 5 solve the equation 3x + 1 = 10"])
 def test_value_proposed_before_its_equation_is_work(tutor: WorkTutor, text: str) -> None:
     assert tutor.ask(text).generated_for is None
