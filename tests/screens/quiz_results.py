@@ -62,7 +62,7 @@ async def quiz_result_screens(camera: Camera, school: DemoSchool) -> None:
 
 
 async def _capture_hints(camera: Camera, window: AppWindow, course: int) -> None:
-    route = Route("practice", course, "Introduction to Algorithms", "guided practice")
+    route = Route("practice", course, "Introduction to Algorithms", "guided")
     await camera.capture_page("practice-question", window, route)
     for name in ("practice.check", "hints.next"):
         control = window.findChild(QPushButton, name)

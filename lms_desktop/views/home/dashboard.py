@@ -333,12 +333,14 @@ class StudentDashboard(DashboardPage):
         self.refresh_after(time for item in overview.due for time in item.availability.transitions)
         if not self.is_loaded:  # A power cut may have interrupted a round of practice.
             self.context.run_in_background(send_results(self.session))
-        self.tasks.start(self._load_reviews(overview), key="reviews")
+        self.tasks.start(self._load_reviews(), key="reviews")
 
-    async def _load_reviews(self, overview: api.StudentOverview) -> None:
+    async def _load_reviews(self) -> None:
         """Separate from `load`, so that a quiz that must be downloaded cannot delay the page."""
-        self._reviews = await load_due_reviews(self.session)
-        self.show_overview(overview)
+        reviews = await load_due_reviews(self.session)
+        if reviews != self._reviews:
+            self._reviews = reviews
+            self.refresh()  # which keeps the focus on its row
 
     def show_overview(self, overview: api.StudentOverview) -> None:
         """Rebuild the cards if the data has changed."""
