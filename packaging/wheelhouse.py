@@ -48,7 +48,12 @@ class Wheelhouse:
                 the other wheels. The default is PyPI's build.
         """
         shutil.rmtree(self.folder, ignore_errors=True)
-        self._download_torch(torch_source)
+        try:
+            self._download_torch(torch_source)
+        except SetupError as error:
+            raise SetupError(
+                f"torch {pinned_versions()['torch']} could not be downloaded. {error}"
+            ) from error
         is_folder = torch_source is not None and Path(torch_source).is_dir()
         options = ["-c", str(CONSTRAINTS)]
         if is_folder:

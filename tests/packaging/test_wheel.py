@@ -29,7 +29,8 @@ def wheel(tmp_path: Path) -> Path:
 def link_dependencies(environment: Path) -> None:
     """Give an environment the declared runtime dependencies, and nothing else, without a package index."""
     packages = Path(sysconfig.get_path("purelib", "venv", {"base": str(environment)}))
-    required = contents.requirements(additional=contents.SANDBOX_BUILD_DEPENDENCIES)
+    indirect = [need for name in contents.UNUSED_DEPENDENCIES for need in metadata.requires(name) or ()]
+    required = contents.requirements(additional=[*contents.SANDBOX_BUILD_DEPENDENCIES, *indirect])
     for distribution in map(metadata.distribution, required | contents.UNUSED_DEPENDENCIES):
         for name in {file.parts[0] for file in distribution.files or ()} - {"..", "__pycache__"}:
             if not (packages / name).exists():

@@ -53,7 +53,7 @@ def test_torch_comes_only_from_the_named_source(tmp_path: Path, is_index: bool) 
 
 
 @pytest.mark.usefixtures("configured")
-@pytest.mark.parametrize(("source", "message"), [("empty", "No matching distribution"), ("typo", "neither")])
+@pytest.mark.parametrize(("source", "message"), [("empty", "could not be downloaded"), ("typo", "neither")])
 def test_source_without_torch_is_an_error(tmp_path: Path, source: str, message: str) -> None:
     with pytest.raises(SetupError, match=message):
         Wheelhouse(tmp_path / "out").fill((), (), str(tmp_path / source))
