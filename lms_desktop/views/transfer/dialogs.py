@@ -30,7 +30,7 @@ from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import DropZone
 from lms_desktop.views.widgets.import_preview import ImportPreview
 
-_LICENSED_QUESTION: Final = QuizItem("", TextOnly(), attribution="CC BY 4.0")
+_LICENSED_QUESTION: Final = QuizItem("", TextOnly(), attribution="licence")
 
 
 class _CourseTransferDialog(Dialog):
