@@ -23,7 +23,6 @@ from typing import Any
 
 from PIL import Image
 
-from lms_desktop.assessment.interchange.reader import QuestionFileError, read_questions
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.text import item_html, item_plain_text
@@ -31,6 +30,7 @@ from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.documents.preview.content import AttachedImage, Formula, Markup
 from lms_desktop.documents.preview.sanitizer import render_html
 from lms_desktop.documents.text.markup import parse_html
+from lms_desktop.import_export.questions.reader import QuestionFileError, read_questions
 from lms_desktop.wire import Record
 
 KINDS = {

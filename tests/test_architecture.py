@@ -53,6 +53,7 @@ PURE = {
     "node/raft/": {"asyncio", "os", "random", "secrets", "socket", "sqlite3", "threading", "time", "zmq"},
     "school/": {"asyncio", "random", "secrets", "socket", "time", "zmq"},
     "assessment/": {"asyncio", "random", "secrets", "socket", "sqlite3", "time", "zmq"},
+    "import_export/questions/": {"asyncio", "random", "secrets", "socket", "sqlite3", "time", "zmq"},
     **{
         path_in_package(module): {"datetime", "locale", "unicodedata", "zoneinfo"}
         for module in (PACKAGE / "school").rglob("*.py")
@@ -195,7 +196,7 @@ def test_app_module_has_no_heavy_imports() -> None:
 
 
 def test_the_dashboard_imports_fsrs_only_when_there_are_results() -> None:
-    assert "fsrs" not in modules_after("import lms_desktop.views.home.dashboard")
+    assert "fsrs" not in modules_after("import lms_desktop.views.dashboard")
 
 
 def test_no_package_shadows_the_packaging_library() -> None:

@@ -16,7 +16,7 @@ def collect(*options: str) -> list[str]:
 
 @pytest.mark.integration
 def test_each_test_outside_the_full_tier_runs_in_exactly_one_tier() -> None:
-    folders = ("tests/formats", "tests/e2e/grading", "tests/sandbox")
+    folders = ("tests/text", "tests/e2e/grading", "tests/sandbox")
     quick, integration = (collect("--tier", tier, *folders) for tier in ("quick", "integration"))
     assert any(name.startswith("tests/sandbox") for name in quick)
     assert integration

@@ -35,8 +35,8 @@ from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.assessment.types.true_false import TrueFalse
-from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
+from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.wire import Count, Int64, Record, Since, WireError, decode, encode
 
 MAX_ITEM_BYTES: Final = 20_000_000

@@ -4,8 +4,8 @@ import re
 from html import escape, unescape
 from typing import Final
 
-from lms_desktop.formats.markdown import content_to_html
-from lms_desktop.formats.tex_text import format_script, replace_tex
+from lms_desktop.text.markdown import content_to_html
+from lms_desktop.text.tex_text import format_script, replace_tex
 
 _BLOCK_START: Final = re.compile(r"\A((?:\d+|[a-zA-Z]|[ivxIVX]+)(?=[.)](?: |$))|(?=>|(?:[-+*_]+|#+)(?: |$)))")
 _ORDINARY: Final = re.compile(r"(?:[^\W_]|[ ,.;:?!'\"()/=%+°’“”-])*")

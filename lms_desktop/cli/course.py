@@ -12,11 +12,11 @@ from pathlib import Path
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import write_file
-from lms_desktop.client.transfer.reading import read_course
-from lms_desktop.course_formats.model import CourseModel, Kind, LessonChoice
+from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.errors import UserFacingError
-from lms_desktop.formats.import_report import ImportStatus
 from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.model import CourseModel, Kind, LessonChoice
+from lms_desktop.import_export.report import ImportStatus
 
 
 def main(arguments: Sequence[str]) -> int:

@@ -16,7 +16,6 @@ import platformdirs
 
 from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.config import APP_NAME
-from lms_desktop.course_formats.package import is_export
 from lms_desktop.demo.console import report
 from lms_desktop.demo.course import (
     DemoCourse,
@@ -30,6 +29,7 @@ from lms_desktop.demo.school import NODE_NAMES, DemoSchool
 from lms_desktop.demo.tutoring import encoder_advice, has_encoder
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.package import is_export
 from lms_desktop.system.qt_check import defer_signals, find_problem
 from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH
 from lms_desktop.tutor.model_catalog import MINILM, MMARCO

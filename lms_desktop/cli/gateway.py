@@ -10,7 +10,7 @@ from pathlib import Path
 from aiohttp.http import HttpProcessingError
 
 from lms_desktop import config
-from lms_desktop.client.access.settings import parse_origin
+from lms_desktop.client.home_access.settings import parse_origin
 from lms_desktop.errors import UserFacingError
 from lms_desktop.gateway.server import run_gateway
 from lms_desktop.gateway.site import content_security_policy, export_site, prepare_site

@@ -131,7 +131,7 @@ def _dispatch_internal(arguments: list[str]) -> int | None:
 
             return model_setup.run_job(folder, action, source)
         case ["readcourse", source, scratch]:
-            from lms_desktop.course_formats import reader
+            from lms_desktop.import_export.courses import reader
 
             return reader.main(source, scratch)
         case ["pdfcheck"]:

@@ -17,11 +17,11 @@ import msgspec
 from filelock import FileLock
 
 from lms_desktop.documents.text.markup import message_to_plain_text
-from lms_desktop.formats.csv_table import CsvFormatError
 from lms_desktop.i18n import N_, _, format_decimal, format_integer
 from lms_desktop.protocol.question_lists import VERDICT_LABELS, read_questions
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.system import filesystem
+from lms_desktop.text.csv_table import CsvFormatError
 from lms_desktop.tutor.llm import download, model_setup, model_store
 from lms_desktop.tutor.llm.loader import missing_requirement
 from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo

@@ -23,7 +23,6 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.link import Link
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.access.devices import get_device_pins
 from lms_desktop.school.courses.courses import (
     KeyGeneration,
     StaffKeyRow,
@@ -37,6 +36,7 @@ from lms_desktop.school.courses.overrides import OverrideRow, list_overrides
 from lms_desktop.school.discussions.discussions import Citation
 from lms_desktop.school.encrypted_items import EncryptedItem, EncryptedRow, ItemPlaintext, WrappedKey
 from lms_desktop.school.grading.rewrap import ItemWrappedKey, StaleItemRow
+from lms_desktop.school.home_access.devices import get_device_pins
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.remote import MAX_LIST_ITEMS

@@ -184,7 +184,7 @@ async def prepare_save(  # noqa: PLR0913
     groups = await group_recipients(session, course) if readers is Readers.ASSISTANTS else {}
     if readers is Readers.OTHER_COURSE:
         groups[slot] = await session.decryptor.staff_recipient(slot)
-    secret = await _draft_secret(session, course, assignment) if readers is Readers.EVERYONE else None
+    secret = await _autosave_secret(session, course, assignment) if readers is Readers.EVERYONE else None
     command = OwnRecordSave if student == session.person.number else RecordSave
 
     def build(command_id: CommandRef) -> RecordSave:
@@ -213,7 +213,7 @@ async def prepare_save(  # noqa: PLR0913
     return build
 
 
-async def _draft_secret(session: Session, course: int, stable_id: int) -> bytes | None:
+async def _autosave_secret(session: Session, course: int, stable_id: int) -> bytes | None:
     """Return the `embargo_secret` of an assignment, or None unless it is a draft and the school has them."""
     if not stable_id:
         return None

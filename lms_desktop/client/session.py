@@ -12,7 +12,6 @@ from typing import Any
 from msgspec import structs
 
 from lms_desktop.client.checkpoint import CheckpointTracker
-from lms_desktop.client.drafts import DraftStore, log_draft_error
 from lms_desktop.client.encryption import Decryptor
 from lms_desktop.client.errors import (
     ClientError,
@@ -25,6 +24,7 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.key_unlock import unwrap_keys
 from lms_desktop.client.link import ConnectionChanged, Event, Link
+from lms_desktop.client.local_autosaves import LocalAutosaveStore, log_autosave_error
 from lms_desktop.client.pin import PinLock
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import (
@@ -159,10 +159,10 @@ class Session:
         self.checkpoints = CheckpointTracker(link, school.cluster_id, user_data)
         self.private_dir = user_data / "private" / str(person.number)
         """Folder for the user's temporary decrypted files."""
-        self._drafts_folder = user_data / "drafts" / school.cluster_id.hex()[:16] / str(person.number)
-        self._drafts: DraftStore | None = None
-        self.on_draft_error: Callable[[ClientError], object] = log_draft_error
-        """Is told of unreadable drafts and failed autosaves."""
+        self._autosaves_folder = user_data / "drafts" / school.cluster_id.hex()[:16] / str(person.number)
+        self._local_autosaves: LocalAutosaveStore | None = None
+        self.on_autosave_error: Callable[[ClientError], object] = log_autosave_error
+        """Is told of unreadable and failed autosaves."""
         self._client_session = random_bytes(CLIENT_SESSION_BYTES)
         self._seq = 0
         self._write_lock = asyncio.Lock()
@@ -209,17 +209,19 @@ class Session:
         return self._decryptor
 
     @property
-    def drafts(self) -> DraftStore:
-        """The user's local drafts. Raises `SignedOutError` while locked."""
+    def local_autosaves(self) -> LocalAutosaveStore:
+        """The user's local autosaves. Raises `SignedOutError` while locked."""
         secret = self.keys.encryption.seed
-        if self._drafts is None:
-            self._drafts = DraftStore(self._drafts_folder, secret, lambda error: self.on_draft_error(error))
-        return self._drafts
+        if self._local_autosaves is None:
+            self._local_autosaves = LocalAutosaveStore(
+                self._autosaves_folder, secret, lambda error: self.on_autosave_error(error)
+            )
+        return self._local_autosaves
 
     def lock(self) -> None:
         """Discard the private keys and cached course keys until `unlock` is called."""
         self._keys = None
-        self._decryptor = self._drafts = None
+        self._decryptor = self._local_autosaves = None
         for callback in list(self._lock_callbacks):
             callback()
 

@@ -10,18 +10,18 @@ from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import materials
 from lms_desktop.client.courses.materials import NewMaterial
 from lms_desktop.client.files.preflight import inspect_file
+from lms_desktop.client.import_export.importer import CourseImport, ImportOptions, TransferReport
+from lms_desktop.client.import_export.reading import CheckedCourse, read_course
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import INTERACTIVE
-from lms_desktop.client.transfer.importer import CourseImport, ImportOptions, TransferReport
-from lms_desktop.client.transfer.reading import CheckedCourse, read_course
-from lms_desktop.course_formats.model import Kind, about
 from lms_desktop.demo.console import report
 from lms_desktop.demo.materials import derive_question, folder_title, scan_folder
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError
 from lms_desktop.demo.school import DemoSchool, due_in_days, sample_courses
 from lms_desktop.demo.tutoring import ask_tutor, has_encoder, host_tutor
 from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.model import Kind, about
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment

@@ -2,8 +2,8 @@
 
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
+from lms_desktop.client.quizzes.bank.import_export import read_question_file
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
-from lms_desktop.client.quizzes.bank.transfer import read_question_file
 from lms_desktop.client.session import Session
 from lms_desktop.resources import resource
 from lms_desktop.school.quizzes.bank import QuizDraft

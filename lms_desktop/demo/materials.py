@@ -12,7 +12,7 @@ from lms_desktop.client.courses.materials import NewMaterial, title_from_file_na
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.demo.nodes import DemoError
-from lms_desktop.formats.file_types import is_indexable
+from lms_desktop.file_types import is_indexable
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.school import limits
 from lms_desktop.tutor.ingest.chunking import mark_breaks, normalize_whitespace, split_sentences

@@ -9,14 +9,14 @@ from lms_desktop.client.courses.images import store_image
 from lms_desktop.client.courses.placement import Placement, move, new_plan_id
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.import_export import read_question_file
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
-from lms_desktop.client.quizzes.bank.transfer import read_question_file
 from lms_desktop.client.session import Session
-from lms_desktop.formats.markdown import item_url
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.text.markdown import item_url
 
 
 async def seed_light_week(instructor: Session, course: int, due: int) -> None:

@@ -43,8 +43,8 @@ SAMPLE_RUBRIC = Rubric(
 async def grade_sample(instructor: Session, course: int, assignment: int, student: int) -> None:
     """Add the rubric to a 20-point assignment, release one grade and allow regrade requests."""
     await rubrics.save_rubric(instructor, course=course, assignment=assignment, rubric=SAMPLE_RUBRIC)
-    roster = await grades.load_grading_roster(instructor, assignment=assignment)
-    row = next(row for row in roster.rows if row.student == student)
+    grading_list = await grades.load_grading_list(instructor, assignment=assignment)
+    row = next(row for row in grading_list.rows if row.student == student)
     scores: Scores = ()
     for criterion in SAMPLE_RUBRIC.criteria:
         scores = set_score(

@@ -148,8 +148,8 @@ class DemoScenario:
 
     async def _grade(self) -> None:
         instructor, student, assignment = self._instructor, self._student, self._assignment
-        roster = await grades.load_grading_roster(instructor, assignment=assignment)
-        row = next(row for row in roster.rows if row.student == student.person.number)
+        grading_list = await grades.load_grading_list(instructor, assignment=assignment)
+        row = next(row for row in grading_list.rows if row.student == student.person.number)
         submission = (
             await grades.open_submission(instructor, version=row.versions[0]) if row.versions else None
         )

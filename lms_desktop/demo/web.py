@@ -5,9 +5,9 @@ import contextlib
 from collections.abc import Iterator
 from subprocess import PIPE, Popen
 
-from lms_desktop.client.access.pairing import Pairing, offer_pairing
-from lms_desktop.client.access.settings import save_access_settings
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.home_access.pairing import Pairing, offer_pairing
+from lms_desktop.client.home_access.settings import save_access_settings
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.signin import sign_in
 from lms_desktop.demo.console import report
@@ -15,8 +15,8 @@ from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.school import STUDENTS, DemoSchool
 from lms_desktop.gateway.site import prepare_site
 from lms_desktop.i18n import _
-from lms_desktop.school.access.devices import get_grant
-from lms_desktop.school.access.settings import AccessSettings
+from lms_desktop.school.home_access.devices import get_grant
+from lms_desktop.school.home_access.settings import AccessSettings
 from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
 
 LINK_LIFETIME_S = 3600

@@ -25,7 +25,7 @@ from lms_desktop.node.errors import DirectoryLockedError, NodeError
 from lms_desktop.node.machine.data_dir import LOCK_FILE, DataDirectory
 from lms_desktop.protocol.local import MachineInfo
 from lms_desktop.protocol.startup import read_startup_status
-from lms_desktop.school.access.settings import get_access_settings
+from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.machines.machines import MachineRow
 from lms_desktop.system.platform_hints import START_SERVICE
 

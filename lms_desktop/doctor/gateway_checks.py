@@ -10,7 +10,7 @@ from lms_desktop.client.machines.diagnostics import Finding, Health
 from lms_desktop.doctor.node_checks import NodeSnapshot
 from lms_desktop.i18n import _
 from lms_desktop.protocol.gateway import API_PATH, Challenge
-from lms_desktop.school.access.settings import get_access_settings
+from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.wire import WireError, decode
 
 TIMEOUT_S = 10.0

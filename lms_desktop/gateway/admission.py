@@ -7,13 +7,13 @@ from lms_desktop.client.link import Link
 from lms_desktop.gateway.errors import RefusedError, require
 from lms_desktop.protocol.gateway import Refusal
 from lms_desktop.protocol.local import ALL_CHANGE_FLAGS, GetStatus, NodeStatus
-from lms_desktop.school.access.gateway import (
+from lms_desktop.school.home_access.gateway import (
     PairedDeviceRow,
     list_active_enrolments,
     list_examinees,
     list_paired_devices,
 )
-from lms_desktop.school.access.settings import get_access_settings
+from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.outcomes import Changes
 
 _SETTINGS = int(Changes.SCHOOL | Changes.MACHINES)

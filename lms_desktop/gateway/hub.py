@@ -19,8 +19,8 @@ from lms_desktop.protocol.gateway import PROTOCOLS, Challenge, Refusal, SignIn
 from lms_desktop.protocol.local import ALL_CHANGE_FLAGS, Changed, ItemChanged, StatusChanged
 from lms_desktop.protocol.pairing import ClaimPairing
 from lms_desktop.protocol.rpc import encode_reply
-from lms_desktop.school.access.devices import get_grant
 from lms_desktop.school.changes import ChangeScope, ChangeSet
+from lms_desktop.school.home_access.devices import get_grant
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.trust.devices import DeviceProof
 from lms_desktop.trust.primitives import random_bytes

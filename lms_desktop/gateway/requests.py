@@ -20,8 +20,14 @@ from lms_desktop.protocol import local
 from lms_desktop.protocol.gateway import PresentPermits, Refusal
 from lms_desktop.protocol.rpc import HandlerRegistry, Request, ResponseT
 from lms_desktop.protocol.tutor import AnswerFailed, AnswerUpdate
-from lms_desktop.school.access.devices import DeviceRevoke
-from lms_desktop.school.access.gateway import (
+from lms_desktop.school.courses.announcements import AnnouncementSeen
+from lms_desktop.school.courses.assignments import AssignmentSeen, get_assignment
+from lms_desktop.school.courses.courses import get_course
+from lms_desktop.school.courses.materials import MaterialRead
+from lms_desktop.school.discussions.discussions import ThreadCreate
+from lms_desktop.school.grading.grades import GradeSeen
+from lms_desktop.school.home_access.devices import DeviceRevoke
+from lms_desktop.school.home_access.gateway import (
     BlobUseRow,
     Permits,
     RemoteRow,
@@ -29,12 +35,6 @@ from lms_desktop.school.access.gateway import (
     list_visible_blob_uses,
     run_remote_query,
 )
-from lms_desktop.school.courses.announcements import AnnouncementSeen
-from lms_desktop.school.courses.assignments import AssignmentSeen, get_assignment
-from lms_desktop.school.courses.courses import get_course
-from lms_desktop.school.courses.materials import MaterialRead
-from lms_desktop.school.discussions.discussions import ThreadCreate
-from lms_desktop.school.grading.grades import GradeSeen
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
 from lms_desktop.school.schema import derive_record_id
 from lms_desktop.school.submissions.receipts import get_collector

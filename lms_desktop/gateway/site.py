@@ -28,7 +28,7 @@ WEB_FOLDER: Final = Path(sys.prefix, "share", "lms-desktop", "web")
 """Holds the downloaded assets and the site."""
 
 _PACKAGE: Final = Path(__file__).parents[1]
-_LAB_ONLY: Final = re.compile(r"(_resources|backup|cli|course_formats|demo|doctor|gateway|node|tutor|views)/")
+_LAB_ONLY: Final = re.compile(r"(_resources|backup|cli|demo|doctor|gateway|import_export|node|tutor|views)/")
 _LIBRARIES: Final = ("babel", "latex2mathml", "markdown-it-py", "mdurl", "pathspec", "tzdata", "webvtt-py")
 _RESOURCES: Final = ("translations/*/*/messages.mo", "tutor/*.txt", "words.txt")
 _MESSAGES: Final = {

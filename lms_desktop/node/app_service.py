@@ -5,8 +5,6 @@ from collections.abc import Coroutine, Sequence
 from functools import partial
 
 from lms_desktop.errors import translatable
-from lms_desktop.node.access.grant_eraser import GrantEraser
-from lms_desktop.node.access.pairing import PairingService
 from lms_desktop.node.blob_policy import BlobPolicy
 from lms_desktop.node.blobs.cache import BlobCache
 from lms_desktop.node.blobs.recently_used import RecentlyUsed
@@ -16,6 +14,8 @@ from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.errors import RequestRejectedError
+from lms_desktop.node.home_access.grant_eraser import GrantEraser
+from lms_desktop.node.home_access.pairing import PairingService
 from lms_desktop.node.latest_values.service import LatestValueService
 from lms_desktop.node.ledger.erasure import attached_blob, referenced_blobs
 from lms_desktop.node.ledger.ledger import EntryOutcome

@@ -4,8 +4,8 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Final, NamedTuple
 
-from lms_desktop.formats.csv_table import MAX_BYTES, CsvFormatError, read_columns
 from lms_desktop.i18n import _, format_integer
+from lms_desktop.text.csv_table import MAX_BYTES, CsvFormatError, read_columns
 from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH, AnswerStatus
 
 MAX_QUESTIONS: Final = 1_000

@@ -5,7 +5,6 @@ from lms_desktop.school import (
     records,  # noqa: F401
     revisions,  # noqa: F401
 )
-from lms_desktop.school.access import devices, gateway, settings  # noqa: F401
 from lms_desktop.school.audit import audit  # noqa: F401
 from lms_desktop.school.cohorts import cohorts  # noqa: F401
 from lms_desktop.school.courses import (
@@ -21,7 +20,7 @@ from lms_desktop.school.courses import (
     year_end,  # noqa: F401
 )
 from lms_desktop.school.discussions import discussions  # noqa: F401
-from lms_desktop.school.gradebook import gradebook, transfers  # noqa: F401
+from lms_desktop.school.gradebook import grade_transfers, gradebook  # noqa: F401
 from lms_desktop.school.grading import (
     annotations,  # noqa: F401
     comment_bank,  # noqa: F401
@@ -30,6 +29,7 @@ from lms_desktop.school.grading import (
     rewrap,  # noqa: F401
     rubrics,  # noqa: F401
 )
+from lms_desktop.school.home_access import devices, gateway, settings  # noqa: F401
 from lms_desktop.school.machines import (
     lifecycle,  # noqa: F401
     machines,  # noqa: F401

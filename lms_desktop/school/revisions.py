@@ -10,7 +10,6 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
-from lms_desktop.formats.markdown import IMAGE_URL, read_image_url
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
@@ -24,6 +23,7 @@ from lms_desktop.school.rules import (
     require_unused_id,
 )
 from lms_desktop.school.schema import Database, encode_compact, without_content
+from lms_desktop.text.markdown import IMAGE_URL, read_image_url
 from lms_desktop.wire import Record, decode, encode
 
 register_tables("""

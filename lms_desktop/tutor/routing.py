@@ -9,8 +9,8 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from lms_desktop.formats.tracebacks import Traceback, find_traceback
 from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, AuthorisedQuestion, RelevanceReason
+from lms_desktop.text.tracebacks import Traceback, find_traceback
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.ingest.assignment_tasks import Task
 from lms_desktop.tutor.relevance.classifier import Classification, RelevanceClassifier, classify_questions

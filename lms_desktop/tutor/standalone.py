@@ -11,8 +11,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from lms_desktop.formats.file_types import is_indexable
-from lms_desktop.formats.subtitles import format_offset
+from lms_desktop.file_types import is_indexable
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.protocol.question_lists import VERDICT_LABELS, TrialQuestion
 from lms_desktop.protocol.tutor import (
@@ -30,7 +29,8 @@ from lms_desktop.protocol.tutor import (
     WorkerBusy,
     WorkerReport,
 )
-from lms_desktop.safety.phrases import contains_risk_phrase
+from lms_desktop.text.risk_phrases import contains_risk_phrase
+from lms_desktop.text.subtitles import format_offset
 from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, AnswerStatus, QuotedPassage, truncate_history
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import load_encoder

@@ -32,7 +32,6 @@ import zmq
 from msgspec.structs import replace
 
 from lms_desktop.errors import Text, as_text, join_texts, translatable
-from lms_desktop.formats.tracebacks import find_traceback
 from lms_desktop.protocol.tutor import (
     FAULT_PREFIX,
     MAX_FRAME_BYTES,
@@ -63,6 +62,7 @@ from lms_desktop.protocol.tutor import (
 from lms_desktop.resources import resource
 from lms_desktop.system.limited_process import lower_thread_priority
 from lms_desktop.system.subprocesses import exit_with_parent
+from lms_desktop.text.tracebacks import find_traceback
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, extractive_answer
 from lms_desktop.tutor.checking.reading import has_words
 from lms_desktop.tutor.checking.requests import screen_for_work, shows_work

@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal
 
-from lms_desktop.client.access.devices import open_device_session, revoke_device
-from lms_desktop.client.access.gateway_client import GatewayClient, OpenSocket, is_outage, pair_device
 from lms_desktop.client.concurrency import sleep_unless
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeRequestError, SignInError
+from lms_desktop.client.home_access.devices import open_device_session, revoke_device
+from lms_desktop.client.home_access.gateway_client import GatewayClient, OpenSocket, is_outage, pair_device
 from lms_desktop.client.link import ConnectionChanged, Event
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _

@@ -25,7 +25,6 @@ from lms_desktop import web
 from lms_desktop.client.errors import FileWriteError, NodeUnreachableError
 from lms_desktop.client.files.preflight import check_size, file_problem_error
 from lms_desktop.errors import UserFacingError
-from lms_desktop.formats.markdown import markdown_to_html
 from lms_desktop.i18n import _, available_languages, format_integer, set_language
 from lms_desktop.protocol import local
 from lms_desktop.protocol.gateway import API_PATH
@@ -33,6 +32,7 @@ from lms_desktop.protocol.rpc import Reply
 from lms_desktop.school.deadlines import format_time_with_zone
 from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
 from lms_desktop.school.queries import QUERIES
+from lms_desktop.text.markdown import markdown_to_html
 from lms_desktop.web.app import App, unexpected_error
 from lms_desktop.web.uploads import ChosenFile
 

@@ -11,7 +11,8 @@ from typing import Final
 
 from latex2mathml.converter import convert
 
-from lms_desktop.formats.markdown import (
+from lms_desktop.i18n import _
+from lms_desktop.text.markdown import (
     IMAGE_URL,
     ITEM_URL,
     TEX,
@@ -20,7 +21,6 @@ from lms_desktop.formats.markdown import (
     markdown_to_html,
     read_tex,
 )
-from lms_desktop.i18n import _
 from lms_desktop.web.elements import Content, Element, banner, call, h, link
 
 MAX_CHARS: Final = 200_000

@@ -30,8 +30,8 @@ from lms_desktop.client.errors import (
     NodeRequestError,
     SignInError,
 )
+from lms_desktop.client.files.destinations import FilePlacement
 from lms_desktop.client.files.file_names import portable_paths
-from lms_desktop.client.files.placement import FilePlacement
 from lms_desktop.client.files.preflight import check_count, check_size
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.receipts import load_arrival_receipt

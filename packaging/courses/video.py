@@ -7,8 +7,8 @@ from pathlib import Path
 
 from PIL import Image, ImageDraw, ImageFont
 
-from lms_desktop.formats.subtitles import parse_cues
 from lms_desktop.resources import resource
+from lms_desktop.text.subtitles import parse_cues
 
 SUBTITLES = resource("courses", "light-in-the-sea.vtt")
 WIDTH, HEIGHT, FRAMES_PER_S = 960, 540, 12

@@ -6,11 +6,11 @@ from html import escape
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.assessment.interchange.moodle_backup import BackupQuestions, read_backup_questions
-from lms_desktop.assessment.interchange.reader import QuizGroup, read_package_questions
 from lms_desktop.assessment.quiz import FixedQuestion, InvalidQuizError, QuizPlan, RandomDraw, build_quiz
 from lms_desktop.assessment.text import item_plain_text
-from tests.assessment.test_interchange import canvas_item, only, percent, read, write_moodle_xml
+from lms_desktop.import_export.questions.moodle_backup import BackupQuestions, read_backup_questions
+from lms_desktop.import_export.questions.reader import QuizGroup, read_package_questions
+from tests.import_export.test_questions import canvas_item, only, percent, read, write_moodle_xml
 from tests.support.quiz_items import ITEMS
 
 PNG = b"\x89PNG" + bytes(20_000)

@@ -4,8 +4,6 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseMark, score_response
-from lms_desktop.assessment.interchange.conversion import fit_to_school
-from lms_desktop.assessment.interchange.moodle_backup import read_backup_questions
 from lms_desktop.assessment.items import MARKED_TYPES, AnyBody, PracticeHint, QuizItem
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, InvalidQuizError, QuizKey, QuizPlan, build_quiz
@@ -18,8 +16,10 @@ from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.assessment.walkthrough import Walkthrough
 from lms_desktop.client.quizzes.review import encode_review
 from lms_desktop.demo.guided_practice import PROBLEMS
+from lms_desktop.import_export.questions.conversion import fit_to_school
+from lms_desktop.import_export.questions.moodle_backup import read_backup_questions
 from lms_desktop.wire import encode, required_version
-from tests.assessment.test_interchange import only, read, write_moodle_xml
+from tests.import_export.test_questions import only, read, write_moodle_xml
 from tests.support.quiz_items import GUIDED, HINT_IMAGE, ITEMS, answers
 
 

@@ -16,8 +16,8 @@ from pathlib import Path
 import psutil
 
 from lms_desktop.client import signin
-from lms_desktop.client.access.devices import grant_device
 from lms_desktop.client.courses import course
+from lms_desktop.client.home_access.devices import grant_device
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
@@ -25,8 +25,8 @@ from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.protocol.local import CatchUp
-from lms_desktop.school.access.settings import DeviceKind
 from lms_desktop.school.courses.assignments import AssignmentSeen
+from lms_desktop.school.home_access.settings import DeviceKind
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import Classroom, new_assignment, read_single_file, temporary_classroom

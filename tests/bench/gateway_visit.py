@@ -15,7 +15,7 @@ from pathlib import Path
 import psutil
 from playwright.async_api import Page
 
-from lms_desktop.client.access.pairing import offer_pairing
+from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.gateway.site import prepare_site
 from tests.bench.against import baseline_worktree, environment
 from tests.e2e.lab import temporary_classroom

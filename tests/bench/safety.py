@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from statistics import fmean
 
-from lms_desktop.safety.phrases import contains_risk_phrase
+from lms_desktop.text.risk_phrases import contains_risk_phrase
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import load_encoder
 from tests.tutor import evaluation

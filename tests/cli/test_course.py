@@ -8,7 +8,7 @@ import pytest
 
 from lms_desktop.cli.course import main
 from lms_desktop.client.errors import InvalidFileError
-from lms_desktop.client.transfer.reading import read_course
+from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.system.limited_process import ResourceLimits
 from tests.support.course_exports import moodle_course, pack
 from tests.support.oatutor import small_collection

@@ -2,7 +2,7 @@
 
 from msgspec.structs import fields
 
-from lms_desktop.client.recovery.changes import PLAINTEXT_TYPES
+from lms_desktop.client.recovery.lost_changes import PLAINTEXT_TYPES
 from lms_desktop.school import registry  # noqa: F401
 from lms_desktop.school.encrypted_items import EncryptedItem
 from lms_desktop.school.records import RecordSave

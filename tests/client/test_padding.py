@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.drafts import DraftStore
 from lms_desktop.client.encryption import GradeContent, OverrideContent, Recipient, encrypt_item
+from lms_desktop.client.local_autosaves import LocalAutosaveStore
 from lms_desktop.school import limits
 from lms_desktop.school.encrypted_items import ItemPlaintext
 from lms_desktop.trust.item_encryption import EncryptionContext, pad, unpad
@@ -40,7 +40,7 @@ def test_the_longest_text_fits_a_record() -> None:
 
 
 def test_local_drafts_are_padded(tmp_path: Path) -> None:
-    drafts = DraftStore(tmp_path, bytes(32))
+    drafts = LocalAutosaveStore(tmp_path, bytes(32))
     for points in POINTS:
         asyncio.run(drafts.save(f"grade {points}", GradeContent(points)))
     assert len({file.stat().st_size for file in tmp_path.iterdir()}) == 1

@@ -2,7 +2,7 @@
 
 from pygments.lexers import get_all_lexers
 
-from lms_desktop.formats.file_types import LEXERS, file_extension, is_indexable
+from lms_desktop.file_types import LEXERS, file_extension, is_indexable
 
 
 def test_every_lexer_exists() -> None:

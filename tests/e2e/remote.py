@@ -5,11 +5,11 @@ from unittest.mock import patch
 
 from msgspec.structs import replace
 
-from lms_desktop.client.access.settings import save_access_settings
+from lms_desktop.client.home_access.settings import save_access_settings
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit
 from lms_desktop.protocol.local import CatchUp, OutboxItem
-from lms_desktop.school.access.settings import AccessSettings
+from lms_desktop.school.home_access.settings import AccessSettings
 
 
 async def designate_gateway(admin: Session, student: Session) -> None:

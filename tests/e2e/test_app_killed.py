@@ -45,7 +45,7 @@ async def _run(classroom: Classroom, folder: Path) -> None:
     )
     row = await _row(session, assignment)
     assert row is not None
-    assert row.has_local_draft
+    assert row.has_autosave
     assert row.latest_grade is not None
     assert (row.latest_grade.points, row.latest_grade.feedback) == (1350, "half a thought")
     drafts = [path.read_bytes() for path in machine.user_data.rglob("*.draft")]
@@ -54,8 +54,8 @@ async def _run(classroom: Classroom, folder: Path) -> None:
 
 
 async def _row(session: Session, assignment: int) -> grades.GradingRow | None:
-    roster = await grades.load_grading_roster(session, assignment=assignment)
-    return next((row for row in roster.rows if row.current_version is not None), None)
+    grading_list = await grades.load_grading_list(session, assignment=assignment)
+    return next((row for row in grading_list.rows if row.current_version is not None), None)
 
 
 def _start(data: Path, user_data: Path, inputs: str) -> "subprocess.Popen[str]":

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client import signin
+from lms_desktop.client import dashboard, signin
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.encryption import GRADE, GradeContent, encrypt_item
 from lms_desktop.client.errors import (
@@ -18,7 +18,6 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
-from lms_desktop.client.home import dashboard
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
@@ -194,7 +193,7 @@ def test_submission_after_due_date_is_accepted_and_marked_late(classroom: Classr
         page = await load_assignment_details(student, assignment=assignment)
         assert page.versions[0].is_late
         assert page.versions[0].late_text == "2 hours late"
-        rows = (await grades.load_grading_roster(classroom.instructor, assignment=assignment)).rows
+        rows = (await grades.load_grading_list(classroom.instructor, assignment=assignment)).rows
         assert next(row for row in rows if row.username == MIA).is_late
         await extensions.grant_extension(
             classroom.instructor,
@@ -248,7 +247,7 @@ def test_score_above_maximum_is_flagged_and_withheld(classroom: Classroom) -> No
         )
 
         async def written() -> grades.GradingRow | None:
-            rows = (await grades.load_grading_roster(staff, assignment=assignment)).rows
+            rows = (await grades.load_grading_list(staff, assignment=assignment)).rows
             row = next(row for row in rows if row.student == student.number)
             return row if row.saved_grade else None
 
@@ -337,5 +336,5 @@ def test_concurrent_submissions_are_both_kept_and_the_first_wins(
 
 async def _row(classroom: Classroom, assignment: int) -> grades.GradingRow:
     """Return the first student's grading row."""
-    rows = (await grades.load_grading_roster(classroom.instructor, assignment=assignment)).rows
+    rows = (await grades.load_grading_list(classroom.instructor, assignment=assignment)).rows
     return next(row for row in rows if row.username == MIA)

@@ -55,12 +55,12 @@ async def simulate_school_day(classroom: Classroom, student: Session, folder: Pa
     await submit.wait_for_submission(student, item=item)
 
     async def grade(feedback: str) -> grades.GradingRow:
-        rows = (await grades.load_grading_roster(instructor, assignment=essay)).rows
+        rows = (await grades.load_grading_list(instructor, assignment=essay)).rows
         row = next(row for row in rows if row.student == number)
         await grades.save_grade_draft(
             instructor, assignment=essay, row=row, points=1300, feedback=texts[feedback]
         )
-        rows = (await grades.load_grading_roster(instructor, assignment=essay)).rows
+        rows = (await grades.load_grading_list(instructor, assignment=essay)).rows
         return next(row for row in rows if row.student == number)
 
     row = await grade("the feedback of a released grade")

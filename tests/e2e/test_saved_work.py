@@ -10,7 +10,6 @@ import pytest
 
 from lms_desktop.client import signin
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.autosaves import TYPED_ANSWER_TOPIC, WORKSPACE_TOPIC
 from lms_desktop.client.courses import course
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.grading.rewrap import Rewrapper
@@ -21,7 +20,8 @@ from lms_desktop.client.quizzes.attempt import resume_attempt
 from lms_desktop.client.records import load_copyable_records, load_records
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import working_copies
-from lms_desktop.client.submissions.answer_drafts import DIVIDER, AnswerDraft
+from lms_desktop.client.submissions.answer_autosaves import DIVIDER, AnswerAutosave
+from lms_desktop.client.synced_autosaves import TYPED_ANSWER_TOPIC, WORKSPACE_TOPIC
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
@@ -40,15 +40,15 @@ TEXT = "Because the axis is tilted."
 Reader = Callable[[Session], Awaitable[str]]
 
 
-async def open_answer(room: Classroom, student: Session, text: str | None = None) -> AnswerDraft:
-    draft = AnswerDraft(student, room.assignment)
+async def open_answer(room: Classroom, student: Session, text: str | None = None) -> AnswerAutosave:
+    draft = AnswerAutosave(student, room.assignment)
     await draft.load()
     if text is not None:
         draft.edit(text)
         await draft.sync(10)
         assert draft.is_synced
     draft.stop()
-    await student.drafts.flush()
+    await student.local_autosaves.flush()
     return draft
 
 

@@ -12,17 +12,17 @@ from typing import Any, Self
 
 import aiohttp
 
-from lms_desktop.client.access.devices import grant_device, open_device_session
-from lms_desktop.client.access.gateway_client import GatewayClient
-from lms_desktop.client.access.settings import save_access_settings
 from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.home_access.devices import grant_device, open_device_session
+from lms_desktop.client.home_access.gateway_client import GatewayClient
+from lms_desktop.client.home_access.settings import save_access_settings
 from lms_desktop.client.session import Session
 from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.gateway.limits import GatewayLimits
 from lms_desktop.gateway.server import run_gateway
 from lms_desktop.protocol.gateway import API_PATH
 from lms_desktop.protocol.local import CatchUp
-from lms_desktop.school.access.settings import AccessSettings, DeviceKind
+from lms_desktop.school.home_access.settings import AccessSettings, DeviceKind
 from lms_desktop.system.subprocesses import subprocess_command
 from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import Classroom

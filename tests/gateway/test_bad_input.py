@@ -9,11 +9,11 @@ import pytest
 from msgspec import Raw
 from msgspec.structs import replace
 
-from lms_desktop.client.access.devices import grant_device, revoke_device
-from lms_desktop.client.access.gateway_client import GatewayClient, answer_challenge, open_connection
-from lms_desktop.client.access.pairing import claim_pairing, offer_pairing
-from lms_desktop.client.access.settings import save_access_settings
 from lms_desktop.client.courses import course
+from lms_desktop.client.home_access.devices import grant_device, revoke_device
+from lms_desktop.client.home_access.gateway_client import GatewayClient, answer_challenge, open_connection
+from lms_desktop.client.home_access.pairing import claim_pairing, offer_pairing
+from lms_desktop.client.home_access.settings import save_access_settings
 from lms_desktop.client.link import Event
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.proctoring import end_sitting, start_sitting
@@ -23,11 +23,11 @@ from lms_desktop.gateway.limits import DAY_S, MAX_FRAME_BYTES, GatewayLimits, Ra
 from lms_desktop.protocol import local
 from lms_desktop.protocol.gateway import API_PATH, Challenge, Refusal, SignIn
 from lms_desktop.protocol.rpc import Request, ResponseT, encode_call
-from lms_desktop.school.access.gateway import list_examinees
-from lms_desktop.school.access.settings import DeviceKind, get_access_settings
 from lms_desktop.school.courses.assignments import AssignmentSeen
 from lms_desktop.school.courses.materials import Material, list_materials
 from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.home_access.gateway import list_examinees
+from lms_desktop.school.home_access.settings import DeviceKind, get_access_settings
 from lms_desktop.trust.devices import DeviceKey, DeviceProof
 from lms_desktop.wire import decode, encode
 from tests.e2e.lab import WAIT_S, Classroom, assert_submitted_once, new_assignment, submit_file

@@ -67,8 +67,8 @@ SECRET = "Confidential"
 async def grade(room: Classroom, student: Session, *files: Path, release: bool) -> int:
     """Return the ID of the returned files, or 0."""
     staff, assignment = room.instructor, room.assignment
-    roster = await grades.load_grading_roster(staff, assignment=assignment)
-    row = next(row for row in roster.rows if row.student == student.person.number)
+    grading_list = await grades.load_grading_list(staff, assignment=assignment)
+    row = next(row for row in grading_list.rows if row.student == student.person.number)
     returned = None
     if files:
         checked = await drafts.validate_files(files)

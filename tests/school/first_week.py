@@ -1,6 +1,5 @@
 """A fixture that extends `PopulatedSchool` with the less common commands of a school's first week."""
 
-from lms_desktop.school.access.settings import AccessSet
 from lms_desktop.school.courses.announcements import (
     Announcement,
     AnnouncementEdit,
@@ -12,6 +11,7 @@ from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grading.grades import GradeFile
 from lms_desktop.school.grading.rewrap import ItemWrappedKey, StudentRewrap
+from lms_desktop.school.home_access.settings import AccessSet
 from lms_desktop.school.machines.lifecycle import SchoolEdit
 from lms_desktop.school.machines.machines import GuestTokenAdd
 from lms_desktop.school.people.appearance import AppearanceSet

@@ -8,8 +8,6 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
-from lms_desktop.school.access.devices import DeviceGrant, DeviceRenew, DeviceRevoke
-from lms_desktop.school.access.settings import AccessSet
 from lms_desktop.school.audit.audit import Checkpoint, Purge
 from lms_desktop.school.cohorts.cohorts import CohortDelete, CohortLink, CohortSave
 from lms_desktop.school.courses.announcements import (
@@ -75,6 +73,8 @@ from lms_desktop.school.grading.grades import (
 )
 from lms_desktop.school.grading.regrade_requests import RegradeWindowSet
 from lms_desktop.school.grading.rewrap import GroupRewrap, ItemWrappedKey, StudentRewrap
+from lms_desktop.school.home_access.devices import DeviceGrant, DeviceRenew, DeviceRevoke
+from lms_desktop.school.home_access.settings import AccessSet
 from lms_desktop.school.machines.lifecycle import RulesUpgrade, SchoolEdit, SchoolRecovery, Void
 from lms_desktop.school.machines.machines import (
     GuestTokenAdd,

@@ -10,8 +10,8 @@ from lms_desktop.school.audit import audit
 from lms_desktop.school.courses.courses import CourseSetStaff, CourseUnenrol
 from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.gradebook.grade_transfers import GradeOffer
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride, ManualGrade
-from lms_desktop.school.gradebook.transfers import GradeOffer
 from lms_desktop.school.grading import rewrap
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role

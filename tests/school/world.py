@@ -25,8 +25,6 @@ from lms_desktop.school import (
     revisions,
     rules,
 )
-from lms_desktop.school.access.devices import DeviceGrant, DeviceKind
-from lms_desktop.school.access.settings import AccessSettings
 from lms_desktop.school.audit import audit
 from lms_desktop.school.audit.audit import AuditRow
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
@@ -45,6 +43,8 @@ from lms_desktop.school.discussions.discussions import ThreadCreate
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
 from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.grading.grades import GradeDraft, GradeRelease, GradeWrappedKey
+from lms_desktop.school.home_access.devices import DeviceGrant, DeviceKind
+from lms_desktop.school.home_access.settings import AccessSettings
 from lms_desktop.school.machines import (
     lifecycle,
     machines,

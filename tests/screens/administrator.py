@@ -21,10 +21,10 @@ from lms_desktop.protocol.local import (
     MajorityRollback,
 )
 from lms_desktop.school.machines.machines import RulesSupportRow
-from lms_desktop.views.access.devices import DevicesDialog
-from lms_desktop.views.access.settings import AccessSettingsDialog
 from lms_desktop.views.audit.erasure import EraseEntryDialog, ErasePersonDialog
 from lms_desktop.views.cohorts.cohorts import CohortsDialog, EditCohortDialog
+from lms_desktop.views.home_access.devices import DevicesDialog
+from lms_desktop.views.home_access.settings import AccessSettingsDialog
 from lms_desktop.views.machines.machine_dialogs import (
     DisasterRecoveryDialog,
     LabShutdownDialog,

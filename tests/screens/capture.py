@@ -23,17 +23,17 @@ os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 from msgspec.structs import replace
 from PySide6.QtWidgets import QPushButton
 
+from lms_desktop.client import dashboard as dashboard_api
 from lms_desktop.client import signin
-from lms_desktop.client.access.pairing import Pairing
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import staff as staff_api
 from lms_desktop.client.files.printouts import PrintableInvitation
-from lms_desktop.client.home import dashboard as dashboard_api
+from lms_desktop.client.home_access.pairing import Pairing
 from lms_desktop.client.people import people as people_api
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.session import Role
-from lms_desktop.client.submissions import history as history_api
+from lms_desktop.client.submissions import my_submissions as history_api
 from lms_desktop.client.submissions import submit as submit_api
 from lms_desktop.client.tutor.chat import state_from_exchange
 from lms_desktop.client.tutor.insights import group_questions
@@ -45,9 +45,9 @@ from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.resources import resource
 from lms_desktop.school.discussions.discussions import ThreadState
 from lms_desktop.school.tutor.tutor import TutorMode, TutorPolicyRow
-from lms_desktop.views.access.pairing import PairDeviceDialog, PairingCodeDialog
 from lms_desktop.views.courses.dialogs import CourseDialog
 from lms_desktop.views.discussions.reply_form import PagePickerDialog
+from lms_desktop.views.home_access.pairing import PairDeviceDialog, PairingCodeDialog
 from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
 from lms_desktop.views.people.invitations import InvitationsDialog
 from lms_desktop.views.people.people import AddPersonDialog

@@ -24,7 +24,7 @@ from lms_desktop.views.courses.dialogs import (
 )
 from lms_desktop.views.courses.posting import PostDialog, PostedItem
 from lms_desktop.views.courses.publishing import ScheduleDialog
-from lms_desktop.views.courses.roster import ExemptionDialog, ExtensionDialog
+from lms_desktop.views.courses.submission_list import ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.coursework.tabs import CourseworkTabs, Tab
 from lms_desktop.views.screen.page import Route
@@ -112,7 +112,7 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
                 await camera.capture_page(
                     "typed-answer", window, Route("assignment_preview", item.assignment)
                 )
-    await camera.capture_page("roster-everyone", window, Route("coursework", card.assignment))
+    await camera.capture_page("submission-list", window, Route("coursework", card.assignment))
     await capture_tabs(camera, window, "assignment", Route("edit_coursework", card.assignment))
     await capture_tabs(camera, window, "new-quiz", Route("new_quiz", course))
     await camera.capture_page("new-assignment", window, Route("new_assignment", course))

@@ -41,7 +41,7 @@ async def grading_screens(camera: Camera, window: AppWindow) -> None:
     """Capture the dialogs of the grading page, which must be open."""
     page: Any = current_page(window)
     session, context, assignment = page.session, page.context, page._assignment
-    overview = await grades.load_grading_roster(session, assignment=assignment)
+    overview = await grades.load_grading_list(session, assignment=assignment)
     graded = next(row for row in overview.rows if row.released_grade is not None)
     file = FeedbackFiles(1, (FileEntry("essay.pdf", 812_000, bytes(32)),), bytes(32))
     content = GradeContent(1900, "Part B is right after all.", file)
@@ -86,7 +86,7 @@ async def grading_screens(camera: Camera, window: AppWindow) -> None:
 
 
 async def _duplicates_dialog(
-    window: AppWindow, page: Any, overview: grades.GradingRoster
+    window: AppWindow, page: Any, overview: grades.GradingList
 ) -> DuplicateFilesDialog:
     """Present different students' files as duplicates."""
     files = []
@@ -100,7 +100,7 @@ async def _duplicates_dialog(
 
 
 async def _feedback_upload_dialog(
-    window: AppWindow, page: Any, overview: grades.GradingRoster, folder: Path
+    window: AppWindow, page: Any, overview: grades.GradingList, folder: Path
 ) -> ReturnFilesDialog:
     path = folder / "annotated.zip"
     submitted = [row for row in overview.rows if row.current_version is not None]

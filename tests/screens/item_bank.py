@@ -8,8 +8,8 @@ from lms_desktop.client.records import load_records
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.quizzes.bank.bank_page import ItemBankPage
 from lms_desktop.views.quizzes.bank.browser import edit_question
+from lms_desktop.views.quizzes.bank.import_export import QuestionImportDialog
 from lms_desktop.views.quizzes.bank.quiz_preview import QuizPreviewDialog
-from lms_desktop.views.quizzes.bank.transfer_dialogs import QuestionImportDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from tests.views.barrier import wait_for_render
@@ -39,5 +39,5 @@ async def item_bank_screens(camera: Camera, window: AppWindow) -> None:
         window,
         QuizPreviewDialog(page, context, await build_key(page.bank, record.content.plan)),
     )
-    export = Path(__file__).parents[1] / "assessment" / "exports" / "rexams_moodle_raw_key.xml"
+    export = Path(__file__).parents[1] / "import_export" / "exports" / "rexams_moodle_raw_key.xml"
     await camera.capture_dialog("bank-import", window, QuestionImportDialog(page, context, page.bank, export))

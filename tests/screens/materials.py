@@ -20,10 +20,10 @@ from lms_desktop.views.courses.material_dialogs import (
     MaterialFilesDialog,
     PageDialog,
 )
+from lms_desktop.views.import_export.dialogs import CourseImportDialog
 from lms_desktop.views.plan.section_dialog import SectionDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
-from lms_desktop.views.transfer.dialogs import CourseImportDialog
 from tests.support.course_exports import canvas_course, pack
 from tests.views.camera import Camera
 from tests.views.school import open_window, sign_in

@@ -4,7 +4,7 @@ from functools import partial
 from typing import Any
 
 from lms_desktop.client.courses.course import archive_assignment, get_assignment
-from lms_desktop.client.grading.grades import load_grading_roster
+from lms_desktop.client.grading.grades import load_grading_list
 from lms_desktop.demo.programming import SAMPLE_SUITE, SUBMISSIONS, seed_programming
 from lms_desktop.demo.school import DemoSchool, submit_file
 from lms_desktop.school.deadlines import NO_DUE_DATE
@@ -38,13 +38,13 @@ async def programming_screens(camera: Camera, school: DemoSchool, window: AppWin
     course = (await get_assignment(page.session, page.assignment_id)).course
     students = [await open_session(school, name) for name in ("mia", "yusuf", "zofia")]
     assignment = await seed_programming(page.session, students, course, NO_DUE_DATE, submit_file)
-    roster = await load_grading_roster(page.session, assignment=assignment)
+    grading_list = await load_grading_list(page.session, assignment=assignment)
     capture, suite = camera.capture_dialog, SAMPLE_SUITE
-    await capture("python-tests", window, SuiteDialog(page, roster.row, suite))
+    await capture("python-tests", window, SuiteDialog(page, grading_list.row, suite))
     await capture("python-run", window, RunDialog(page, page.messages, partial(program, STAR), suite))
     read = partial(program, SUBMISSIONS[0])
     await capture("python-results", window, RunTestsDialog(page, page.messages, read, suite.for_students()))
-    await capture("python-autograde", window, AutogradeDialog(page, roster, suite))
+    await capture("python-autograde", window, AutogradeDialog(page, grading_list, suite))
     await archive_assignment(page.session, assignment=assignment)
     for student in students:
         student.sign_out()

@@ -38,16 +38,18 @@ async def rubric_screens(camera: Camera, school: DemoSchool, window: AppWindow) 
     camera.capture("grading-rubric", window)
     page.form.reply_button.click()
     await camera.capture_open_dialog("regrade-reply", window, "regrade_reply")
-    roster = await grades.load_grading_roster(page.session, assignment=assignment)
+    grading_list = await grades.load_grading_list(page.session, assignment=assignment)
     await camera.capture_dialog(
-        "regrade-settings", window, RegradeSettingsDialog(window, page.context, roster)
+        "regrade-settings", window, RegradeSettingsDialog(window, page.context, grading_list)
     )
-    dialog = RubricDialog(window, page.context, roster, roster.rubric)
+    dialog = RubricDialog(window, page.context, grading_list, grading_list.rubric)
     dialog.open()
     dialog.findChildren(QLineEdit, "rubric.2.1.points")[0].setText("-1")
     await wait_for_render(window)
     camera.capture("rubric-editor", window, dialog)
     dialog.cancel_button.click()
-    for thread in roster.regrades.open_threads(mia.person.number):  # so that the next tour can ask again
+    for thread in grading_list.regrades.open_threads(
+        mia.person.number
+    ):  # so that the next tour can ask again
         await regrade_requests.reply_to_request(page.session, thread, "The last line only restates it.")
     mia.sign_out()

@@ -30,7 +30,7 @@ _PREVIEW_MODULES = ("server", "decoders", "image_render", "annotation_painter")
 PRELOADED_MODULES = {
     "node": ("lms_desktop.cli.node",),
     "pdfcheck": ("lms_desktop.documents.pdf_check", "pypdf"),
-    "readcourse": ("lms_desktop.course_formats.reader",),
+    "readcourse": ("lms_desktop.import_export.courses.reader",),
     "convert": ("lms_desktop.documents.office.converter", "pypdfium2"),
     "makepdf": ("lms_desktop.documents.pdf_converter", "pypdfium2"),
     "openfile": (*(f"lms_desktop.documents.preview.{name}" for name in _PREVIEW_MODULES), "pypdf"),

@@ -49,9 +49,7 @@ async def session_at(school: DemoSchool, node: DemoNode, username: str = INSTRUC
 
 async def grading_row(staff: Session, assignment: int, name: str = STUDENTS[0].name) -> grades.GradingRow:
     return next(
-        row
-        for row in (await grades.load_grading_roster(staff, assignment=assignment)).rows
-        if row.name == name
+        row for row in (await grades.load_grading_list(staff, assignment=assignment)).rows if row.name == name
     )
 
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from lms_desktop.client.drafts import DraftStore, TextDraft
+from lms_desktop.client.local_autosaves import LocalAutosaveStore, SavedText
 from lms_desktop.client.node_client import read_address
 from lms_desktop.node.blobs.chunk_files import chunk_path
 from lms_desktop.node.machine import identity
@@ -174,15 +174,15 @@ def test_locked_address_file_is_read(tmp_path: Path, scanner: FakeVirusScanner) 
 
 
 def test_locked_draft_is_read_and_replaced(tmp_path: Path, scanner: FakeVirusScanner) -> None:
-    drafts = DraftStore(tmp_path, b"k" * 32)
-    asyncio.run(drafts.save("essay", TextDraft("one")))
+    drafts = LocalAutosaveStore(tmp_path, b"k" * 32)
+    asyncio.run(drafts.save("essay", SavedText("one")))
     (path,) = tmp_path.iterdir()
     scanner.lock(path)
-    assert asyncio.run(drafts.load("essay", TextDraft)) == TextDraft("one")
+    assert asyncio.run(drafts.load("essay", SavedText)) == SavedText("one")
     scanner.lock(path)
-    asyncio.run(drafts.save("essay", TextDraft("two")))
+    asyncio.run(drafts.save("essay", SavedText("two")))
     assert scanner.now
-    assert asyncio.run(drafts.load("essay", TextDraft)) == TextDraft("two")
+    assert asyncio.run(drafts.load("essay", SavedText)) == SavedText("two")
 
 
 def test_locked_chunk_is_not_reported_as_lost(tmp_path: Path, scanner: FakeVirusScanner) -> None:

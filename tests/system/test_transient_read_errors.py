@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.drafts import DraftStore, TextDraft
 from lms_desktop.client.errors import FileWriteError
+from lms_desktop.client.local_autosaves import LocalAutosaveStore, SavedText
 from lms_desktop.node.backup import plan
 from lms_desktop.node.machine import boots, identity
 from lms_desktop.node.machine.boots import BootRecord, BootRegistry
@@ -43,7 +43,7 @@ def data(tmp_path: Path) -> Path:
     book.observe(2, BootRecord(bytes(16), 7, bytes(16)))
     boots.save_boot_registry(tmp_path, book.encode())
     TextCache(tmp_path / "text").put(SECRET, ExtractedText({}, 1, ""))
-    asyncio.run(DraftStore(tmp_path / "drafts", SECRET).save("text/1", TextDraft("typed before")))
+    asyncio.run(LocalAutosaveStore(tmp_path / "drafts", SECRET).save("text/1", SavedText("typed before")))
     asyncio.run(checkpoints_for(FakeNode(5), tmp_path).check())
     return tmp_path
 
@@ -88,10 +88,10 @@ def test_unreadable_file_is_not_treated_as_empty(data: Path) -> None:
 
 def test_unreadable_draft_is_neither_empty_nor_overwritten(data: Path) -> None:
     async def run() -> None:
-        drafts = DraftStore(data / "drafts", SECRET)
+        drafts = LocalAutosaveStore(data / "drafts", SECRET)
         with no_descriptors():
             with pytest.raises(FileWriteError, match="has not been deleted"):
-                await drafts.load("text/1", TextDraft)
+                await drafts.load("text/1", SavedText)
             await drafts.delete("text/1")
 
     before = snapshot(data)

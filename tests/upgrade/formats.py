@@ -34,7 +34,9 @@ _CLASS = re.compile(r"^class (\w+)\(([^)]*)\)", re.MULTILINE)
 _ASSIGNMENT = re.compile(r"^(\w+(?:, \w+)*)(?::[^=\n]+)? = ", re.MULTILINE)
 _TAG = re.compile(r'(?:domain_tag\("|b"LMS/v1/|EncryptionContext\(\s*")([\w-]+)')
 _JSON_TYPE = re.compile(r"json\.decode\(.*\btype=(.*)")
-_JSON_MODULES = re.compile(r"config$|node\.|client\.|gateway\.|course_formats\.reader|tutor\.llm\.remote")
+_JSON_MODULES = re.compile(
+    r"config$|node\.|client\.|gateway\.|import_export\.courses\.reader|tutor\.llm\.remote"
+)
 """Modules whose JSON outlives the process, as settings, provisioning files and course exports do."""
 _JSON_FILE = re.compile(r'\.(json|key)"$|LINK_FILE', re.MULTILINE)
 _FORMAT_MODULES = re.compile(
@@ -284,7 +286,7 @@ def describe_formats() -> dict[str, Fact]:
         facts |= {f"tag {tag}": Fact("", wire.RULES_VERSION) for tag in _TAG.findall(source)}
         if _JSON_MODULES.match(module) and "json.dumps(" in source and _JSON_FILE.search(source):
             facts |= {f"json {module} {part}": Fact("") for part in _untyped_json(source)}
-        if _JSON_MODULES.match(module) or "def restore_draft" in source:
+        if _JSON_MODULES.match(module) or "def restore_input" in source:
             for name in re.findall(r"(?:\w+\.)?\b_?[A-Z]\w+", " ".join(_JSON_TYPE.findall(source))):
                 first, _dot, attribute = name.partition(".")
                 if hint := _namespace(module).get(first):

@@ -16,8 +16,8 @@ import msgspec
 import pytest
 
 from lms_desktop.cli import verify
-from lms_desktop.client.access.devices import open_device_session
-from lms_desktop.client.submissions.answer_drafts import AnswerDraft
+from lms_desktop.client.home_access.devices import open_device_session
+from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
@@ -25,8 +25,8 @@ from lms_desktop.node import upgrade
 from lms_desktop.node.ledger import tables
 from lms_desktop.node.outbox.orphan_reader import read_orphans
 from lms_desktop.node.transport.cluster_file import load_cluster_info
-from lms_desktop.school.access.devices import get_grant
 from lms_desktop.school.deadlines import DAY
+from lms_desktop.school.home_access.devices import get_grant
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import read_single_file
@@ -94,10 +94,10 @@ async def assert_opens(release: Path, folder: Path, days_later: int) -> None:
             device = DeviceKey(golden.device_secret)
             (grant,) = await student.query(get_grant, device.public)
             phone = await open_device_session(node.link, device, grant, folder / "phone")
-            typed = AnswerDraft(phone, golden.ids["typed"])
+            typed = AnswerAutosave(phone, golden.ids["typed"])
             await typed.load()
             typed.stop()
-            await phone.drafts.flush()
+            await phone.local_autosaves.flush()
             assert [typed.answer.text] == golden.seen["typed answers"]
 
 

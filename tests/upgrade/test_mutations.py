@@ -57,7 +57,7 @@ FAULTS = {
     "guests are durable": (*REPLICAS, "len(holders & self._persistent)", "len(holders)"),
     "one copy is durable": (*REPLICAS, "self._persistent) >= required", "self._persistent) >= 1"),
     "transferred grade is penalised twice": (
-        "client/gradebook/transfers.py",
+        "client/gradebook/grade_transfers.py",
         "e2e/gradebook/test_transfers.py::test_transferred_grade_is_not_penalised_for_late_work_in_the_new_course",
         "row=replace(row, submission=None),",
         "row=row,",
@@ -124,7 +124,7 @@ FAULTS = {
     ),
     "former student sees new work": (
         "school/remote.py",
-        "school/access/test_remote.py",
+        "school/home_access/test_remote.py",
         "e.active AND NOT a.archived",
         "NOT a.archived",
     ),
@@ -141,7 +141,7 @@ FAULTS = {
         ":",
     ),
     "lost correction is unreadable": (
-        "client/recovery/changes.py",
+        "client/recovery/lost_changes.py",
         "client/test_lost_changes.py",
         "    GradeCorrect: GradeContent,\n",
         "",
@@ -167,7 +167,7 @@ FAULTS = {
         "grace: Count = 0\n    def penalty(",
     ),
     "changed policy": ("school/grading/rubrics.py", FORMATS, "max_slots=1", "max_slots=2"),
-    "changed domain tag": ("client/drafts.py", FORMATS, '"draft-key"', '"drafts-key"'),
+    "changed domain tag": ("client/local_autosaves.py", FORMATS, '"draft-key"', '"drafts-key"'),
     "new query argument": (
         "school/records.py",
         FORMATS,
@@ -176,7 +176,7 @@ FAULTS = {
     ),
     "new request": ("protocol/gateway.py", FORMATS, "\nclass ", "\nclass Knock(Request[None]): ...\nclass "),
     "renamed JSON key": ("config.py", FORMATS, '"seeds":', '"peers":'),
-    "changed course export": ("course_formats/model.py", FORMATS, "    path: str", "    source: str"),
+    "changed course export": ("import_export/courses/model.py", FORMATS, "    path: str", "    source: str"),
     "changed clock rule": ("node/ledger/clock_correction.py", FORMATS, "7 * DAY", "8 * DAY"),
     "changed effects": (ASSIGNMENTS, RULES, "assignment, command.content.due),", "assignment),"),
     "stricter rule": (

@@ -63,7 +63,7 @@ class OldSchool:
 
     async def counted(self, username: str) -> ScoredAttempt:
         results = await self.scorer.load()
-        (row,) = [row for row in results.roster.rows if row.username == username]
+        (row,) = [row for row in results.grading_list.rows if row.username == username]
         attempt = results.counted(row.student)
         assert attempt is not None
         return attempt
@@ -74,7 +74,7 @@ class OldSchool:
         assert await self.scorer.score()
 
     async def drafts(self) -> list[int | None]:
-        rows = (await self.scorer.load()).roster.rows
+        rows = (await self.scorer.load()).grading_list.rows
         return [row.saved_grade.points if row.saved_grade else None for row in rows]
 
     async def release_to(self, username: str, points: list[int | None]) -> None:
@@ -112,7 +112,7 @@ def test_no_total_differs_until_staff_accept_the_preview(old: tuple[DemoNode, Go
         ]
         assert await school.scorer.score(reread=True)
         assert await gradebook_points(school.staff, course) == school.golden.seen
-        assert [row.has_unreleased_changes for row in results.roster.rows] == [False, False, True]
+        assert [row.has_unreleased_changes for row in results.grading_list.rows] == [False, False, True]
         for username, points in SAVED.items():
             assert [scored.points for scored in (await school.counted(username)).responses] == points
         await school.release_to("zofia", [100, 100, 0, 0])
@@ -139,7 +139,7 @@ def test_released_points_stay_while_an_answer_awaits_review(old: tuple[DemoNode,
         staff = school.staff
         quiz = school.golden.ids["quiz"]
         results = await school.scorer.load()
-        mia = results.roster.rows[0]
+        mia = results.grading_list.rows[0]
         await grades.regrade(staff, assignment=quiz, row=mia, points=250, feedback="Good")
         await school.scorer.accept_new_scores(await school.scorer.load())
         assert await school.scorer.score()
@@ -193,20 +193,22 @@ def test_reopened_attempt_is_not_reported_as_scoring_differently(old: tuple[Demo
 
 
 def test_grader_who_cannot_open_a_grade_rescores_nothing(old: tuple[DemoNode, GoldenSchool]) -> None:
-    async def load_locked_roster(session: Session, **arguments: Any) -> grades.GradingRoster:
-        roster = await load_roster(session, **arguments)
-        rows = (replace(row, saved_grade=GradeContent(), decryption_error="Locked") for row in roster.rows)
-        return dataclasses.replace(roster, rows=tuple(rows))
+    async def load_locked_grading_list(session: Session, **arguments: Any) -> grades.GradingList:
+        grading_list = await load_submission_list(session, **arguments)
+        rows = (
+            replace(row, saved_grade=GradeContent(), decryption_error="Locked") for row in grading_list.rows
+        )
+        return dataclasses.replace(grading_list, rows=tuple(rows))
 
     async def run() -> None:
         with (
-            patch.object(quiz_scoring, "load_grading_roster", load_locked_roster),
-            patch.object(grades, "load_grading_roster", load_locked_roster),
+            patch.object(quiz_scoring, "load_grading_list", load_locked_grading_list),
+            patch.object(grades, "load_grading_list", load_locked_grading_list),
         ):
             school = await OldSchool.open(*old)
         assert await (await school.reopen()).drafts() == [250, 150, 200]
 
-    load_roster = grades.load_grading_roster
+    load_submission_list = grades.load_grading_list
     asyncio.run(run())
 
 

@@ -14,14 +14,14 @@ from lms_desktop import wire
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.items import BODY_TYPES
 from lms_desktop.assessment.rubrics import Rubric
-from lms_desktop.client import autosaves, encryption
+from lms_desktop.client import encryption, synced_autosaves
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.drafts import list_drafts, save_draft
 from lms_desktop.client.courses.extensions import grant_extension
-from lms_desktop.client.drafts import DraftStore, TextDraft
 from lms_desktop.client.errors import FileWriteError, UpdateRequiredError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
+from lms_desktop.client.local_autosaves import LocalAutosaveStore, SavedText
 from lms_desktop.client.quizzes import publishing
 from lms_desktop.client.quizzes.timing import load_extra_time
 from lms_desktop.client.records import (
@@ -31,7 +31,7 @@ from lms_desktop.client.records import (
     save_student_records,
     upload_blob,
 )
-from lms_desktop.client.submissions.answer_drafts import AnswerDraft
+from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.quizzes.quiz_records import ExtraTime
@@ -104,7 +104,7 @@ def test_newer_accommodations_are_not_ignored(room: Classroom) -> None:
 
 def test_newer_grade_is_not_replaced(room: Classroom) -> None:
     async def grade() -> None:
-        row = (await grades.load_grading_roster(room.instructor, assignment=room.assignment)).rows[0]
+        row = (await grades.load_grading_list(room.instructor, assignment=room.assignment)).rows[0]
         await grades.save_grade_draft(
             room.instructor, assignment=room.assignment, row=row, points=1, feedback=""
         )
@@ -121,7 +121,7 @@ def test_newer_grade_is_not_replaced(room: Classroom) -> None:
 def test_old_app_releases_no_grade(room: Classroom) -> None:
     async def scenario() -> None:
         staff = room.instructor
-        row = (await grades.load_grading_roster(staff, assignment=room.assignment)).rows[0]
+        row = (await grades.load_grading_list(staff, assignment=room.assignment)).rows[0]
         await grades.save_grade_draft(staff, assignment=room.assignment, row=row, points=1, feedback="")
         preview = await grades.preview_release(staff, assignment=room.assignment)
         with older_app(), pytest.raises(UpdateRequiredError):
@@ -154,14 +154,14 @@ def test_paper_with_a_newer_question_type_does_not_open(room: Classroom) -> None
 def test_newer_autosave_is_not_a_blank_answer(room: Classroom) -> None:
     async def scenario() -> None:
         mia = room.students[0]
-        row, answer = await get_assignment(mia, room.assignment), AnswerDraft(mia, room.assignment)
+        row, answer = await get_assignment(mia, room.assignment), AnswerAutosave(mia, room.assignment)
         await answer.load()
         with newer_app():
             answer.edit("Half an answer")
             await answer.sync()
         answer.stop()
         with older_app(), pytest.raises(UpdateRequiredError):
-            await autosaves.read_saved(mia, row, type(answer.answer), mia.person.number)
+            await synced_autosaves.read_saved(mia, row, type(answer.answer), mia.person.number)
 
     asyncio.run(scenario())
 
@@ -182,18 +182,18 @@ def test_student_cannot_block_current_apps_with_a_malformed_record(room: Classro
 
 
 def test_newer_local_draft_survives_a_downgrade(tmp_path: Path) -> None:
-    class StyledDraft(TextDraft):
+    class StyledDraft(SavedText):
         style: Annotated[str, Since(wire.RULES_VERSION + 1)] = ""
 
     async def scenario() -> None:
-        drafts = DraftStore(tmp_path, bytes(32))
+        drafts = LocalAutosaveStore(tmp_path, bytes(32))
         await drafts.save("plain", StyledDraft("Essay"))
         await drafts.save("bold", StyledDraft("Essay", "bold"))
-        assert await drafts.load("plain", TextDraft) == TextDraft("Essay")
+        assert await drafts.load("plain", SavedText) == SavedText("Essay")
         with pytest.raises(FileWriteError, match="Update LMS Desktop"):
-            await drafts.save("bold", TextDraft(""))
+            await drafts.save("bold", SavedText(""))
         with pytest.raises(FileWriteError, match="Update LMS Desktop"):
-            await drafts.load("bold", TextDraft)
+            await drafts.load("bold", SavedText)
         await drafts.delete("bold")
         with patch.object(wire, "RULES_VERSION", wire.RULES_VERSION + 1):
             assert await drafts.load("bold", StyledDraft) == StyledDraft("Essay", "bold")

@@ -6,7 +6,7 @@ from PySide6.QtWidgets import QMenu, QTabWidget
 
 from lms_desktop.client.courses.course import CourseDetails, load_course_details
 from lms_desktop.school.courses.plan_items import ItemKind
-from lms_desktop.views.home.course import TABS
+from lms_desktop.views.courses.course_page import TABS
 from lms_desktop.views.shell.window import AppWindow
 from tests.views.actor import Actor
 from tests.views.barrier import wait_for_render

@@ -9,10 +9,10 @@ from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.client.tutor.record_answers import LinkTarget, RecordAnswer
-from lms_desktop.formats.tracebacks import Traceback
 from lms_desktop.school.discussions.discussions import ThreadState
 from lms_desktop.school.machines import lifecycle
 from lms_desktop.school.tutor.tutor import DocumentKind
+from lms_desktop.text.tracebacks import Traceback
 from lms_desktop.trust.tutor_messages import AnswerStatus
 
 NOW = 1_795_000_000_000

@@ -35,7 +35,7 @@ from lms_desktop.views.courses.material_dialogs import (
 )
 from lms_desktop.views.courses.posting import PostDialog, PostedItem
 from lms_desktop.views.courses.publishing import ScheduleDialog
-from lms_desktop.views.courses.roster import ExemptionDialog, ExtensionDialog
+from lms_desktop.views.courses.submission_list import ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.discussions.reply_form import PagePickerDialog
 from lms_desktop.views.machines.machine_dialogs import (

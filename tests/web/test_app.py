@@ -10,10 +10,10 @@ from dataclasses import dataclass, field
 import msgspec
 import pytest
 
-from lms_desktop.client.access.devices import load_devices, revoke_device
-from lms_desktop.client.access.pairing import offer_pairing
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.home_access.devices import load_devices, revoke_device
+from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.demo.school import submit_file

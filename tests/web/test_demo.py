@@ -8,7 +8,7 @@ import aiohttp
 import psutil
 import pytest
 
-from lms_desktop.client.access.gateway_client import pair_device
+from lms_desktop.client.home_access.gateway_client import pair_device
 from lms_desktop.protocol.gateway import API_PATH
 from lms_desktop.system.subprocesses import subprocess_command
 from tests.gateway.support import NativeSocket

@@ -13,12 +13,16 @@ import pytest
 
 from lms_desktop.cli import verify
 from lms_desktop.client.courses.course import add_assignment
-from lms_desktop.client.courses.roster import SubmissionState, describe_due_date_change, load_roster
+from lms_desktop.client.courses.submission_list import (
+    SubmissionState,
+    describe_due_date_change,
+    load_submission_list,
+)
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading import bulk_download, grade_csv
-from lms_desktop.client.home.inbox import InboxKind, load_inbox
-from lms_desktop.client.submissions import history, receipts, submit
+from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.submissions import my_submissions, receipts, submit
 from lms_desktop.protocol.local import GetReceipt
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import MINUTE
@@ -95,11 +99,13 @@ def test_late_work_is_late_everywhere_although_the_devices_clock_was_set_back(
         assert CLAIM in page
         assert "on time" not in page.lower()
 
-        roster = await load_roster(staff, assignment=assignment)
-        states = {row.student: roster.state(row) for row in roster.statuses}
+        submission_list = await load_submission_list(staff, assignment=assignment)
+        states = {row.student: submission_list.state(row) for row in submission_list.statuses}
         assert states[student.person.number] is SubmissionState.LATE
         now = await staff.now_ms()
-        assert "will be marked on time" in " ".join(describe_due_date_change(roster, now + MINUTE, now))
+        assert "will be marked on time" in " ".join(
+            describe_due_date_change(submission_list, now + MINUTE, now)
+        )
         assert InboxKind.LATE in {item.kind for item in await load_inbox(staff)}
 
         exported = await grade_csv.export_grades(staff, assignment=assignment, path=tmp_path / "grades.csv")
@@ -110,8 +116,10 @@ def test_late_work_is_late_everywhere_although_the_devices_clock_was_set_back(
         assert {row["status"] for row in read_rows(index)} == {"late", "missing"}
         assert "on time" not in index.read_text("utf-8-sig")
 
-        entries = (await history.load_submission_history(student)).entries
-        own = await history.export_history_csv(student, entries=entries, destination=tmp_path / "own.csv")
+        entries = (await my_submissions.load_submission_history(student)).entries
+        own = await my_submissions.export_history_csv(
+            student, entries=entries, destination=tmp_path / "own.csv"
+        )
         (row,) = read_rows(own)
         assert row["timing"] == "late"
         assert row["claimed_by_device"] != row["accepted"]
@@ -137,8 +145,8 @@ def test_work_that_reaches_the_gateway_after_closing_is_kept_but_not_called_subm
             )
             page = await Tab(app).open(f"assignment/{assignment}")
         assert "counts only if your instructor accepts it" in page
-        roster = await load_roster(staff, assignment=assignment)
-        assert {status.submission for status in roster.statuses} == {None}
+        submission_list = await load_submission_list(staff, assignment=assignment)
+        assert {status.submission for status in submission_list.statuses} == {None}
 
         receipt = await receipts.load_receipt(student, version=version)
         path = tmp_path / "receipt.pdf"

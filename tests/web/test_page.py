@@ -8,10 +8,10 @@ from PIL import Image
 from playwright.async_api import Page, expect
 
 from lms_desktop.cli import verify
-from lms_desktop.client.access.devices import revoke_device
-from lms_desktop.client.access.pairing import offer_pairing
 from lms_desktop.client.courses import course
 from lms_desktop.client.grading import grades
+from lms_desktop.client.home_access.devices import revoke_device
+from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.tutor import get_tutor_state
 from lms_desktop.demo.annotations import annotate_sample
@@ -48,7 +48,7 @@ async def grade_offline(lab: Classroom, laptop: Laptop, photos: set[bytes]) -> N
     """Take the laptop home, grade the photos while the school is off, and release the grade on return."""
 
     async def is_ready(staff: Session) -> bool:
-        (row,) = (await grades.load_grading_roster(staff, assignment=lab.assignment)).rows
+        (row,) = (await grades.load_grading_list(staff, assignment=lab.assignment)).rows
         return bool(row.versions) and (await staff.status()).offline_files == OfflineFiles(0, 0)
 
     await laptop.node.restart()
@@ -59,7 +59,7 @@ async def grade_offline(lab: Classroom, laptop: Laptop, photos: set[bytes]) -> N
     for node in lab.school.nodes:
         node.kill()
     staff = await laptop.restart_offline()
-    (row,) = (await grades.load_grading_roster(staff, assignment=lab.assignment)).rows
+    (row,) = (await grades.load_grading_list(staff, assignment=lab.assignment)).rows
     (version,) = row.versions
     work = await grades.open_submission(staff, version=version)
     assert {await work.read(file) for file in work.files} == photos

@@ -10,11 +10,11 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 from playwright.async_api import Page, expect
 
-from lms_desktop.client.access.pairing import offer_pairing
-from lms_desktop.client.access.settings import save_access_settings
+from lms_desktop.client.home_access.pairing import offer_pairing
+from lms_desktop.client.home_access.settings import save_access_settings
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.gateway.site import export_site
-from lms_desktop.school.access.settings import AccessSettings
+from lms_desktop.school.home_access.settings import AccessSettings
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from tests.e2e.lab import Classroom, new_assignment
 from tests.gateway.support import GatewayProcess, enable_gateway

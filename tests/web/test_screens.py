@@ -121,8 +121,8 @@ def test_grades_follow_the_late_policy_and_extensions(classroom: Classroom, tmp_
             assert "90%" in await tab.open()
             assert "Reason: Flu" in await tab.open(f"assignment/{work}")
 
-            roster = await grades.load_grading_roster(staff, assignment=work)
-            row = next(row for row in roster.rows if row.student == student)
+            grading_list = await grades.load_grading_list(staff, assignment=work)
+            row = next(row for row in grading_list.rows if row.student == student)
             (notes := tmp_path / "notes.md").write_text("See *chapter 2*.")
             files = await upload_returned_files(
                 staff, assignment=work, row=row, files=[await inspect_file(notes)]

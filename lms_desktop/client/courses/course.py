@@ -136,21 +136,25 @@ async def load_course_details(session: Session, *, course: int) -> CourseDetails
         InvalidInputError: The course has not been replicated to this machine.
     """
     row, user_id = await get_course(session, course), session.person.number
-    can_view_roster = row.teaches or session.person.role is Role.ADMINISTRATOR
+    can_view_progress = row.teaches or session.person.role is Role.ADMINISTRATOR
     people = await session.query(list_members, course)
     accommodations = await load_accommodations(session)
     progress_rows = (
-        await session.query(list_course_progress, course, user_id, accommodations) if can_view_roster else []
+        await session.query(list_course_progress, course, user_id, accommodations)
+        if can_view_progress
+        else []
     )
     progress = {item.student: item for item in progress_rows}
-    statuses = [] if can_view_roster else await session.query(list_student_statuses, user_id, accommodations)
+    statuses = (
+        [] if can_view_progress else await session.query(list_student_statuses, user_id, accommodations)
+    )
     materials = await session.query(list_materials, course, user_id)
     assignments = await session.query(list_assignments, course)
     announcement_rows = await list_announcements(session, course)
     if not (row.teaches or row.is_student):  # Nothing is unread for a visiting administrator.
         announcement_rows = [replace(item, new=False) for item in announcement_rows]
     members: tuple[MemberRow, ...] = ()
-    if can_view_roster:
+    if can_view_progress:
         members = (
             *(item for item in people if item.staff),
             *await session.query(list_assistants, course),
@@ -162,7 +166,7 @@ async def load_course_details(session: Session, *, course: int) -> CourseDetails
         tuple(await session.query(list_sections, course)),
         tuple(item for item in assignments if row.is_staff or not item.archived),
         {status.assignment: status for status in statuses},
-        tuple(await session.query(list_groups, course)) if can_view_roster else (),
+        tuple(await session.query(list_groups, course)) if can_view_progress else (),
         members,
         progress,
         tuple(item.name for item in people if item.staff),

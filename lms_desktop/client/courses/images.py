@@ -11,11 +11,11 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles, get_manifest, hash_mismatch_error, upload_files
 from lms_desktop.client.session import Session
 from lms_desktop.documents.preview.embeds import shrink_image_file
-from lms_desktop.formats.markdown import image_url, read_image_url
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.images import ImageUpload, list_image_uploads
 from lms_desktop.school.limits import MAX_IMAGE_BYTES
 from lms_desktop.system.limited_process import ResourceLimitError
+from lms_desktop.text.markdown import image_url, read_image_url
 from lms_desktop.trust.primitives import NONCE_BYTES, decrypt, domain_tag, encrypt, keyed_hash
 from lms_desktop.wire import InvalidDataError
 

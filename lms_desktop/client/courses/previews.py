@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from lms_desktop.client.files.blobs import Progress, read_checked
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.documents.office.conversion import convert_document
-from lms_desktop.formats.file_types import FileType, file_type
+from lms_desktop.file_types import FileType, file_type
 from lms_desktop.school import limits
 from lms_desktop.school.courses.materials import Preview
 

@@ -7,13 +7,13 @@ from lms_desktop.client.courses.course import get_assignment, get_material, open
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.files.recordings import read_subtitles, recording_of
 from lms_desktop.client.session import Session
-from lms_desktop.formats.file_types import file_extension, is_paginated
-from lms_desktop.formats.subtitles import format_offset
+from lms_desktop.file_types import file_extension, is_paginated
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.sections import get_section
 from lms_desktop.school.discussions.discussions import Citation
 from lms_desktop.school.tutor.tutor import DocumentKind, DocumentRow, list_course_documents
+from lms_desktop.text.subtitles import format_offset
 
 
 @dataclass(frozen=True, slots=True)

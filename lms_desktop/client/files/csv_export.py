@@ -15,9 +15,9 @@ from datetime import datetime
 from pathlib import Path
 
 from lms_desktop.client.files.printouts import write_file
-from lms_desktop.formats.csv_table import csv_reader
 from lms_desktop.i18n import decimal_separator
 from lms_desktop.school import deadlines
+from lms_desktop.text.csv_table import csv_reader
 
 Cell = str | int | None
 

@@ -23,7 +23,7 @@ from lms_desktop.client.files.generated_files import GeneratedKind
 from lms_desktop.client.files.integrity import content_problem, name_problem
 from lms_desktop.documents.office.conversion import inspect_document
 from lms_desktop.documents.pdf_check import check_header_and_trailer
-from lms_desktop.formats.file_types import FileType, file_type
+from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import N_, _, format_decimal, format_integer
 from lms_desktop.school import limits
 from lms_desktop.system.limited_process import (

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
-from lms_desktop.formats.file_types import FileType, file_type
-from lms_desktop.formats.subtitles import belongs_to, is_subtitle
+from lms_desktop.file_types import FileType, file_type
+from lms_desktop.text.subtitles import belongs_to, is_subtitle
 
 MAX_SUBTITLE_BYTES = 5_000_000
 MAX_SUBTITLE_FILES = 20

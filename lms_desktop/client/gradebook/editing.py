@@ -17,7 +17,7 @@ from lms_desktop.client.files.name_matching import PersonMatcher
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem, GradeMark
 from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, MAX_CONCURRENT_WRITES
-from lms_desktop.client.grading.grades import GradingRow, load_grading_roster, save_grade_draft
+from lms_desktop.client.grading.grades import GradingRow, load_grading_list, save_grade_draft
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.grading.version_choice import VersionChoice
@@ -175,10 +175,10 @@ async def save_edits(
         rows = {}
         if item.assignment is not None:
             students = {edit.student for edit in column}
-            roster = await load_grading_roster(
+            grading_list = await load_grading_list(
                 session, assignment=item.assignment.assignment, students=students, former=students
             )
-            rows = {row.student: row for row in roster.rows}
+            rows = {row.student: row for row in grading_list.rows}
         await run_concurrently(column, partial(save, rows), limit=MAX_CONCURRENT_WRITES)
     return failed
 

@@ -25,6 +25,7 @@ from lms_desktop.client.submissions.scores import Score
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.deadlines import end_of_minute
+from lms_desktop.school.gradebook.grade_transfers import OfferClosed
 from lms_desktop.school.gradebook.gradebook import (
     CourseScheme,
     ManualColumn,
@@ -33,7 +34,6 @@ from lms_desktop.school.gradebook.gradebook import (
     list_manual_grades,
     manual_grade_type,
 )
-from lms_desktop.school.gradebook.transfers import OfferClosed
 from lms_desktop.school.grading.grades import list_released_grade_history
 from lms_desktop.school.quizzes.quizzes import list_quiz_changes
 from lms_desktop.school.revisions import RevisionRow

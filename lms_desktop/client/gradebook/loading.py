@@ -85,7 +85,7 @@ MarkCache = dict[tuple[int, bytes, _Scoring | None], _Marks]
 
 
 class GradebookLoader:
-    """Loads the lines of one gradebook. Open a new one when the columns, scheme or roster may have changed.
+    """Loads the lines of one gradebook. Open a new one when its columns, scheme or students change.
 
     Attributes:
         book: The gradebook, with a line for each student but no cells.
@@ -124,7 +124,7 @@ class GradebookLoader:
         previous: Self | None = None,
         complete: bool = False,
     ) -> Self:
-        """Load a course's columns, scheme and roster.
+        """Load a course's columns, scheme and grading list.
 
         Args:
             student: If not 0, the only student to list. Students always get only themselves.
@@ -165,8 +165,10 @@ class GradebookLoader:
         columns = [item for item in columns if complete or item.is_visible]
         columns.append(GradeItem(_("Final override"), MAX_OVERRIDE, GradeItemRule(FINAL_OVERRIDE, None)))
         only = viewer if session.person.role is Role.STUDENT else student
-        roster = await session.query(list_gradebook_students, course, viewer, only, former)
-        lines = tuple(GradebookLine(row.student, row.name, row.username, former=row.former) for row in roster)
+        grading_list = await session.query(list_gradebook_students, course, viewer, only, former)
+        lines = tuple(
+            GradebookLine(row.student, row.name, row.username, former=row.former) for row in grading_list
+        )
         book = Gradebook(
             course_row, scheme, saved[0].row.item if saved else None, tuple(columns), lines, include_drafts
         )

@@ -39,7 +39,7 @@ class _SentBatch(Record):
     content: AnnotationBatch
 
 
-class _AnnotationDraft(Record):
+class _SavedAnnotations(Record):
     """What the ledger lacks: unsent edits, and batches that are still in the outbox."""
 
     edits: tuple[AnnotationEdit, ...]
@@ -93,7 +93,7 @@ class AnnotationStore:
 
         Also release those that missed the grade's release, for example because their author was offline.
         """
-        await self._restore_draft()
+        await self._restore_input()
         async with self._read_lock:
             if self._queued:
                 uncommitted = await self._session.uncommitted_ids()
@@ -129,9 +129,9 @@ class AnnotationStore:
 
     async def save_draft(self) -> None:
         """Have what the ledger lacks written to the local disk shortly. Raises `FileWriteError`."""
-        drafts = self._session.drafts
-        await self._restore_draft()
-        draft = _AnnotationDraft(tuple(self._edits.values()), tuple(self._queued))
+        drafts = self._session.local_autosaves
+        await self._restore_input()
+        draft = _SavedAnnotations(tuple(self._edits.values()), tuple(self._queued))
         drafts.save_soon(self._draft_name, draft if draft.edits or draft.queued else None)
 
     async def send(self) -> None:
@@ -140,7 +140,7 @@ class AnnotationStore:
         Raises:
             ClientError: A student's edits could not be sent. They stay in the draft; the others are sent.
         """
-        await self._restore_draft()
+        await self._restore_input()
         errors = []
         async with self._send_lock:
             for student in {edit.student for edit in self._edits.values()} | self._to_compact:
@@ -149,7 +149,7 @@ class AnnotationStore:
                 except ClientError as error:
                     errors.append(error)
                 await self.save_draft()
-                await self._session.drafts.flush()
+                await self._session.local_autosaves.flush()
         if errors:
             raise errors[0]
 
@@ -180,11 +180,11 @@ class AnnotationStore:
                 compacted.append(replace(batch, content=replace(batch.content, annotations=kept)))
         return compacted
 
-    async def _restore_draft(self) -> None:
+    async def _restore_input(self) -> None:
         if self._course:
             return
         course = (await get_assignment(self._session, self._assignment)).course
-        draft = await self._session.drafts.load(self._draft_name, _AnnotationDraft)
+        draft = await self._session.local_autosaves.load(self._draft_name, _SavedAnnotations)
         if draft is not None and not self._course:
             self._edits = {edit.annotation.id: edit for edit in draft.edits} | self._edits
             self._queued = list(draft.queued)

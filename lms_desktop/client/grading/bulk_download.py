@@ -31,7 +31,7 @@ from lms_desktop.client.files.csv_export import (
 )
 from lms_desktop.client.files.download import file_write_error, safe_relative_paths, save_file
 from lms_desktop.client.files.file_names import fold_name, portable_name
-from lms_desktop.client.grading.grades import GradingRoster, GradingRow, load_grading_roster, open_submission
+from lms_desktop.client.grading.grades import GradingList, GradingRow, load_grading_list, open_submission
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.documents.pdf_check import check_header_and_trailer
@@ -113,9 +113,9 @@ async def download_submissions(
         CannotDecryptError: The grading data cannot be decrypted.
         NodeUnreachableError: The local node is not responding.
     """
-    roster = await load_grading_roster(session, assignment=assignment)
-    target = await asyncio.to_thread(_assignment_folder, folder, roster)
-    jobs, failed = await _plan_downloads(session, roster, target)
+    grading_list = await load_grading_list(session, assignment=assignment)
+    target = await asyncio.to_thread(_assignment_folder, folder, grading_list)
+    jobs, failed = await _plan_downloads(session, grading_list, target)
     written = skipped = modified = 0
     done, total = len(failed), len(jobs) + len(failed)
 
@@ -134,10 +134,10 @@ async def download_submissions(
     await save_csv(
         target / INDEX_FILE,
         _HEADINGS,
-        await asyncio.to_thread(_index_rows, roster, jobs, failed, session.zone),
+        await asyncio.to_thread(_index_rows, grading_list, jobs, failed, session.zone),
     )
-    missing = sum(student.current_version is None for student in roster.rows)
-    names = {student.student: student.name for student in roster.rows}
+    missing = sum(student.current_version is None for student in grading_list.rows)
+    names = {student.student: student.name for student in grading_list.rows}
     failures = tuple((names[student], reason) for student, reason in failed.items())
     return DownloadResult(target, written, skipped, modified, missing, failures)
 
@@ -158,9 +158,12 @@ def student_folder_name(student: GradingRow, version: SubmissionRow, *, shares_u
     )
 
 
-def _assignment_folder(folder: Path, roster: GradingRoster) -> Path:
+def _assignment_folder(folder: Path, grading_list: GradingList) -> Path:
     """Return the folder of an earlier download of this assignment, or create one."""
-    name, assignment = f"{roster.course.content.title} - {roster.row.content.title}", roster.row.assignment
+    name, assignment = (
+        f"{grading_list.course.content.title} - {grading_list.row.content.title}",
+        grading_list.row.assignment,
+    )
     for number in range(1, _MAX_NAME_ATTEMPTS):
         suffix = "" if number == 1 else f" ({number})"
         path = folder / portable_name(name, suffix=suffix, fallback=_("Assignment"))
@@ -200,13 +203,13 @@ def _belongs_to_assignment(path: Path, assignment: int) -> bool:
 
 
 async def _plan_downloads(
-    session: Session, roster: GradingRoster, target: Path
+    session: Session, grading_list: GradingList, target: Path
 ) -> tuple[list[_DownloadJob], dict[int, str]]:
     """Return the download jobs, and an error by student ID for each submission that cannot be opened."""
-    username_counts = Counter(student.username for student in roster.rows)
+    username_counts = Counter(student.username for student in grading_list.rows)
     jobs: list[_DownloadJob] = []
     failed: dict[int, str] = {}
-    for student in roster.rows:
+    for student in grading_list.rows:
         if student.current_version is None:
             continue
         version = student.version_to_grade or student.current_version
@@ -271,12 +274,12 @@ def _is_locally_modified(path: Path) -> bool:
 
 
 def _index_rows(
-    roster: GradingRoster, jobs: list[_DownloadJob], failed: dict[int, str], zone: str
+    grading_list: GradingList, jobs: list[_DownloadJob], failed: dict[int, str], zone: str
 ) -> list[tuple[Cell, ...]]:
     by_student = {job.student.student: job for job in jobs}
     lines: list[tuple[Cell, ...]] = []
-    assignment = roster.row.assignment
-    for student in roster.rows:
+    assignment = grading_list.row.assignment
+    for student in grading_list.rows:
         job = by_student.get(student.student)
         common = (student.username, student.name)
         due = format_iso_time(student.due, zone)

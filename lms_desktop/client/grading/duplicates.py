@@ -8,7 +8,7 @@ from lms_desktop.client.courses.starter_files import load_starter_files
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.files.blobs import FileEntry
-from lms_desktop.client.grading.grades import GradingRoster, GradingRow
+from lms_desktop.client.grading.grades import GradingList, GradingRow
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.assignments import Assignment
 
@@ -37,15 +37,15 @@ async def load_distributed_files(session: Session, assignment: int) -> list[File
 class DuplicateIndex:
     """Finds identical files in current submissions, ignoring empty, starter and generated files."""
 
-    def __init__(self, roster: GradingRoster, distributed: Iterable[FileEntry] = ()) -> None:
-        """`distributed` adds starter files that the roster does not list: see `load_distributed_files`."""
-        self._files = roster.files
-        self._generated = roster.generated
+    def __init__(self, grading_list: GradingList, distributed: Iterable[FileEntry] = ()) -> None:
+        """`distributed` adds starter files that the grading list lacks: see `load_distributed_files`."""
+        self._files = grading_list.files
+        self._generated = grading_list.generated
         self._by_hash: dict[bytes, list[tuple[GradingRow, FileEntry]]] = {}
-        starter_files = roster.row.content.files
+        starter_files = grading_list.row.content.files
         starter_hashes = {file.sha256 for file in starter_files.files} if starter_files is not None else set()
         starter_hashes.update(file.sha256 for file in distributed)
-        for student in roster.rows:
+        for student in grading_list.rows:
             for file in {file.sha256: file for file in self._files_of(student)}.values():
                 if file.size and file.sha256 not in starter_hashes:
                     self._by_hash.setdefault(file.sha256, []).append((student, file))

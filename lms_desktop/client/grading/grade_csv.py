@@ -25,7 +25,7 @@ from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInpu
 from lms_desktop.client.files.csv_export import Cell, format_iso_time, parse_exported_csv, save_csv
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.files.name_matching import PersonMatcher
-from lms_desktop.client.grading.grades import GradingRoster, GradingRow, load_grading_roster, save_grade_draft
+from lms_desktop.client.grading.grades import GradingList, GradingRow, load_grading_list, save_grade_draft
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -52,9 +52,11 @@ MAX_BYTES = 8_000_000
 MAX_LINES = 10_000
 
 
-def default_csv_name(roster: GradingRoster) -> str:
+def default_csv_name(grading_list: GradingList) -> str:
     """Return the suggested file name for an assignment's grade export."""
-    return portable_name(f"{roster.course.content.title} - {roster.row.content.title}", suffix=".csv")
+    return portable_name(
+        f"{grading_list.course.content.title} - {grading_list.row.content.title}", suffix=".csv"
+    )
 
 
 async def export_grades(session: Session, *, assignment: int, path: Path) -> Path:
@@ -64,13 +66,15 @@ async def export_grades(session: Session, *, assignment: int, path: Path) -> Pat
         FileWriteError: The file cannot be written.
         CannotDecryptError: The grading data cannot be decrypted.
     """
-    roster = await load_grading_roster(session, assignment=assignment)
+    grading_list = await load_grading_list(session, assignment=assignment)
     return await save_csv(
-        path, GRADE_HEADINGS, [_export_row(student, roster, session.zone) for student in roster.rows]
+        path,
+        GRADE_HEADINGS,
+        [_export_row(student, grading_list, session.zone) for student in grading_list.rows],
     )
 
 
-def _export_row(student: GradingRow, roster: GradingRoster, zone: str) -> tuple[Cell, ...]:
+def _export_row(student: GradingRow, grading_list: GradingList, zone: str) -> tuple[Cell, ...]:
     value, version = student.latest_grade or GradeContent(), student.counted_version
     state = "none" if student.released is None else "released"
     status = "missing"
@@ -78,10 +82,10 @@ def _export_row(student: GradingRow, roster: GradingRoster, zone: str) -> tuple[
         status = "exempt"
     elif version is not None:
         status = "late" if version.is_late else "on time"
-    if student.has_unreleased_changes or student.has_local_draft:
+    if student.has_unreleased_changes or student.has_autosave:
         state = "draft"
     points = _format_points(value.points)
-    if student.decryption_error and not student.has_local_draft:
+    if student.decryption_error and not student.has_autosave:
         points = UNREADABLE_MARKER
         state = "draft" if student.has_draft_grade else "released"
     return (
@@ -151,9 +155,9 @@ async def preview_import(session: Session, *, assignment: int, path: Path) -> Gr
     Raises:
         InvalidFileError: The file is unreadable, too large or lacks the required columns.
     """
-    roster = await load_grading_roster(session, assignment=assignment)
+    grading_list = await load_grading_list(session, assignment=assignment)
     lines = await asyncio.to_thread(_read_csv, path)
-    people = PersonMatcher(roster.rows)
+    people = PersonMatcher(grading_list.rows)
     matches = [_match_students(line, people) for _number, line in lines]
     row_counts = Counter(candidates[0].student for candidates in matches if len(candidates) == 1)
     results = tuple(
@@ -162,7 +166,7 @@ async def preview_import(session: Session, *, assignment: int, path: Path) -> Gr
         )
         for (number, line), candidates in zip(lines, matches, strict=True)
     )
-    return GradeImportPlan(assignment, results, len(roster.rows) - len(row_counts))
+    return GradeImportPlan(assignment, results, len(grading_list.rows) - len(row_counts))
 
 
 def _match_students(line: dict[str, str], people: PersonMatcher[GradingRow]) -> tuple[GradingRow, ...]:

@@ -12,10 +12,10 @@ from lms_desktop.client.encryption import (
 from lms_desktop.client.errors import (
     CannotDecryptError,
 )
-from lms_desktop.client.grading.local_drafts import (
-    LocalGradeDraft,
-    load_draft_if_newer,
-    load_local_draft,
+from lms_desktop.client.grading.grade_autosaves import (
+    SavedGradeForm,
+    load_grade_form,
+    load_grade_form_if_newer,
 )
 from lms_desktop.client.grading.rubric_scores import (
     manual_part,
@@ -79,14 +79,14 @@ class GradeConflict:
 async def find_grade_conflict(session: Session, *, assignment: int, student: int) -> GradeConflict | None:
     """Return the unresolved conflict between the user's grade and a colleague's, if any.
 
-    The user's side is a concurrent write, or a local draft that predates the colleague's grade.
+    The user's side is a concurrent write, or a local autosave that predates the colleague's grade.
     """
     history = await session.query(list_grade_history, assignment, student)  # Newest first.
     current = next((grade for grade in history if not grade.conflicting), None)
     if current is None:
         return None
     own = [grade for grade in history if grade.author == session.person.number]
-    if (unsent := await _superseded_local_draft(session, current, own)) is not None:
+    if (unsent := await _superseded_autosave(session, current, own)) is not None:
         submission = (unsent.choice or current).submission
         return await _compare(session, current, unsent.content, submission, None)
     if any(grade.conflicting for grade in own):
@@ -129,7 +129,7 @@ async def _compare(
     if assessment is None:
         return GradeConflict(current.grade, current.author_name, theirs, mine, current.submission, submission)
     if base is not None and manual_part(mine) in (base, manual_part(theirs)):
-        return None  # only scores differ, and every roster merges those
+        return None  # only scores differ, and every grading list merges those
     maximum, is_trivial = (
         (await get_assignment(session, current.assignment)).content.points,
         manual_part(theirs) == base and submission == current.submission,
@@ -149,17 +149,18 @@ async def _load_base(session: Session, history: Sequence[GradeRow], grade: Grade
     return GradeContent() if grade.conflicting else (await decrypt_grades(session, [grade]))[0]
 
 
-async def _superseded_local_draft(
+async def _superseded_autosave(
     session: Session, current: GradeRow, own: Sequence[GradeRow]
-) -> LocalGradeDraft | None:
-    """Return an unsent local draft that predates a colleague's current grade, at the current scale."""
+) -> SavedGradeForm | None:
+    """Return an unsent local autosave that predates a colleague's current grade, at the current scale."""
     if current.author == session.person.number:
         return None  # The user's own latest edit is the committed one.
     key = {"assignment": current.assignment, "student": current.student}
-    draft, uncommitted = await load_local_draft(session, **key), await session.uncommitted_ids()
+    draft, uncommitted = await load_grade_form(session, **key), await session.uncommitted_ids()
     if (
         draft is None
-        or await load_draft_if_newer(session, **key, grade=current.grade, uncommitted=uncommitted) is not None
+        or await load_grade_form_if_newer(session, **key, grade=current.grade, uncommitted=uncommitted)
+        is not None
     ):
         return None
     content = draft.content.at_scale((await get_assignment(session, current.assignment)).content.scale)

@@ -41,19 +41,19 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.generated_files import classify_paths
+from lms_desktop.client.grading.grade_autosaves import (
+    SavedGradeForm,
+    discard_grade_form,
+    find_grade_forms,
+    load_grade_form,
+    load_grade_form_if_newer,
+    save_grade_form,
+)
 from lms_desktop.client.grading.grade_history import (
     GradeConflict,
     decrypt_grades,
     grade_or_blank,
     load_grade_conflicts,
-)
-from lms_desktop.client.grading.local_drafts import (
-    LocalGradeDraft,
-    discard_local_draft,
-    find_local_drafts,
-    load_draft_if_newer,
-    load_local_draft,
-    save_local_draft,
 )
 from lms_desktop.client.grading.points import check_points, format_points
 from lms_desktop.client.grading.regrade_requests import Regrades, load_regrades
@@ -100,7 +100,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
         saved_grade: The latest committed grade, draft or released, scored with the current rubric.
         decryption_error: Why `saved_grade` cannot be decrypted, or empty.
         other_grader_row: The row of `saved_grade`, if another grader wrote it.
-        local_draft: A newer draft that exists only on this computer.
+        autosaved: A newer draft that exists only on this computer.
         released_grade: The grade that the student sees.
         has_signed_in: Until then the student has no key, so no grade can be released.
         missing_files: Required files that the submission lacks.
@@ -115,7 +115,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     saved_grade: GradeContent | None
     decryption_error: str
     other_grader_row: GradeRow | None
-    local_draft: GradeContent | None
+    autosaved: GradeContent | None
     released_grade: GradeContent | None
     has_signed_in: bool
     missing_files: tuple[RequiredFile, ...]
@@ -168,13 +168,13 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
 
     @property
     def latest_grade(self) -> GradeContent | None:
-        """The local draft if there is one, otherwise the saved grade."""
-        return self.local_draft or self.saved_grade
+        """The local autosave if there is one, otherwise the saved grade."""
+        return self.autosaved or self.saved_grade
 
     @property
-    def has_local_draft(self) -> bool:
+    def has_autosave(self) -> bool:
         """Whether there is a draft that has not been committed."""
-        return self.local_draft is not None
+        return self.autosaved is not None
 
     @property
     def has_unreleased_changes(self) -> bool:
@@ -225,7 +225,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
 
 
 @dataclass(frozen=True, slots=True)
-class GradingRoster:
+class GradingList:
     """An assignment with a grading row for each student.
 
     Attributes:
@@ -282,14 +282,14 @@ class ReleasePreview:
         return sum(line.row.has_stale_zero and line.row.has_unreleased_changes for line in self.lines)
 
 
-async def load_grading_roster(
+async def load_grading_list(
     session: Session,
     *,
     assignment: int,
-    previous: GradingRoster | None = None,
+    previous: GradingList | None = None,
     students: Collection[int] | None = None,
     former: Collection[int] = (),
-) -> GradingRoster:
+) -> GradingList:
     """Load and decrypt each student's submissions and grade for an assignment.
 
     Args:
@@ -351,11 +351,11 @@ async def load_grading_roster(
     rubric = await load_rubric(session, course=row.course, assignment=assignment)
     concurrent = await load_concurrent_scores(session, [assignment], (status.student for status in statuses))
     regrades = await load_regrades(session, course=row.course, assignment=assignment)
-    drafted = await find_local_drafts(session, assignment, [status.student for status in statuses])
+    drafted = await find_grade_forms(session, assignment, [status.student for status in statuses])
     for status in statuses:
         grade, stored = grades.get(status.grade or 0), contents.get(status.grade or 0)
         draft = (
-            await load_draft_if_newer(
+            await load_grade_form_if_newer(
                 session,
                 assignment=assignment,
                 student=status.student,
@@ -381,7 +381,7 @@ async def load_grading_roster(
             saved_grade=saved,
             decryption_error=errors.get(status.grade or 0, ""),
             other_grader_row=None if grade is None or grade.author == grader else grade,
-            local_draft=None if (local, choice) == (saved, saved_choice) else local,
+            autosaved=None if (local, choice) == (saved, saved_choice) else local,
             released_grade=contents.get(status.released or 0),
             has_signed_in=status.student in members,
             missing_files=missing_files.get(status.submission or 0, ()),
@@ -392,7 +392,7 @@ async def load_grading_roster(
             saved_choice=saved_choice,
         )
         rows.append(_with_counted_version(student, choice, is_quiz=row.quiz is not None))
-    return GradingRoster(row, course, tuple(rows), files, generated, rubric, regrades)
+    return GradingList(row, course, tuple(rows), files, generated, rubric, regrades)
 
 
 def _saved_choice(status: SubmissionStatusRow, grade: GradeRow | None) -> VersionChoice:
@@ -429,16 +429,16 @@ def choose_version(session: Session, row: GradingRow, submission: int | None) ->
 
 
 async def reload_grading_rows(
-    session: Session, roster: GradingRoster, students: Collection[int]
-) -> GradingRoster:
-    """Return `roster` with fresh rows for `students`, or reload it all if one of them has joined or left."""
-    assignment, rows = roster.row.assignment, {row.student: row for row in roster.rows}
-    fresh = await load_grading_roster(
-        session, assignment=assignment, previous=roster, students=students, former=rows
+    session: Session, grading_list: GradingList, students: Collection[int]
+) -> GradingList:
+    """Return the list with fresh rows for `students`. Reload it all if one of them has joined or left."""
+    assignment, rows = grading_list.row.assignment, {row.student: row for row in grading_list.rows}
+    fresh = await load_grading_list(
+        session, assignment=assignment, previous=grading_list, students=students, former=rows
     )
     changed = {row.student: row for row in fresh.rows}
     if changed.keys() != rows.keys() & students:
-        return await load_grading_roster(session, assignment=assignment, previous=fresh, former=rows)
+        return await load_grading_list(session, assignment=assignment, previous=fresh, former=rows)
     return dataclasses.replace(fresh, rows=tuple((rows | changed).values()))
 
 
@@ -511,7 +511,7 @@ async def save_grade_content(
     session: Session, *, assignment: int, row: GradingRow, content: GradeContent
 ) -> WriteResult | None:
     """Like `save_grade_draft`, for a whole grade."""
-    async with _grade_lock(session, assignment, row) as local_draft:
+    async with _grade_lock(session, assignment, row) as autosaved:
         replaces = await _grade_to_replace(session, assignment, row)
         content = await _keep_scores(session, row, content)
         is_same = (row.saved_grade or GradeContent()) == content and replaces == row.grade
@@ -519,16 +519,16 @@ async def save_grade_content(
             is_same = last_sent not in await session.uncommitted_ids()
         is_other_version = row.choice_for(content) != row.saved_choice
         if not is_same or is_other_version or row.decryption_error:
-            return await _send_draft(session, row, content, replaces, local_draft)
-        local_draft = await load_local_draft(session, assignment=assignment, student=row.student)
-        if local_draft is not None and local_draft.content.at_scale(row.scale) == content:
-            await discard_local_draft(session, assignment=assignment, student=row.student)
+            return await _send_draft(session, row, content, replaces, autosaved)
+        autosaved = await load_grade_form(session, assignment=assignment, student=row.student)
+        if autosaved is not None and autosaved.content.at_scale(row.scale) == content:
+            await discard_grade_form(session, assignment=assignment, student=row.student)
         return None
 
 
 async def update_grade_drafts(
     session: Session,
-    roster: GradingRoster,
+    grading_list: GradingList,
     students: Collection[int],
     update: Callable[[GradingRow], GradeContent | None],
 ) -> bool:
@@ -536,27 +536,27 @@ async def update_grade_drafts(
 
     Args:
         update: Returns the new grade, or None to keep the old one. It gets a freshly loaded row, because a
-            grader may have typed feedback since `roster` was loaded.
+            grader may have typed feedback since `grading_list` was loaded.
 
     Returns:
         False if some are waiting for a quorum.
     """
-    assignment = roster.row.assignment
+    assignment = grading_list.row.assignment
     async with AsyncExitStack() as locks:
         for student in sorted(students):
             await locks.enter_async_context(session.grade_locks[assignment, student])
         local_drafts = {
-            student: await load_local_draft(session, assignment=assignment, student=student)
-            for student in await find_local_drafts(session, assignment, students)
+            student: await load_grade_form(session, assignment=assignment, student=student)
+            for student in await find_grade_forms(session, assignment, students)
         }
         uncommitted = await session.uncommitted_ids()
-        roster = await load_grading_roster(
-            session, assignment=assignment, previous=roster, students=students, former=students
+        grading_list = await load_grading_list(
+            session, assignment=assignment, previous=grading_list, students=students, former=students
         )
-        staff = await session.decryptor.staff_recipients(roster.row.course, list(students))
-        changed, writes = [(row, content) for row in roster.rows if (content := update(row))], []
+        staff = await session.decryptor.staff_recipients(grading_list.row.course, list(students))
+        changed, writes = [(row, content) for row in grading_list.rows if (content := update(row))], []
         for row, content in changed:
-            _check_grade(roster.row, row, content)
+            _check_grade(grading_list.row, row, content)
             last_sent = session.last_writes.get((GRADE, assignment, row.student))
             replaces = last_sent if last_sent in uncommitted else row.grade
             if row.decryption_error:
@@ -594,35 +594,35 @@ async def save_rescored_drafts(
     assignment: int,
     former: Collection[int] = (),
     on_progress: Callable[[int, int], None] = lambda done, total: None,
-) -> GradingRoster:
-    """Store the grades that a rubric edit or a merge has changed, as drafts, and return the new roster.
+) -> GradingList:
+    """Store the grades that a rubric edit or a merge has changed, as drafts, and return the new grading list.
 
-    Safe to interrupt and to repeat, because rosters are rescored whenever they are loaded.
+    Safe to interrupt and to repeat, because grading_lists are rescored whenever they are loaded.
     """
-    roster = await load_grading_roster(session, assignment=assignment, former=former)
-    rescored = [(row, row.saved_grade) for row in roster.rows if row.is_rescored and row.saved_grade]
+    grading_list = await load_grading_list(session, assignment=assignment, former=former)
+    rescored = [(row, row.saved_grade) for row in grading_list.rows if row.is_rescored and row.saved_grade]
     if not rescored or not (await session.status()).quorum:
-        return roster
+        return grading_list
     for done, (row, content) in enumerate(rescored):
         on_progress(done, len(rescored))
         async with session.grade_locks[assignment, row.student]:
             if await _grade_to_replace(session, assignment, row) == row.grade:
                 graded = row.with_choice(row.saved_choice)
                 await _send_draft(session, graded, content, row.grade, None, automatic=True)
-    return await load_grading_roster(session, assignment=assignment, previous=roster, former=former)
+    return await load_grading_list(session, assignment=assignment, previous=grading_list, former=former)
 
 
 @asynccontextmanager
 async def _grade_lock(
     session: Session, assignment: int, row: GradingRow
-) -> AsyncIterator[LocalGradeDraft | None]:
+) -> AsyncIterator[SavedGradeForm | None]:
     """Serialise writes to one student's grade, because each refers to its predecessor.
 
-    Yields the local draft as it was before waiting for the lock. Anything typed after that is newer.
+    Yields the local autosave as it was before waiting for the lock. Anything typed after that is newer.
     """
-    local_draft = asyncio.ensure_future(load_local_draft(session, assignment=assignment, student=row.student))
+    autosaved = asyncio.ensure_future(load_grade_form(session, assignment=assignment, student=row.student))
     async with session.grade_locks[assignment, row.student]:
-        yield await local_draft
+        yield await autosaved
 
 
 async def _send_draft(
@@ -630,7 +630,7 @@ async def _send_draft(
     row: GradingRow,
     content: GradeContent,
     replaces: int | None,
-    local_draft: LocalGradeDraft | None,
+    autosaved: SavedGradeForm | None,
     item_key: bytes | None = None,
     *,
     automatic: bool = False,
@@ -640,7 +640,7 @@ async def _send_draft(
     edited_at = None if automatic else await session.edit_time()
     write = _draft_write(row, content, replaces, staff, item_key, edited_at)
     sent = await session.send(write.command, label=write.label)
-    await _record_sent_grade(session, row.assignment, row, content, sent, local_draft)
+    await _record_sent_grade(session, row.assignment, row, content, sent, autosaved)
     return sent
 
 
@@ -671,7 +671,7 @@ async def preview_release(
     """Finish any rescoring, then report which drafts would be released now, and why the others would not."""
     lines = []
     uncommitted = await session.uncommitted_ids()
-    roster = await save_rescored_drafts(session, assignment=assignment, former=former)
+    grading_list = await save_rescored_drafts(session, assignment=assignment, former=former)
     conflicts = {
         lost.student: _("conflict: {name} entered {points}").format(
             name=lost.author_name, points=format_points(conflict.mine.points)
@@ -679,7 +679,7 @@ async def preview_release(
         for lost, conflict in await load_grade_conflicts(session, assignment)
     }
     is_online = (await session.status()).quorum
-    for row in roster.rows:
+    for row in grading_list.rows:
         reason = _withhold_reason(row)
         if not (reason or is_online) and _is_zero_for_missing_work(row, row.saved_grade):
             reason = _("offline: work may have arrived")
@@ -779,9 +779,9 @@ async def regrade(
         InvalidInputError: There is no grade to replace, the score or feedback is invalid, or it is a zero for
             work that has or may have arrived.
     """
-    async with _grade_lock(session, assignment, row) as local_draft:
+    async with _grade_lock(session, assignment, row) as autosaved:
         sent = await _send_regrade(
-            session, assignment, row, GradeContent(points, feedback, returned, rubric=rubric), local_draft
+            session, assignment, row, GradeContent(points, feedback, returned, rubric=rubric), autosaved
         )
     await release_with_grades(session, course=row.course, assignment=assignment, students={row.student})
     return sent
@@ -792,7 +792,7 @@ async def _send_regrade(
     assignment: int,
     row: GradingRow,
     content: GradeContent,
-    local_draft: LocalGradeDraft | None,
+    autosaved: SavedGradeForm | None,
 ) -> WriteResult:
     content = await _keep_scores(session, row, content)
     if _rubric_withhold_reason(row, content):
@@ -816,7 +816,7 @@ async def _send_regrade(
     if released and all(grade.grade != replaces for grade in released):
         # Only a released grade can be corrected. The latest one is a draft, so replace and release that.
         item_key = generate_item_key()
-        draft = await _send_draft(session, row, content, replaces, local_draft, item_key)
+        draft = await _send_draft(session, row, content, replaces, autosaved, item_key)
         command_id = (draft.item.author, draft.item.client_session, draft.item.seq)
         wrapped_key = wrap_item_key(
             item_key, student.public, EncryptionContext(GRADE, course, assignment, *command_id)
@@ -842,7 +842,7 @@ async def _send_regrade(
         ),
         label=label,
     )
-    await _record_sent_grade(session, assignment, row, content, sent, local_draft)
+    await _record_sent_grade(session, assignment, row, content, sent, autosaved)
     return sent
 
 
@@ -910,18 +910,18 @@ async def _record_sent_grade(
     row: GradingRow,
     content: GradeContent,
     sent: WriteResult,
-    local_draft: LocalGradeDraft | None,
+    autosaved: SavedGradeForm | None,
 ) -> None:
-    """Update the local draft after a grade was sent.
+    """Update the local autosave after a grade was sent.
 
-    The draft is deleted unless the user has typed more since `local_draft`, or the command is still
+    The draft is deleted unless the user has typed more since `autosaved`, or the command is still
     uncommitted and the draft is the only copy to display.
     """
-    current_draft = await load_local_draft(session, assignment=assignment, student=row.student)
-    unchanged = _typed_part(current_draft) == _typed_part(local_draft)
+    current_draft = await load_grade_form(session, assignment=assignment, student=row.student)
+    unchanged = _typed_part(current_draft) == _typed_part(autosaved)
     session.last_writes[GRADE, assignment, row.student] = sent.record_id
     if unchanged and sent.is_pending:
-        await save_local_draft(
+        await save_grade_form(
             session,
             assignment=assignment,
             student=row.student,
@@ -930,10 +930,10 @@ async def _record_sent_grade(
             choice=row.choice_for(content),
         )
     elif unchanged:
-        await discard_local_draft(session, assignment=assignment, student=row.student)
+        await discard_grade_form(session, assignment=assignment, student=row.student)
 
 
-def _typed_part(draft: LocalGradeDraft | None) -> object:
+def _typed_part(draft: SavedGradeForm | None) -> object:
     return None if draft is None else (draft.content, draft.choice)
 
 
@@ -998,6 +998,6 @@ async def resolve_grade_conflict(
     submission = conflict.my_submission if keep_mine else conflict.their_submission
     is_saved_version = submission == row.saved_choice.submission
     row = row.with_choice(row.saved_choice if is_saved_version else VersionChoice(submission))
-    async with _grade_lock(session, assignment, row) as local_draft:
+    async with _grade_lock(session, assignment, row) as autosaved:
         replaces = await _grade_to_replace(session, assignment, replace(row, grade=conflict.current))
-        return await _send_draft(session, row, content, replaces, local_draft)
+        return await _send_draft(session, row, content, replaces, autosaved)

@@ -3,7 +3,7 @@
 from lms_desktop.client.errors import (
     InvalidInputError,
 )
-from lms_desktop.client.grading.grades import load_grading_roster
+from lms_desktop.client.grading.grades import load_grading_list
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
@@ -17,14 +17,14 @@ async def check_grading_change(session: Session, row: AssignmentRow, content: As
         old.points,
     ):
         return
-    roster = await load_grading_roster(session, assignment=row.assignment)
-    if roster.rubric is not None:
+    grading_list = await load_grading_list(session, assignment=row.assignment)
+    if grading_list.rubric is not None:
         raise InvalidInputError(
             _("An assignment with a rubric is graded with points."), hint=_("Remove the rubric first.")
         )
     scores = {
         grade.points
-        for student in roster.rows
+        for student in grading_list.rows
         for grade in (student.latest_grade, student.released_grade)
         if grade
     }

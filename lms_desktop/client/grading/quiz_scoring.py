@@ -52,9 +52,9 @@ from lms_desktop.client.errors import (
     UpdateRequiredError,
 )
 from lms_desktop.client.grading.grades import (
-    GradingRoster,
+    GradingList,
     GradingRow,
-    load_grading_roster,
+    load_grading_list,
     update_grade_drafts,
 )
 from lms_desktop.client.grading.rubric_scores import rescore_grade
@@ -144,7 +144,7 @@ class QuizResults:
     quiz: QuizRow
     paper: QuizPaper
     key: QuizKey
-    roster: GradingRoster
+    grading_list: GradingList
     histories: Mapping[int, list[AttemptHistory]]
     marks: Mapping[_MarkAddress, ResponseMark]
     late: LatePolicy
@@ -199,7 +199,7 @@ class QuizResults:
     @property
     def active_rows(self) -> list[GradingRow]:
         """The students whose attempts a preview covers."""
-        return [row for row in self.roster.rows if row.versions and not row.is_inactive]
+        return [row for row in self.grading_list.rows if row.versions and not row.is_inactive]
 
     def _compute(self, history: AttemptHistory, version: AttemptVersion) -> ScoredAttempt:
         given, scored = {response.item: response for response in version.save.answers.responses}, []
@@ -225,7 +225,7 @@ class QuizResults:
             return None
         if len(attempts) == 1:
             return attempts[0]
-        row = next(row for row in self.roster.rows if row.student == student)
+        row = next(row for row in self.grading_list.rows if row.student == student)
         totals = [self._after_deduction(row, attempt.score) for attempt in attempts]
         best = attempts.pop(counted_attempt(totals, self.quiz.settings))
         if self.quiz.settings.counted_attempt == "latest":
@@ -361,19 +361,19 @@ class QuizScorer:
                 else await load_staff_paper(session, quiz)
             )
             assert paper.answer_key is not None
-            roster = await load_grading_roster(
+            grading_list = await load_grading_list(
                 session,
                 assignment=quiz.assignment,
-                previous=last.roster if last else None,
+                previous=last.grading_list if last else None,
                 former=self._former,
                 students=self._students,
             )
-            histories = await self._load_histories(quiz, roster, None if reread else last)
+            histories = await self._load_histories(quiz, grading_list, None if reread else last)
             results = QuizResults(
                 quiz,
                 paper,
                 paper.answer_key,
-                roster,
+                grading_list,
                 histories,
                 await self._load_marks(quiz),
                 (await load_scheme(session, quiz.course)).late,
@@ -388,7 +388,7 @@ class QuizScorer:
         inputs = _hash_inputs(results, key_versions)
         kept: dict[int, SavedScore] = {}
         unchecked = []
-        for row in results.roster.rows:
+        for row in results.grading_list.rows:
             if not row.versions or not saved_attempts(row):
                 continue
             check: ScoreCheck | None = self._session.score_checks.get((self._assignment, row.student))
@@ -465,11 +465,11 @@ class QuizScorer:
                     self._remember(row.student, ScoreCheck(saved_attempts(row), inputs=None))
 
     async def _load_histories(
-        self, quiz: QuizRow, roster: GradingRoster, last: QuizResults | None
+        self, quiz: QuizRow, grading_list: GradingList, last: QuizResults | None
     ) -> dict[int, list[AttemptHistory]]:
-        seen = {row.student: row.versions for row in last.roster.rows} if last else {}
+        seen = {row.student: row.versions for row in last.grading_list.rows} if last else {}
         histories: dict[int, list[AttemptHistory]] = {}
-        for row in roster.rows:
+        for row in grading_list.rows:
             if row.versions:
                 known = last.histories[row.student] if last and seen.get(row.student) == row.versions else []
                 histories[row.student] = [] if any(history.error for history in known) else known
@@ -520,8 +520,8 @@ class QuizScorer:
         async with self._score_lock:
             session, results = self._session, await self.load(reread=reread)
             quiz = results.quiz
-            rows = [row for row in results.roster.rows if row.versions]
-            is_archived = results.roster.row.archived or results.roster.course.archived
+            rows = [row for row in results.grading_list.rows if row.versions]
+            is_archived = results.grading_list.row.archived or results.grading_list.course.archived
             if quiz.settings.practice or is_archived or not rows:
                 return True
             if not (await session.status()).quorum:
@@ -572,7 +572,7 @@ class QuizScorer:
                 updated[row.student] = score.attempts
             return _grade_with(row, score.attempts, session.person.number)
 
-        is_saved = await update_grade_drafts(session, results.roster, scores.keys(), update)
+        is_saved = await update_grade_drafts(session, results.grading_list, scores.keys(), update)
         inputs = _hash_inputs(results, self._key_versions)
         for student, attempts in updated.items():
             self._remember(student, ScoreCheck(attempts, inputs[student]))

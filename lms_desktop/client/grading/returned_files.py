@@ -41,7 +41,7 @@ from lms_desktop.client.grading.bulk_download import INDEX_FILE
 from lms_desktop.client.grading.grades import (
     GradingRow,
     load_file_lists,
-    load_grading_roster,
+    load_grading_list,
     save_grade_draft,
 )
 from lms_desktop.client.grading.version_choice import VersionChoice
@@ -200,7 +200,7 @@ async def preview_returns(
     Raises:
         InvalidFileError: The folder or archive cannot be read.
     """
-    rows = (await load_grading_roster(session, assignment=assignment)).rows
+    rows = (await load_grading_list(session, assignment=assignment)).rows
     submitted, hashes = await _submitted_names_and_hashes(session, rows)
     source = await asyncio.to_thread(open_source, path)
     folder = await temp_files.create_temp_folder(session)
@@ -247,7 +247,7 @@ async def return_matched_files(
     students = preview.students
     # Grades may have changed since the preview was made.
     current = {
-        row.student: row for row in (await load_grading_roster(session, assignment=preview.assignment)).rows
+        row.student: row for row in (await load_grading_list(session, assignment=preview.assignment)).rows
     }
 
     async def return_to_student(recipient: tuple[GradingRow, tuple[CheckedFile, ...]]) -> None:

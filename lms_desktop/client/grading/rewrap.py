@@ -23,7 +23,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
-from lms_desktop.client.autosaves import find_keys_to_restore
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.drafts import publish_overdue
 from lms_desktop.client.courses.extensions import reissue_override
@@ -32,6 +31,7 @@ from lms_desktop.client.encryption import Recipient
 from lms_desktop.client.errors import CannotDecryptError, ClientError, CommandRejectedError, SignedOutError
 from lms_desktop.client.records import decrypt_records, group_recipients, prepare_save, save_record
 from lms_desktop.client.session import Session
+from lms_desktop.client.synced_autosaves import find_keys_to_restore
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import Purge, list_erasures

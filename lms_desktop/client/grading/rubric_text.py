@@ -21,9 +21,9 @@ from lms_desktop.client.grading.points import (
     parse_points_adjustment,
 )
 from lms_desktop.client.grading.rubrics import check_rubric
-from lms_desktop.formats import csv_table
 from lms_desktop.i18n import _
 from lms_desktop.school.limits import MAX_POINTS
+from lms_desktop.text import csv_table
 
 CSV_COLUMNS = ("criterion", "type", "maximum", "item", "points")
 

@@ -23,7 +23,7 @@ from lms_desktop.assessment.rubrics import (
 from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import GradingRoster, GradingRow, save_grade_content
+from lms_desktop.client.grading.grades import GradingList, GradingRow, save_grade_content
 from lms_desktop.client.grading.rubric_scores import (
     find_assignment,
     load_rubric,
@@ -114,10 +114,10 @@ class RescoreLine:
     after: int | None
 
 
-def preview_rescore(roster: GradingRoster, rubric: Rubric) -> list[RescoreLine]:
+def preview_rescore(grading_list: GradingList, rubric: Rubric) -> list[RescoreLine]:
     """Return the grades whose points a new rubric would change, released ones first."""
     lines = []
-    for row in roster.rows:
+    for row in grading_list.rows:
         if row.latest_grade is not None and rubric.criteria:
             after = rescore_grade(row.latest_grade, row.points, rubric).points
             if after != row.latest_grade.points:
@@ -151,20 +151,22 @@ async def save_criterion_scores(
     return await save_grade_content(session, assignment=assignment, row=row, content=grade)
 
 
-def hide_names(roster: GradingRoster) -> GradingRoster:
+def hide_names(grading_list: GradingList) -> GradingList:
     """Number the students in an order that is fixed for the assignment but unrelated to their names."""
-    rows = sorted(roster.rows, key=lambda row: hashlib.sha256(encode((row.assignment, row.student))).digest())
+    rows = sorted(
+        grading_list.rows, key=lambda row: hashlib.sha256(encode((row.assignment, row.student))).digest()
+    )
     numbered = (
         replace(row, name=_("Student {number}").format(number=number)) for number, row in enumerate(rows, 1)
     )
     words = frozenset(
         word for row in rows for word in _WORD.findall(_fold(f"{row.name} {row.username}")) if len(word) > 1
     )
-    return replace_fields(roster, rows=tuple(numbered), hidden_names=words)
+    return replace_fields(grading_list, rows=tuple(numbered), hidden_names=words)
 
 
 def redact_file_name(hidden_names: frozenset[str], name: str) -> str:
-    """Replace the words of a path that contain one of `GradingRoster.hidden_names`, keeping its extension."""
+    """Replace the words of a path that contain one of `GradingList.hidden_names`, keeping its extension."""
     if not hidden_names:
         return name
 

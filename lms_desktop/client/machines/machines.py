@@ -31,8 +31,8 @@ from lms_desktop.protocol.local import (
 from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.protocol.tutor import SAMPLE_COURSE, AnswerFailed, AnswerSigned, TextDelta, WorkerBusy
 from lms_desktop.school import limits
-from lms_desktop.school.access.settings import get_access_settings
 from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, format_interval, format_time_with_zone, to_local
+from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.machines.lifecycle import (
     get_school,
     list_clock_corrections,

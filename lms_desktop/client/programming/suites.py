@@ -13,7 +13,7 @@ from lms_desktop.assessment.code_tests import (
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
 from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.errors import InvalidInputError, as_input_error, as_update_required
-from lms_desktop.client.grading.grades import GradingRoster
+from lms_desktop.client.grading.grades import GradingList
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubrics import check_rubric, save_rubric
 from lms_desktop.client.records import load_record, read_blob, save_record, upload_blob
@@ -110,13 +110,13 @@ def fit_rubric(rubric: Rubric, suite: CodeTestSuite, content: Assignment) -> Rub
     return replace(rubric, criteria=tuple(criteria.values()))
 
 
-async def prepare_rubric(session: Session, suite: CodeTestSuite, roster: GradingRoster) -> Rubric:
+async def prepare_rubric(session: Session, suite: CodeTestSuite, grading_list: GradingList) -> Rubric:
     """Return the rubric to autograde with. For an instructor, first refit one that no longer adds up."""
-    row = roster.row
+    row = grading_list.row
     current = await load_rubric(session, course=row.course, assignment=row.assignment) or Rubric()
     fitted = fit_rubric(current, suite, row.content)
     before, after = ({criterion.id for criterion in rubric.criteria} for rubric in (current, fitted))
-    if (before, current.points) == (after, fitted.points) or not roster.course.is_staff:
+    if (before, current.points) == (after, fitted.points) or not grading_list.course.is_staff:
         return current
     await save_rubric(session, course=row.course, assignment=row.assignment, rubric=fitted, keep_shares=False)
     return fitted

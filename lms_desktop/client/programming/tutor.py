@@ -1,13 +1,13 @@
 """Turns a failed test into a question for the tutor."""
 
 from lms_desktop.assessment.code_tests import CaseKind
-from lms_desktop.client.drafts import TextDraft
+from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.tutor import question_draft_names
 from lms_desktop.documents.text.encoding import decode_text
-from lms_desktop.formats.tracebacks import find_traceback
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.autograder import CaseResult, CaseStatus
+from lms_desktop.text.tracebacks import find_traceback
 from lms_desktop.trust.tutor_messages import MAX_ATTACHED_TEXT_LENGTH
 
 
@@ -34,11 +34,11 @@ async def draft_question(
         message = f"{message}\nAssertionError: {result.title[:200]}".strip()
     failure = "\n\n".join(["", *parts, message])
     question, attachment = question_draft_names(course, assignment)
-    draft = await session.drafts.load(attachment, TextDraft)
+    draft = await session.local_autosaves.load(attachment, SavedText)
     own_work = draft.text if draft and find_traceback(draft.text) is None else ""
     work = f"{own_work}\n\n{decode_text(source) or ''}"
     attached = work[: max(len(own_work), MAX_ATTACHED_TEXT_LENGTH - len(failure))] + failure
-    await session.drafts.save(attachment, TextDraft(attached[:MAX_ATTACHED_TEXT_LENGTH].strip()))
-    if await session.drafts.load(question, TextDraft) is None:
+    await session.local_autosaves.save(attachment, SavedText(attached[:MAX_ATTACHED_TEXT_LENGTH].strip()))
+    if await session.local_autosaves.load(question, SavedText) is None:
         text = _("Why does my program fail the test “{name}”?").format(name=result.title[:200])
-        await session.drafts.save(question, TextDraft(text))
+        await session.local_autosaves.save(question, SavedText(text))

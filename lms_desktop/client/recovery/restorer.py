@@ -24,7 +24,7 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.files.blobs import fetch_blob
 from lms_desktop.client.records import prepare_save, wrap_for_students
-from lms_desktop.client.recovery.changes import LostChange, LostChanges, load_lost_changes, walk_values
+from lms_desktop.client.recovery.lost_changes import LostChange, LostChanges, load_lost_changes, walk_values
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ReopenClientSession, ValidateCommand

@@ -103,7 +103,7 @@ async def save_claim_nonce(session: Session, raw: bytes) -> None:
     receipt, command = FileReceipt.parse(raw), build_claim(raw)
     if command.student == session.person.number:
         proof = FileNonce(receipt.nonce, command.file_commitment)
-        await session.drafts.save(_NONCE_KEY_PREFIX + encode(proof).hex(), proof)
+        await session.local_autosaves.save(_NONCE_KEY_PREFIX + encode(proof).hex(), proof)
 
 
 async def find_claim_nonce(session: Session, files: tuple[FileEntry, ...]) -> bytes | None:
@@ -113,7 +113,7 @@ async def find_claim_nonce(session: Session, files: tuple[FileEntry, ...]) -> by
     """
     with contextlib.suppress(FileWriteError):
         # Each proof is tried, because a long file list may have been lost together with its blob.
-        for proof in (await session.drafts.load_all(_NONCE_KEY_PREFIX, FileNonce)).values():
+        for proof in (await session.local_autosaves.load_all(_NONCE_KEY_PREFIX, FileNonce)).values():
             if file_commitment(proof.nonce, files) == proof.commitment:
                 return proof.nonce
     return None

@@ -11,10 +11,10 @@ from msgspec import Meta
 
 from lms_desktop.client.courses.file_requirements import matches_requirements
 from lms_desktop.client.errors import InvalidFileError
+from lms_desktop.client.files.destinations import Ambiguity, ExistingFiles, FilePlacement
 from lms_desktop.client.files.file_names import fold_name, portable_paths
 from lms_desktop.client.files.folder_scan import Excluded, ExclusionPolicy, Scan, scan
 from lms_desktop.client.files.generated_files import GeneratedKind
-from lms_desktop.client.files.placement import Ambiguity, ExistingFiles, FilePlacement
 from lms_desktop.client.files.preflight import CandidateFile, CheckedFile, check_count, inspect_candidates
 from lms_desktop.school.courses.assignments import RequiredFile
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES

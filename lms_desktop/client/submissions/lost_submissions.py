@@ -124,13 +124,13 @@ class LostSubmissionMonitor:
 
     async def _load(self) -> dict[tuple[int, int], SavedReceipt]:
         if self._saved_receipts is None:
-            drafts = await self._session.drafts.load_all(_RECEIPT_KEY_PREFIX, SavedReceipt)
+            drafts = await self._session.local_autosaves.load_all(_RECEIPT_KEY_PREFIX, SavedReceipt)
             self._saved_receipts = {saved.position: saved for saved in drafts.values()}
         return self._saved_receipts
 
     async def _save(self, new: SavedReceipt) -> None:
         """Store a receipt, evicting the oldest if the limit is exceeded."""
-        saved_receipts, drafts = await self._load(), self._session.drafts
+        saved_receipts, drafts = await self._load(), self._session.local_autosaves
         await drafts.save(new.storage_key, new)
         saved_receipts[new.position] = new
         if len(saved_receipts) > MAX_SAVED_RECEIPTS:

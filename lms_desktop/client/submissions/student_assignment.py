@@ -154,7 +154,7 @@ class _LocalMarks(Record):
 
 async def _load_local_marks(session: Session) -> tuple[int, ...]:
     await session.wait_for_keys()
-    return (await session.drafts.load(_LOCAL_MARKS, _LocalMarks) or _LocalMarks()).assignments
+    return (await session.local_autosaves.load(_LOCAL_MARKS, _LocalMarks) or _LocalMarks()).assignments
 
 
 async def load_unseen_assignments(
@@ -176,7 +176,7 @@ async def mark_assignment_seen(session: Session, status: SubmissionStatusRow) ->
         return
     if status.selected_only:  # A mark in the ledger would tell every computer who was selected.
         seen = (status.assignment, *await _load_local_marks(session))
-        await session.drafts.save(_LOCAL_MARKS, _LocalMarks(seen[:_MAX_LOCAL_MARKS]))
+        await session.local_autosaves.save(_LOCAL_MARKS, _LocalMarks(seen[:_MAX_LOCAL_MARKS]))
     elif (await session.status()).quorum:
         label = _("Viewed “{title}”").format(title=status.title)
         await session.send(AssignmentSeen(status.assignment), label=label, wait_s=0)

@@ -29,10 +29,10 @@ from lms_desktop.client.errors import (
     NodeRequestError,
 )
 from lms_desktop.client.files.blobs import FileEntry, Progress, upload_files
+from lms_desktop.client.files.destinations import Ambiguity, FilePlacement
 from lms_desktop.client.files.download import copy_for_upload
 from lms_desktop.client.files.file_names import fold_name
 from lms_desktop.client.files.folder_scan import Excluded
-from lms_desktop.client.files.placement import Ambiguity, FilePlacement
 from lms_desktop.client.files.preflight import CheckedFile, check_count, check_size
 from lms_desktop.client.session import CommandRef, Session, rejection_error
 from lms_desktop.client.submissions.claims import find_claim_nonce
@@ -369,14 +369,14 @@ async def list_pending_uploads(session: Session) -> tuple[PendingUpload, ...]:
     An upload is discarded if the student has since submitted from any computer, because resuming it would
     replace the newer work.
     """
-    drafts = await session.drafts.load_all(_UPLOAD_KEY_PREFIX, PendingUpload)
+    drafts = await session.local_autosaves.load_all(_UPLOAD_KEY_PREFIX, PendingUpload)
     saved = {item.client_session for item in await session.outbox()} if drafts else set()
     uploads = []
     for name, upload in drafts.items():
         if upload.client_session in saved or await has_submitted_since(
             session, upload.assignment, upload.queued_ms
         ):
-            await session.drafts.delete(name)
+            await session.local_autosaves.delete(name)
         else:
             uploads.append(replace(upload, missing_file=await asyncio.to_thread(_first_missing_file, upload)))
     return tuple(uploads)
@@ -474,12 +474,12 @@ async def list_rejected_submissions(session: Session) -> tuple[OutboxItem, ...]:
 
 async def restore_upload(session: Session, *, upload: PendingUpload) -> None:
     """Undo `discard_upload`. Raises FileWriteError."""
-    await session.drafts.save(_UPLOAD_KEY_PREFIX + upload.client_session.hex(), upload)
+    await session.local_autosaves.save(_UPLOAD_KEY_PREFIX + upload.client_session.hex(), upload)
 
 
 async def discard_upload(session: Session, *, upload: PendingUpload) -> None:
     """Delete the record of an upload, so that it is not resumed."""
-    await session.drafts.delete(_UPLOAD_KEY_PREFIX + upload.client_session.hex())
+    await session.local_autosaves.delete(_UPLOAD_KEY_PREFIX + upload.client_session.hex())
 
 
 async def wait_for_submission(
@@ -545,7 +545,7 @@ async def _record_upload(
     client_session, queued_ms = random_bytes(CLIENT_SESSION_BYTES), await session.now_ms()
     title = (await get_assignment(session, assignment)).content.title
     upload = PendingUpload(assignment, title, note, prepared.files, client_session, queued_ms)
-    drafts = session.drafts
+    drafts = session.local_autosaves
     earlier = await drafts.load_all(_UPLOAD_KEY_PREFIX, PendingUpload)
     with contextlib.suppress(FileWriteError, InvalidInputError):
         await drafts.save(_UPLOAD_KEY_PREFIX + client_session.hex(), upload)

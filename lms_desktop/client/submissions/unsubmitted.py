@@ -15,7 +15,7 @@ from lms_desktop.client.files.generated_files import GeneratedKind
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit, working_copies
-from lms_desktop.client.submissions.answer_drafts import load_local_answers
+from lms_desktop.client.submissions.answer_autosaves import load_local_answers
 from lms_desktop.client.submissions.file_selection import ChosenFolder
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
 from lms_desktop.school.submissions.submissions import Submission, list_submission_versions
@@ -26,7 +26,7 @@ _MAX_EXCLUDED = 2_000
 _PackedExcluded = tuple[tuple[bytes, bytes, str], ...]
 
 
-class SelectionDraft(Record):
+class SavedSelection(Record):
     """The files chosen for an assignment.
 
     Attributes:
@@ -54,11 +54,11 @@ class SelectionDraft(Record):
 
 
 def pack_excluded(excluded: Sequence[Excluded]) -> _PackedExcluded:
-    """Encode excluded files for a `SelectionDraft`. Paths need not be valid Unicode."""
+    """Encode excluded files for a `SavedSelection`. Paths need not be valid Unicode."""
     return tuple((os.fsencode(e.name), os.fsencode(e.path), e.reason.name) for e in excluded[:_MAX_EXCLUDED])
 
 
-async def save_selection(session: Session, assignment: int, selection: SelectionDraft) -> None:
+async def save_selection(session: Session, assignment: int, selection: SavedSelection) -> None:
     """Store a selection as an encrypted draft. Files that the app generated for it survive sign-out.
 
     Raises:
@@ -70,16 +70,16 @@ async def save_selection(session: Session, assignment: int, selection: Selection
         for folder in parents.intersection(session.private_dir.glob("*")):
             working_copies.protect(session, folder)
 
-    await session.drafts.save(f"{_SELECTION_KEY_PREFIX}{assignment}", selection)
+    await session.local_autosaves.save(f"{_SELECTION_KEY_PREFIX}{assignment}", selection)
     await asyncio.to_thread(protect)
 
 
 async def discard_selection(session: Session, assignment: int) -> None:
     """Remove the stored selection, but not its files."""
-    await session.drafts.delete(f"{_SELECTION_KEY_PREFIX}{assignment}")
+    await session.local_autosaves.delete(f"{_SELECTION_KEY_PREFIX}{assignment}")
 
 
-async def load_selections(session: Session) -> dict[int, SelectionDraft]:
+async def load_selections(session: Session) -> dict[int, SavedSelection]:
     """Return the stored selections by assignment, without those that are being or have been submitted."""
     assignments = await _assignments_with_drafts(session, _SELECTION_KEY_PREFIX)
     submitting = (
@@ -87,7 +87,7 @@ async def load_selections(session: Session) -> dict[int, SelectionDraft]:
     )
     result = {}
     for assignment in assignments - submitting:
-        selection = await session.drafts.load(f"{_SELECTION_KEY_PREFIX}{assignment}", SelectionDraft)
+        selection = await session.local_autosaves.load(f"{_SELECTION_KEY_PREFIX}{assignment}", SavedSelection)
         if selection is not None and await _latest_version(session, assignment) <= selection.version:
             result[assignment] = selection
     return result
@@ -124,7 +124,7 @@ async def is_all_synced(session: Session) -> bool:
 
 
 async def _assignments_with_drafts(session: Session, prefix: str) -> set[int]:
-    return {int(name.removeprefix(prefix)) for name in await session.drafts.names(prefix)}
+    return {int(name.removeprefix(prefix)) for name in await session.local_autosaves.names(prefix)}
 
 
 async def _latest_version(session: Session, assignment: int) -> int:

@@ -10,12 +10,12 @@ from lms_desktop.client.encryption import ExchangeContent
 from lms_desktop.client.errors import CannotDecryptError, ClientError
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.record_answers import RecordAnswer, answer_from_records
-from lms_desktop.formats.tracebacks import find_traceback
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, RelevanceReason
 from lms_desktop.school.machines.machines import MachineIdentityRow, list_machine_identities
 from lms_desktop.school.people.people import list_signing_keys
 from lms_desktop.school.tutor.tutor import DocumentRow
+from lms_desktop.text.tracebacks import find_traceback
 from lms_desktop.trust.tutor_messages import AnswerStatus as AnswerStatus
 from lms_desktop.trust.tutor_messages import StudyTask, TutorAnswer, TutorQuestion
 from lms_desktop.wire import InvalidDataError

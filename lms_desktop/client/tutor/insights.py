@@ -14,10 +14,10 @@ from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange
-from lms_desktop.formats.course_references import fold
-from lms_desktop.formats.words import detect_language, possible_singulars, split_words, stop_words
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.school.courses.courses import list_members
+from lms_desktop.text.course_references import fold
+from lms_desktop.text.words import detect_language, possible_singulars, split_words, stop_words
 
 _NOT_COVERED: Final = (
     RelevanceReason.NOT_IN_MATERIAL,

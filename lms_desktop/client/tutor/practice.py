@@ -29,13 +29,13 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.mastery import question_skills
 from lms_desktop.client.tutor.practice_results import note_result
 from lms_desktop.client.tutor.tutor import MAX_QUESTION_LENGTH, StudyKind, StudyTask, run_study_task
-from lms_desktop.formats.course_references import Reference, parse_reference
 from lms_desktop.i18n import _
 from lms_desktop.protocol.tutor import REVIEW_QUESTIONS_PER_ANSWER
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.quizzes.practice_results import PracticeResult
 from lms_desktop.school.quizzes.quizzes import QuizRow, list_running_exams
 from lms_desktop.school.records import RecordBlob
+from lms_desktop.text.course_references import Reference, parse_reference
 
 RETRY_GAP: Final = 3
 """A missed question returns after this many others."""

@@ -1,6 +1,6 @@
 """Stores and loads the results of practice.
 
-A result is a local draft until its round ends. Results are then sent in batches, so that nodes see neither
+A result is a local autosave until its round ends. Results are then sent in batches, so that nodes see neither
 when each question was answered nor which ones were tried again.
 """
 
@@ -53,14 +53,14 @@ def keeps_results(session: Session) -> bool:
 def note_result(session: Session, course: int, results: Iterable[PracticeResult], token: str) -> None:
     """Keep a first try on this computer for `send_results`, if the user `keeps_results`.
 
-    It never waits. A failure to write is reported through `Session.on_draft_error`.
+    It never waits. A failure to write is reported through `Session.on_autosave_error`.
 
     Args:
         results: One for each skill of the question.
         token: A random name for the try. It replaces an unsent try with the same name.
     """
     if keeps_results(session):
-        session.drafts.save_soon(_PREFIX + token, _UnsentResults(course, tuple(results)))
+        session.local_autosaves.save_soon(_PREFIX + token, _UnsentResults(course, tuple(results)))
 
 
 class AttemptResults:
@@ -107,7 +107,7 @@ async def send_results(session: Session) -> None:
     await session.wait_for_keys()
     async with session.practice_lock:
         courses: defaultdict[int, dict[str, _UnsentResults]] = defaultdict(dict)
-        for name, unsent in (await session.drafts.load_all(_PREFIX, _UnsentResults)).items():
+        for name, unsent in (await session.local_autosaves.load_all(_PREFIX, _UnsentResults)).items():
             courses[unsent.course][name] = unsent
         for course, drafts in courses.items():
             results = [result for unsent in drafts.values() for result in unsent.results]
@@ -128,7 +128,7 @@ async def _send_batches(session: Session, course: int, results: Sequence[Practic
 
 async def _delete_drafts(session: Session, names: Iterable[str]) -> None:
     for name in names:
-        await session.drafts.delete(name)
+        await session.local_autosaves.delete(name)
 
 
 def pack_results(results: Iterable[PracticeResult]) -> list[PracticeResults]:
@@ -167,11 +167,11 @@ async def load_own_history(session: Session, course: int) -> PracticeHistory:
     """Return the student's results, including those that have not left this computer yet.
 
     Raises:
-        FileWriteError: The local drafts cannot be read.
+        FileWriteError: The local autosaves cannot be read.
     """
     await session.wait_for_keys()
     # Read in the order in which results move, so that none is missed while it is being sent.
-    drafts = await session.drafts.load_all(_PREFIX, _UnsentResults)
+    drafts = await session.local_autosaves.load_all(_PREFIX, _UnsentResults)
     queued = await list_queued_edits(session, f"{_PREFIX}{course}/", PracticeResults)
     history = (await load_histories(session, course)).get(session.person.number, PracticeHistory())
     for unsent in drafts.values():

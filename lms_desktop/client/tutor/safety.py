@@ -12,8 +12,8 @@ from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import CheckSafety
 from lms_desktop.protocol.tutor import SAFETY_TIMEOUT_S
-from lms_desktop.safety.phrases import contains_risk_phrase
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
+from lms_desktop.text.risk_phrases import contains_risk_phrase
 from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH
 
 

@@ -541,6 +541,6 @@ def ask(
 
 
 def question_draft_names(course: int, assignment: int | None) -> tuple[str, str]:
-    """Return the names of the local drafts of an unsent question and of its attachment."""
+    """Return the names of the local autosaves of an unsent question and of its attachment."""
     name = f"ask/{course}/{assignment or 0}"
     return name, f"{name}/attachment"

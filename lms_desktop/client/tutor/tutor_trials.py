@@ -12,7 +12,6 @@ from lms_desktop.client.tutor import safety
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.client.tutor.tutor import UnsavedRequest
 from lms_desktop.documents.text.markup import message_to_plain_text
-from lms_desktop.formats.csv_table import CsvFormatError
 from lms_desktop.i18n import _
 from lms_desktop.protocol.question_lists import (
     VERDICT_LABELS,
@@ -20,6 +19,7 @@ from lms_desktop.protocol.question_lists import (
     read_questions,
     validate_questions,
 )
+from lms_desktop.text.csv_table import CsvFormatError
 
 TrialResult = tuple[TrialQuestion, Exchange]
 CSV_COLUMNS = ("question", "previous", "verdict", "reason", "quotes", "answer")

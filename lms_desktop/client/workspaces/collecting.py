@@ -7,16 +7,16 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from lms_desktop.client.autosaves import read_saved
 from lms_desktop.client.files.blobs import Progress
-from lms_desktop.client.grading.grades import GradingRoster, GradingRow
+from lms_desktop.client.grading.grades import GradingList, GradingRow
 from lms_desktop.client.session import Session
-from lms_desktop.client.submissions.answer_drafts import TypedAnswer, merge_answers
+from lms_desktop.client.submissions.answer_autosaves import TypedAnswer, merge_answers
 from lms_desktop.client.submissions.submit import submit_contents
 from lms_desktop.client.submissions.typed_answers import ANSWER_FILE_NAME
+from lms_desktop.client.synced_autosaves import read_saved
 from lms_desktop.client.workspaces import storage
+from lms_desktop.client.workspaces.import_export import files_to_submit
 from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState, conflict_name, merge_all
-from lms_desktop.client.workspaces.transfer import files_to_submit
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.deadlines import has_passed
@@ -43,12 +43,15 @@ class CollectableWork:
 
 
 async def preview_collection(
-    session: Session, roster: GradingRoster, rows: Sequence[GradingRow], on_progress: Progress | None = None
+    session: Session,
+    grading_list: GradingList,
+    rows: Sequence[GradingRow],
+    on_progress: Progress | None = None,
 ) -> list[CollectableWork]:
     """Fetch these students' workspaces and typed answers, merging work from several computers."""
     workspaces, answers = await asyncio.gather(
-        read_saved(session, roster.row, WorkspaceState, thorough=True),
-        read_saved(session, roster.row, TypedAnswer, thorough=True),
+        read_saved(session, grading_list.row, WorkspaceState, thorough=True),
+        read_saved(session, grading_list.row, TypedAnswer, thorough=True),
     )
     now, result = await session.now_ms(), []
     for row in rows:
@@ -56,14 +59,14 @@ async def preview_collection(
             workspaces.of(row.student),
             await asyncio.to_thread(merge_answers, answers.of(row.student)),
         )
-        history, has_unreadable = await storage.list_checkpoints(session, roster.row, row.student)
+        history, has_unreadable = await storage.list_checkpoints(session, grading_list.row, row.student)
         has_unreadable |= row.student in workspaces.unreadable | answers.unreadable
         states, is_complete = await storage.find_new_states(session, autosaves, history, WorkspaceState())
         state = _with_answer(await asyncio.to_thread(merge_all, states), answer)
         is_complete = is_complete and workspaces.is_complete
-        files = files_to_submit(state.files, roster.row.content)
+        files = files_to_submit(state.files, grading_list.row.content)
         if states or state.files or row.current_version:
-            reason = _skip_reason(roster, row, files, state.time, now)
+            reason = _skip_reason(grading_list, row, files, state.time, now)
         else:
             reason = _("No saved work") if is_complete and not has_unreadable else _("Cannot be collected")
         notes = (
@@ -95,10 +98,10 @@ def _with_answer(state: WorkspaceState, answer: TypedAnswer) -> WorkspaceState:
 
 
 def _skip_reason(
-    roster: GradingRoster, row: GradingRow, files: Sequence[WorkspaceFile], saved_at: int, now: int
+    grading_list: GradingList, row: GradingRow, files: Sequence[WorkspaceFile], saved_at: int, now: int
 ) -> str:
     if (current := row.current_version) is not None:
-        submitted = {(file.name, file.sha256) for file in roster.files.get(current.submission, ())}
+        submitted = {(file.name, file.sha256) for file in grading_list.files.get(current.submission, ())}
         is_same = submitted == {(file.entry.name, file.entry.sha256) for file in files}
         would_become_late = not current.is_late and not current.is_collected and has_passed(row.due, now)
         if is_same or saved_at <= current.queued_at or would_become_late:

@@ -10,7 +10,7 @@ from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import working_copies
-from lms_desktop.client.submissions.answer_drafts import AnswerDraft, load_local_answers
+from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave, load_local_answers
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.workspace import DRAFT_PREFIX, LocalWorkspace, Workspace, locate_workspace
 
@@ -29,7 +29,7 @@ class WorkspaceManager:
     def __init__(self, session: Session, on_change: Callable[[], None]) -> None:
         self._session, self._on_change = session, on_change
         self._workspaces: dict[int, Workspace] = {}
-        self._answers: dict[int, AnswerDraft] = {}
+        self._answers: dict[int, AnswerAutosave] = {}
         self._reporters: dict[int, PresenceReporter] = {}
         self._loops: dict[int, tuple[asyncio.Task[None], asyncio.Event]] = {}
         self._current = 0
@@ -46,10 +46,10 @@ class WorkspaceManager:
         self.wake(assignment)
         return workspace, self._reporters[assignment]
 
-    def typed_answer(self, assignment: int) -> AnswerDraft:
+    def typed_answer(self, assignment: int) -> AnswerAutosave:
         """Return an assignment's typed answer, which may not be loaded yet."""
         if assignment not in self._answers:
-            self._answers[assignment] = AnswerDraft(self._session, assignment)
+            self._answers[assignment] = AnswerAutosave(self._session, assignment)
         return self._answers[assignment]
 
     def wake(self, assignment: int) -> None:
@@ -75,7 +75,7 @@ class WorkspaceManager:
     async def accept_late_saves(self, files: Sequence[working_copies.EditedFile]) -> None:
         """Put late saves where they were saved. A workspace is checkpointed first, so this can be undone."""
         session, folders = self._session, {file.saved_into for file in files}
-        for name in await session.drafts.names(DRAFT_PREFIX):
+        for name in await session.local_autosaves.names(DRAFT_PREFIX):
             assignment = int(name.removeprefix(DRAFT_PREFIX))
             if await asyncio.to_thread(locate_workspace, session, assignment) in folders:
                 workspace = await self._get(assignment)
@@ -140,7 +140,7 @@ class WorkspaceManager:
 
     async def _find_unsynced(self) -> list[int]:
         session, assignments = self._session, []
-        for name, saved in (await session.drafts.load_all(DRAFT_PREFIX, LocalWorkspace)).items():
+        for name, saved in (await session.local_autosaves.load_all(DRAFT_PREFIX, LocalWorkspace)).items():
             assignment = int(name.removeprefix(DRAFT_PREFIX))
             if assignment not in self._workspaces or not self._workspaces[assignment].is_open:
                 folder = await asyncio.to_thread(locate_workspace, session, assignment)

@@ -8,11 +8,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.client.autosaves import encrypt_value, read_saved
 from lms_desktop.client.latest_values import ValueWriter, put_value
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session, WriteResult
-from lms_desktop.client.submissions.answer_drafts import AnswerDraft
+from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
+from lms_desktop.client.synced_autosaves import encrypt_value, read_saved
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.encrypted_items import ItemPlaintext
@@ -57,7 +57,7 @@ class RaisedHand(ItemPlaintext):
 class PresenceReporter:
     """Reports on one workspace and typed answer. `hand` is the ID of the open request for help, or 0."""
 
-    def __init__(self, workspace: Workspace, typed: AnswerDraft | None = None) -> None:
+    def __init__(self, workspace: Workspace, typed: AnswerAutosave | None = None) -> None:
         self._typed = typed
         self._workspace, self._session = workspace, workspace.session
         self._last: LessonPresence | None = None

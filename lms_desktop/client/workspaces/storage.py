@@ -7,7 +7,6 @@ import zlib
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from lms_desktop.client.autosaves import unreadable_work_text
 from lms_desktop.client.errors import (
     CannotDecryptError,
     NodeRequestError,
@@ -17,6 +16,7 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.files.blobs import StoredFiles, fetch_blob, hash_mismatch_error
 from lms_desktop.client.records import decrypt_records, read_blob, save_record, upload_blob
 from lms_desktop.client.session import Session
+from lms_desktop.client.synced_autosaves import unreadable_work_text
 from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.records import RecordRow, blob_file_key, list_records

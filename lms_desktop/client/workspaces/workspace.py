@@ -16,7 +16,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.client.autosaves import AutosaveSlot, SavedValues, own_erasure_time, read_saved
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.starter_files import StarterFiles, load_starter_files
 from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError
@@ -25,6 +24,7 @@ from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import working_copies
+from lms_desktop.client.synced_autosaves import AutosaveSlot, SavedValues, own_erasure_time, read_saved
 from lms_desktop.client.workspaces import storage
 from lms_desktop.client.workspaces.folder import FolderListing, WorkspaceFolder, unreadable_text
 from lms_desktop.client.workspaces.state import (
@@ -151,7 +151,7 @@ class Workspace:
             self.row = await get_assignment(session, self.row.assignment)
             await asyncio.to_thread(working_copies.protect, session, self.folder.path)
             if not self.is_open:
-                local = await session.drafts.load(self._draft, LocalWorkspace)
+                local = await session.local_autosaves.load(self._draft, LocalWorkspace)
                 if local and local.state.time < await own_erasure_time(session):
                     local = None  # Its blobs are gone. Files that are still in the folder count as new.
                 await asyncio.to_thread(self._load, local)
@@ -268,7 +268,7 @@ class Workspace:
 
     async def _save_locally(self, *, is_stored: bool) -> None:
         with contextlib.suppress(FileWriteError):  # An outdated base causes a needless conflict at worst.
-            await self.session.drafts.save(self._draft, LocalWorkspace(self.state, is_stored))
+            await self.session.local_autosaves.save(self._draft, LocalWorkspace(self.state, is_stored))
 
     async def _set_state(self, state: WorkspaceState) -> None:
         if state is not self.state:

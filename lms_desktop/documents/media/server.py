@@ -20,8 +20,8 @@ from lms_desktop.documents.media.messages import (
     VideoFrame,
 )
 from lms_desktop.documents.text.encoding import decode_text
-from lms_desktop.formats.subtitles import Cue, parse_cues
 from lms_desktop.system.pipe_server import serve_requests
+from lms_desktop.text.subtitles import Cue, parse_cues
 
 MAX_WAIT_MS = 100
 """How long a response waits for the next frame."""

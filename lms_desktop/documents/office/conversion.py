@@ -9,7 +9,7 @@ from typing import Final, Literal
 
 import msgspec
 
-from lms_desktop.formats.file_types import FileType, file_extension, file_type
+from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import _
 from lms_desktop.system.limited_process import ResourceLimitError, ResourceLimits, run_limited
 

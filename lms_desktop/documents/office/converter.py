@@ -27,7 +27,7 @@ from lms_desktop.documents.office.package import OfficePackage
 from lms_desktop.documents.office.reader import paginate, read_sections
 from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.documents.text.layout import CELL_MARK, TEXT_ATTACHMENT, without_code_marks
-from lms_desktop.formats.file_types import FileType, file_type
+from lms_desktop.file_types import FileType, file_type
 from lms_desktop.resources import resource
 from lms_desktop.system.limited_process import WALL_CLOCK_FACTOR
 from lms_desktop.system.subprocesses import NO_WINDOW

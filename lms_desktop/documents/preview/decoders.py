@@ -46,8 +46,8 @@ from lms_desktop.documents.preview.messages import (
 from lms_desktop.documents.preview.sanitizer import render_html, render_markdown
 from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.documents.text.markup import hidden_cell_parts
-from lms_desktop.formats.csv_table import csv_reader
-from lms_desktop.formats.file_types import LEXERS, FileType, file_extension, file_type
+from lms_desktop.file_types import LEXERS, FileType, file_extension, file_type
+from lms_desktop.text.csv_table import csv_reader
 
 MAX_INPUT_BYTES: Final = 30_000_000
 MAX_TEXT_CHARS: Final = 2_000_000  # more would freeze the UI

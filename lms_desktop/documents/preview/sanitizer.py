@@ -22,7 +22,7 @@ from lms_desktop.documents.preview.content import (
     RichText,
 )
 from lms_desktop.documents.text.markup import is_hidden, parse_html, read_element
-from lms_desktop.formats.markdown import IMAGE_URL, TEX, content_to_html, markdown_to_html, read_tex
+from lms_desktop.text.markdown import IMAGE_URL, TEX, content_to_html, markdown_to_html, read_tex
 
 MAX_SOURCE_CHARS: Final = 5_000_000  # including embedded images
 MAX_VISIBLE_CHARS: Final = 100_000

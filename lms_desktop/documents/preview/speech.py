@@ -12,8 +12,8 @@ from lms_desktop.documents.preview.content import (
     OmittedContent,
     RichText,
 )
-from lms_desktop.formats.math_speech import speak_mathml, speak_power, speak_prose, speak_tex
 from lms_desktop.i18n import _
+from lms_desktop.text.math_speech import speak_mathml, speak_power, speak_prose, speak_tex
 
 
 def spoken_text(content: RichText) -> str:

@@ -16,10 +16,10 @@ from lms_desktop.documents.text.layout import (
     table_row,
     without_code_marks,
 )
-from lms_desktop.formats.csv_table import csv_reader
-from lms_desktop.formats.file_types import FileType, file_type
-from lms_desktop.formats.markdown import is_hidden_element, markdown_to_html
-from lms_desktop.formats.subtitles import Cue, is_subtitle, parse_cues
+from lms_desktop.file_types import FileType, file_type
+from lms_desktop.text.csv_table import csv_reader
+from lms_desktop.text.markdown import is_hidden_element, markdown_to_html
+from lms_desktop.text.subtitles import Cue, is_subtitle, parse_cues
 
 _MAX_OUTPUT_CHARS: Final = 500  # longer notebook outputs are data or logs
 _BLOCK: Final = re.compile(

@@ -22,8 +22,8 @@ from typing import Final, Protocol
 from lms_desktop.node.ledger.client_sessions import ClientSessions, CommandKey, recorded_position
 from lms_desktop.node.ledger.signatures import attested_arrival, attested_times
 from lms_desktop.protocol.consensus import Entry, EntryType
-from lms_desktop.school.access.devices import DeviceGrant
 from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.home_access.devices import DeviceGrant
 from lms_desktop.school.records import RecordSave
 from lms_desktop.school.rules import COMMAND_SPECS, PrincipalKind, is_erasable
 from lms_desktop.school.schema import Trait, without_content

@@ -19,7 +19,7 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.ledger.integrity import first_corrupt_index
 from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
 from lms_desktop.node.raft.types import Compacted, Divergence, IgnoreLeader, SegmentsFetched
-from lms_desktop.node.replication.segment_transfer import (
+from lms_desktop.node.replication.segment_download import (
     DivergentHistoryError,
     SegmentFetcher,
     SegmentServer,

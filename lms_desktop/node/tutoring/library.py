@@ -17,7 +17,7 @@ from pathlib import Path
 import msgspec
 
 from lms_desktop.documents.text.layout import LAYOUT_VERSION
-from lms_desktop.formats.file_types import file_extension, is_indexable
+from lms_desktop.file_types import file_extension, is_indexable
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, Document, DocumentFile, DocumentStatus, IndexCourse
 from lms_desktop.school.tutor.tutor import DocumentRow, list_course_documents

@@ -9,7 +9,7 @@ from msgspec import Meta
 
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits, outcomes
-from lms_desktop.school.access.devices import ended_grant_entries
+from lms_desktop.school.home_access.devices import ended_grant_entries
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import PersonAdd, PersonRename, Role, end_grants, role_of

@@ -7,13 +7,13 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from lms_desktop.errors import Text
-from lms_desktop.formats.tracebacks import find_traceback
 from lms_desktop.protocol.tutor import (
     RECORD_LOOKUP_REASONS,
     AuthorisedQuestion,
     CheckingLevel,
     RelevanceReason,
 )
+from lms_desktop.text.tracebacks import find_traceback
 from lms_desktop.trust.tutor_messages import StudyKind
 from lms_desktop.tutor.checking.findings import StepResult
 from lms_desktop.tutor.checking.reading import has_words

@@ -9,8 +9,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.formats.words import detect_language
 from lms_desktop.protocol.tutor import AuthorisedQuestion, RelevanceChecked, RelevanceReason
+from lms_desktop.text.words import detect_language
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.retrieval.evidence import Evidence
 from lms_desktop.tutor.retrieval.reranker import Calibration

@@ -22,10 +22,10 @@ from numpy.typing import NDArray
 
 from lms_desktop.documents.text.markup import read_markdown
 from lms_desktop.errors import Text, join_texts, translatable
-from lms_desktop.formats.file_types import FileType, file_type
-from lms_desktop.formats.subtitles import belongs_to, is_subtitle
+from lms_desktop.file_types import FileType, file_type
 from lms_desktop.protocol.tutor import Document
 from lms_desktop.system import filesystem
+from lms_desktop.text.subtitles import belongs_to, is_subtitle
 from lms_desktop.tutor.ingest.chunking import (
     Passage,
     chunk_document,

@@ -3,10 +3,10 @@
 import re
 from typing import Final
 
-from lms_desktop.formats.words import CJK_RUN as CJK_RUN
-from lms_desktop.formats.words import content_words as content_words
-from lms_desktop.formats.words import detect_language as detect_language
-from lms_desktop.formats.words import read_resource_lines as read_resource_lines
+from lms_desktop.text.words import CJK_RUN as CJK_RUN
+from lms_desktop.text.words import content_words as content_words
+from lms_desktop.text.words import detect_language as detect_language
+from lms_desktop.text.words import read_resource_lines as read_resource_lines
 
 _ANAPHOR: Final = re.compile(
     r"\b(?:it|its|that|this|these|those|they|them|their|he|him|his|she|her|ça|cela|eso|esto|isso|dazu|davon|dabei)\b",

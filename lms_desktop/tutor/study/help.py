@@ -6,7 +6,6 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from lms_desktop.formats.course_references import Reference, parse_reference
 from lms_desktop.protocol.tutor import (
     DRAFTS_PER_DOCUMENT,
     REVIEW_QUESTIONS_PER_ANSWER,
@@ -14,6 +13,7 @@ from lms_desktop.protocol.tutor import (
     RelevanceChecked,
     RelevanceReason,
 )
+from lms_desktop.text.course_references import Reference, parse_reference
 from lms_desktop.trust.tutor_messages import MAX_SOURCES, AnswerStatus, QuotedPassage, StudyKind, StudyTask
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import CourseIndex

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from lms_desktop.formats.course_references import Reference, parse_reference
 from lms_desktop.protocol.tutor import Document
+from lms_desktop.text.course_references import Reference, parse_reference
 from lms_desktop.tutor.ingest.chunking import Passage
 
 _NUMBERED_HEADING: Final = re.compile(

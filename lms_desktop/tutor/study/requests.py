@@ -6,7 +6,7 @@ These are commands with an argument ("quiz me on week 3"), so they are parsed ra
 import re
 from typing import Final, NamedTuple
 
-from lms_desktop.formats.course_references import fold
+from lms_desktop.text.course_references import fold
 from lms_desktop.trust.tutor_messages import StudyKind
 
 MAX_REQUEST_WORDS: Final = 30

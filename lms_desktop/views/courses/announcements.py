@@ -20,7 +20,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementRow
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.views.courses.base import notify_published
+from lms_desktop.views.courses.form_dialog import notify_published
 from lms_desktop.views.courses.publishing import PublishDialog, cancel_schedule
 from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.screen.autosave import FormAutosave

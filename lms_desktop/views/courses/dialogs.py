@@ -23,7 +23,7 @@ from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import Course, CourseRow, GroupRow
-from lms_desktop.views.courses.base import FormDialog, format_save_label
+from lms_desktop.views.courses.form_dialog import FormDialog, format_save_label
 from lms_desktop.views.people.roster_import import choose_roster_file
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext

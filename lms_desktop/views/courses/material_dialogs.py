@@ -26,11 +26,11 @@ from lms_desktop.client.files.preflight import (
     recheck,
 )
 from lms_desktop.client.formatting import format_size
-from lms_desktop.formats.subtitles import is_subtitle
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.courses.materials import Material, MaterialRow, Solutions
-from lms_desktop.views.courses.base import FilesField, format_unpublished_message, notify_published
+from lms_desktop.text.subtitles import is_subtitle
+from lms_desktop.views.courses.form_dialog import FilesField, format_unpublished_message, notify_published
 from lms_desktop.views.courses.publishing import PublishDialog, format_release_warning
 from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -61,7 +61,7 @@ class MaterialFilesDialog(PublishDialog):
     """Uploads files and folders, each as a separate material."""
 
     WIDTH = 620
-    draft_changed = Signal()
+    input_changed = Signal()
 
     def __init__(
         self,
@@ -111,12 +111,12 @@ class MaterialFilesDialog(PublishDialog):
         self.submit_button.setEnabled(False)
         FormAutosave(self, context, self.autosave_key)
 
-    def draft_text(self) -> str:
+    def input_text(self) -> str:
         """Return the chosen files and their titles as JSON."""
         return msgspec.json.encode(self._current_materials()).decode()
 
-    def restore_draft(self, text: str) -> None:
-        """List the files from `draft_text`, and check them again: they may have changed since."""
+    def restore_input(self, text: str) -> None:
+        """List the files from `input_text`, and check them again: they may have changed since."""
         self._materials = msgspec.json.decode(text, type=list[api.NewMaterial])
         self._rebuild_rows()
         self.tasks.start(self._recheck(), busy=self.submit_button, on_error=self.show_error)
@@ -165,7 +165,7 @@ class MaterialFilesDialog(PublishDialog):
             self._titles.append(
                 line_edit(f"material_dialog.title.{number}", title, material.title, limits.MAX_TITLE_LENGTH)
             )
-            self._titles[-1].textChanged.connect(self.draft_changed)
+            self._titles[-1].textChanged.connect(self.input_changed)
             if count > 1:
                 size = ngettext("{n} file, {size}", "{n} files, {size}", count).format(n=count, size=size)
             remove_button = icon_button(
@@ -192,7 +192,7 @@ class MaterialFilesDialog(PublishDialog):
             notes.append(copies.format(size=format_size(total_bytes)))
         self._note.setText("\n".join(filter(None, notes)))
         self._note.setVisible(bool(self._note.text()))
-        self.draft_changed.emit()
+        self.input_changed.emit()
         self.fit_to_content()
 
     def _remove(self, index: int) -> None:
@@ -400,7 +400,7 @@ class PageDialog(PublishDialog):
 class SolutionsField(QWidget):
     """Marks a material as an assignment's solutions, and sets whether the tutor may quote them."""
 
-    draft_changed = Signal()
+    input_changed = Signal()
 
     def __init__(self, dialog: PublishDialog, course: int, initial: Solutions | None) -> None:
         super().__init__()
@@ -425,8 +425,8 @@ class SolutionsField(QWidget):
             vbox(form_field(_("Sol&utions for"), self.assignment), self.allow_tutor, self._hint, gap=6)
         )
         self.assignment.currentIndexChanged.connect(lambda _: self._update_state())
-        self.assignment.currentIndexChanged.connect(self.draft_changed)
-        self.allow_tutor.toggled.connect(self.draft_changed)
+        self.assignment.currentIndexChanged.connect(self.input_changed)
+        self.allow_tutor.toggled.connect(self.input_changed)
         self._update_state()
         dialog.tasks.start(self._load(), on_error=dialog.show_error)
 
@@ -436,12 +436,12 @@ class SolutionsField(QWidget):
         assignment = self.assignment.currentData()
         return None if assignment is None else Solutions(assignment, self.allow_tutor.isChecked())
 
-    def draft_text(self) -> str:
+    def input_text(self) -> str:
         """Return the choice as JSON. It holds the assignment's ID, because titles change and repeat."""
         return msgspec.json.encode(self.value).decode()
 
-    def restore_draft(self, text: str) -> None:
-        """Apply the choice from `draft_text` at once, even if the assignments have not been loaded."""
+    def restore_input(self, text: str) -> None:
+        """Apply the choice from `input_text` at once, even if the assignments have not been loaded."""
         self._select(msgspec.json.decode(text, type=Solutions | None))
 
     def _select(self, solutions: Solutions | None) -> None:

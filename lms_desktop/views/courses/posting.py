@@ -138,7 +138,7 @@ class OtherCoursesField(QWidget):
         due: For an assignment or quiz, returns the due date to suggest.
     """
 
-    draft_changed = Signal()
+    input_changed = Signal()
 
     def __init__(
         self,
@@ -176,7 +176,7 @@ class OtherCoursesField(QWidget):
                 self.choices[row.course] = choice = _CourseChoice(
                     name, row, self._context.zone, self._due, can_schedule=self._can_schedule
                 )
-                choice.changed.connect(self.draft_changed)
+                choice.changed.connect(self.input_changed)
                 self._rows.addWidget(choice)
                 choice.show()
         set_visible(self, bool(self.choices))
@@ -196,12 +196,12 @@ class OtherCoursesField(QWidget):
         """Return the selection. Raises `InvalidInputError` for a date that has passed."""
         return [choice.value() for choice in self.choices.values() if choice.box.isChecked()]
 
-    def draft_text(self) -> str:
+    def input_text(self) -> str:
         return msgspec.json.encode(
             [choice.as_typed() for choice in self.choices.values() if choice.box.isChecked()]
         ).decode()
 
-    def restore_draft(self, text: str) -> None:
+    def restore_input(self, text: str) -> None:
         self.select(msgspec.json.decode(text, type=list[PostTarget]))
 
 

@@ -21,7 +21,7 @@ from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.materials import MaterialRow
 from lms_desktop.school.courses.sections import SectionRow
-from lms_desktop.views.courses.base import (
+from lms_desktop.views.courses.form_dialog import (
     FormDialog,
     format_publish_label,
     format_save_label,
@@ -85,7 +85,7 @@ class PublishDialog(FormDialog):
         if self._can_post:
             self._other_courses = field = OtherCoursesField(self.objectName(), self.context, self.course)
             self.add(field)
-            field.draft_changed.connect(
+            field.input_changed.connect(
                 lambda: self.show_audience_size(self.course, self._format_submit_label)
             )
             self.tasks.start(field.load(), on_error=self.show_error)

@@ -17,7 +17,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.revisions import RevisionRow
-from lms_desktop.views.courses.base import format_file_set
+from lms_desktop.views.courses.form_dialog import format_file_set
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_pages import FilesPage

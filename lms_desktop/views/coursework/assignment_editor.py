@@ -14,9 +14,9 @@ from lms_desktop.client.courses.drafts import validate_files
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import load_grading_roster
+from lms_desktop.client.grading.grades import load_grading_list
 from lms_desktop.school.courses.assignments import Assignment, GradingType
-from lms_desktop.views.courses.base import format_unpublished_message, notify_published
+from lms_desktop.views.courses.form_dialog import format_unpublished_message, notify_published
 from lms_desktop.views.courses.publishing import notify_drafted
 from lms_desktop.views.coursework.editor import CourseworkEditor, EditorData
 from lms_desktop.views.coursework.forms import SubmissionForm
@@ -50,7 +50,7 @@ class AssignmentEditor(CourseworkEditor):
             )
             tabs.fill(Tab.RUBRIC, wrap_layout(column))
             if is_published:
-                rubric.editor.draft_changed.connect(
+                rubric.editor.input_changed.connect(
                     lambda: self.tasks.start(self._load_grades(rubric)),
                     Qt.ConnectionType.SingleShotConnection,
                 )
@@ -67,7 +67,7 @@ class AssignmentEditor(CourseworkEditor):
         self._follow_points()
 
     async def _load_grades(self, rubric: RubricForm) -> None:
-        rubric.show_effects_on(await load_grading_roster(self.session, assignment=self.work.record))
+        rubric.show_effects_on(await load_grading_list(self.session, assignment=self.work.record))
 
     def _follow_points(self) -> None:
         self.hidden_tabs = () if self.details.grading.currentIndex() == GradingType.POINTS else (Tab.RUBRIC,)

@@ -23,8 +23,8 @@ from lms_desktop.client.courses.course import (
 )
 from lms_desktop.client.courses.drafts import validate_files
 from lms_desktop.client.courses.placement import Placement
-from lms_desktop.client.courses.roster import load_roster
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
+from lms_desktop.client.courses.submission_list import load_submission_list
 from lms_desktop.client.courses.versions import merge_edit
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.coursework.posting import PostTarget
@@ -38,7 +38,7 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
 from lms_desktop.school.courses.courses import CourseRow
-from lms_desktop.views.courses.base import format_publish_label, format_save_label
+from lms_desktop.views.courses.form_dialog import format_publish_label, format_save_label
 from lms_desktop.views.courses.posting import OtherCoursesField, PostedItem, post_to_courses
 from lms_desktop.views.coursework.actions import ManageCard
 from lms_desktop.views.coursework.forms import AudienceForm, DetailsForm
@@ -149,7 +149,7 @@ class CourseworkEditor(QWidget):
         tabs.currentChanged.connect(self.update_bar)
         if work.row is not None:
             self.details.due.dateTimeChanged.connect(
-                lambda: self.tasks.start(self._load_roster(), key="roster")
+                lambda: self.tasks.start(self._load_submission_list(), key="submission_list")
             )
 
     def _build_bar(self) -> None:
@@ -189,7 +189,7 @@ class CourseworkEditor(QWidget):
             self._manage.addWidget(ManageCard(self.page, work))
 
     def autosave(self, *forms: QWidget) -> None:
-        """Keep the input of these forms as a local draft."""
+        """Keep the input of these forms as a local autosave."""
         work = self.work
         key = ("quiz" if work.is_quiz else "assignment") if work.is_new else work.plan_id
         for form in forms:
@@ -259,15 +259,17 @@ class CourseworkEditor(QWidget):
         self._progress.setValue(100 * done // max(total, 1))
 
     def stop(self) -> None:
-        """Cancel its tasks and stop autosaving. Unsaved input stays in the local drafts."""
+        """Cancel its tasks and stop autosaving. Unsaved input stays in the local autosaves."""
         self.tasks.cancel()
         self.tabs.currentChanged.disconnect(self.update_bar)
         self.tabs.setEnabled(True)
         for autosave in self._autosaves.values():
             autosave.stop()
 
-    async def _load_roster(self) -> None:
-        self.details.due_notice.set_roster(await load_roster(self.session, assignment=self.work.record))
+    async def _load_submission_list(self) -> None:
+        self.details.due_notice.set_submission_list(
+            await load_submission_list(self.session, assignment=self.work.record)
+        )
 
     def _on_discard(self) -> None:
         restorers = [autosave.discard() for autosave in self._autosaves.values() if autosave.has_changes]

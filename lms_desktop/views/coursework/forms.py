@@ -13,14 +13,14 @@ from lms_desktop.client.coursework.coursework import DEFAULT_POINTS, Coursework
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
-from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import FIXED_SETTINGS
-from lms_desktop.views.courses.base import FilesField
+from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.courses.file_requirements import FileRequirementFields
+from lms_desktop.views.courses.form_dialog import FilesField
 from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.grade_changes.category import CategoryField
 from lms_desktop.views.quizzes.bank.settings_fields import SettingsFields

@@ -25,7 +25,7 @@ from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.views.courses.roster import RosterPage
+from lms_desktop.views.courses.submission_list import SubmissionListPage
 from lms_desktop.views.courses.versions import VersionHistory
 from lms_desktop.views.coursework.assignment_editor import AssignmentEditor
 from lms_desktop.views.coursework.editor import CourseworkEditor, EditorData
@@ -65,7 +65,7 @@ class CourseworkPage(Page):
         | Changes.PEOPLE
         | Changes.COURSES
     )
-    shortcut_help = ((N_("Ctrl+Enter"), N_("Save or publish")), *RosterPage.shortcut_help)
+    shortcut_help = ((N_("Ctrl+Enter"), N_("Save or publish")), *SubmissionListPage.shortcut_help)
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
@@ -73,7 +73,7 @@ class CourseworkPage(Page):
         self._place = route.item if isinstance(route.item, Placement) else Placement()
         self.work: Coursework | None = None
         self.editor: CourseworkEditor | None = None
-        self.roster: RosterPage | None = None
+        self.submission_list: SubmissionListPage | None = None
         self.results: QuizResultTabs | None = None
         self._history: VersionHistory | None = None
         self._bank: ItemBank | None = None
@@ -215,12 +215,14 @@ class CourseworkPage(Page):
         self._grade.setVisible(work.row is not None)
 
     def _build_result_tabs(self, work: Coursework) -> None:
-        if self.roster is not None:
-            self.roster.close_page()
-        self.roster = (
-            RosterPage(self.context, Route("roster", work.record, work.content.title)) if work.row else None
+        if self.submission_list is not None:
+            self.submission_list.close_page()
+        self.submission_list = (
+            SubmissionListPage(self.context, Route("submission_list", work.record, work.content.title))
+            if work.row
+            else None
         )
-        self.tabs.fill(Tab.SUBMISSIONS, self.roster)
+        self.tabs.fill(Tab.SUBMISSIONS, self.submission_list)
         self.tabs.fill(Tab.HISTORY, None)
         self._history = None
         if self.results is not None:
@@ -231,10 +233,10 @@ class CourseworkPage(Page):
             self.results = None
             for tab in (Tab.ATTEMPTS, Tab.ANALYSIS, Tab.SCORES):
                 self.tabs.fill(tab, None)
-        if self.roster is None:
+        if self.submission_list is None:
             return
-        self.roster.setFocusPolicy(Qt.FocusPolicy.NoFocus)
-        self.roster.refresh()
+        self.submission_list.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+        self.submission_list.refresh()
         self._history = VersionHistory(self.context, self.tasks, Assignment)
         self.tabs.fill_scrolling(Tab.HISTORY, self._history)
         if work.is_quiz:
@@ -328,13 +330,13 @@ class CourseworkPage(Page):
 
     def refresh(self) -> None:
         super().refresh()
-        if self.roster is not None:
-            self.roster.refresh()
+        if self.submission_list is not None:
+            self.submission_list.refresh()
 
     def on_changes(self, changes: ChangeSet) -> None:
         super().on_changes(changes)
-        if self.roster is not None:
-            self.roster.on_changes(changes)
+        if self.submission_list is not None:
+            self.submission_list.on_changes(changes)
 
     async def apply_changes(self, changes: ChangeSet) -> None:
         """Students' work changes only the results."""
@@ -347,8 +349,8 @@ class CourseworkPage(Page):
         for part in (self.editor, self.results):
             if part is not None:
                 part.stop()
-        if self.roster is not None:
-            self.roster.close_page()
+        if self.submission_list is not None:
+            self.submission_list.close_page()
         self.editor = None
         super().close_page()
 

@@ -21,7 +21,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.session import WriteResult
 from lms_desktop.documents.preview.document import PreviewDocument
 from lms_desktop.documents.text.markup import message_to_plain_text
-from lms_desktop.formats.file_types import is_paginated
+from lms_desktop.file_types import is_paginated
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.discussions.discussions import ThreadState
@@ -57,7 +57,7 @@ class ReplyForm(Card):
     `on_change` is called after a reply is sent or the thread is resolved or reopened.
     """
 
-    draft_changed = Signal()
+    input_changed = Signal()
 
     def __init__(
         self,
@@ -174,12 +174,12 @@ class ReplyForm(Card):
         self._summary = None
         self.hide()
 
-    def draft_text(self) -> str:
+    def input_text(self) -> str:
         """Return the cited pages as JSON."""
         return msgspec.json.encode(self._pages).decode()
 
-    def restore_draft(self, text: str) -> None:
-        """Cite the pages from `draft_text`."""
+    def restore_input(self, text: str) -> None:
+        """Cite the pages from `input_text`."""
         self._pages = msgspec.json.decode(text, type=list[Source])
         self._show_pages()
 
@@ -241,7 +241,7 @@ class ReplyForm(Card):
             )
             self._references.addLayout(hbox(ElidedLabel(f"{page.location}{quote}"), remove, stretch=0))
         self._add.setEnabled(len(self._pages) < limits.MAX_CITATIONS)
-        self.draft_changed.emit()
+        self.input_changed.emit()
 
     def _remove(self, page: Source) -> None:
         self._pages.remove(page)

@@ -7,9 +7,9 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.discussions import discussions as api
 from lms_desktop.client.discussions.discussions import DiscussionThread, ThreadSummary
 from lms_desktop.client.formatting import format_time_ago, now_ms
-from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.discussions.discussions import ThreadState
+from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.discussions.thread_view import ThreadPage, format_topic, state_badge
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.widgets.common import EmptyState, hbox, label, shortcut, vbox, wrap_layout

@@ -12,10 +12,10 @@ from PySide6.QtGui import QImage, QImageWriter, QPixmap
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.preflight import read_limited
-from lms_desktop.formats.html_to_markdown import Conversion, data_url_bytes, html_to_markdown, web_link
-from lms_desktop.formats.markdown import IMAGE_URL, ITEM_URL, image_markdown
 from lms_desktop.i18n import _
 from lms_desktop.school.limits import MAX_UPLOAD_BYTES
+from lms_desktop.text.html_to_markdown import Conversion, data_url_bytes, html_to_markdown, web_link
+from lms_desktop.text.markdown import IMAGE_URL, ITEM_URL, image_markdown
 
 MAX_PASTED_CHARS: Final = 200_000
 MAX_PASTED_IMAGES: Final = 100

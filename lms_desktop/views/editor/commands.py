@@ -7,8 +7,8 @@ from typing import Final
 
 from PySide6.QtGui import QTextBlock, QTextCharFormat, QTextCursor, QTextTableCell
 
-from lms_desktop.formats.html_blocks import Block, Span
-from lms_desktop.formats.markdown import TEX, read_tex
+from lms_desktop.text.html_blocks import Block, Span
+from lms_desktop.text.markdown import TEX, read_tex
 from lms_desktop.views.editor.document import (
     LINE_BREAK,
     MAX_COLUMNS,

@@ -11,11 +11,11 @@ from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.documents.preview.content import Formula
 from lms_desktop.documents.preview.embeds import MAX_IMAGE_SIDE, render_embed
-from lms_desktop.formats.html_blocks import Span, delimit_tex
-from lms_desktop.formats.html_to_markdown import web_link
-from lms_desktop.formats.markdown import ITEM_URL, TEX, item_url
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.limits import MAX_LINK_LENGTH
+from lms_desktop.text.html_blocks import Span, delimit_tex
+from lms_desktop.text.html_to_markdown import web_link
+from lms_desktop.text.markdown import ITEM_URL, TEX, item_url
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel

@@ -30,7 +30,7 @@ from PySide6.QtGui import (
     QTextTableFormat,
 )
 
-from lms_desktop.formats.html_blocks import Block, Span
+from lms_desktop.text.html_blocks import Block, Span
 
 MARKS: Final = ("b", "i", "u", "s", "sup", "sub", "code")
 LIST_STYLES: Final = {

@@ -9,8 +9,8 @@ from PySide6.QtGui import QKeyEvent, QKeySequence, QTextCursor
 from PySide6.QtWidgets import QMenu, QPushButton, QWidget
 from shiboken6 import isValid
 
-from lms_desktop.formats.html_blocks import Block, Span
 from lms_desktop.i18n import N_, _
+from lms_desktop.text.html_blocks import Block, Span
 from lms_desktop.views.editor import commands
 from lms_desktop.views.editor.clipboard import Pasted
 from lms_desktop.views.editor.document import OBJECT, list_kind

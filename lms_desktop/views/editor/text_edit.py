@@ -31,13 +31,13 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.documents.preview.content import Formula, FormulaImage, ImageOutput
 from lms_desktop.documents.preview.embeds import render_embed, render_image_file
 from lms_desktop.errors import UserFacingError
-from lms_desktop.formats.editable import MarkdownWriter, is_editable, normalise, read_html
-from lms_desktop.formats.html_blocks import Block, Span, leaves
-from lms_desktop.formats.html_to_markdown import Conversion, block_html
-from lms_desktop.formats.markdown import IMAGE_URL, content_to_html, has_link_definitions
 from lms_desktop.i18n import _
 from lms_desktop.school.schema import FORBIDDEN_CHARACTERS
 from lms_desktop.system.limited_process import ResourceLimitError
+from lms_desktop.text.editable import MarkdownWriter, is_editable, normalise, read_html
+from lms_desktop.text.html_blocks import Block, Span, leaves
+from lms_desktop.text.html_to_markdown import Conversion, block_html
+from lms_desktop.text.markdown import IMAGE_URL, content_to_html, has_link_definitions
 from lms_desktop.views.editor import commands
 from lms_desktop.views.editor.clipboard import (
     OWN_HTML,
@@ -101,7 +101,7 @@ class RichTextEdit(QTextEdit):
     """Edits Markdown, formatted or as source, and grows with it. It belongs inside an `EditorHost`."""
 
     changed = Signal()
-    draft_changed = Signal()
+    input_changed = Signal()
     to_html: ClassVar[Callable[[str], str]] = content_to_html
 
     def __init__(self, object_name: str, title: str, *, lines: int = 1) -> None:
@@ -157,8 +157,8 @@ class RichTextEdit(QTextEdit):
             self._original = read_blocks(self.document()), text
         self.textChanged.emit()
 
-    draft_text = value
-    restore_draft = set_value
+    input_text = value
+    restore_input = set_value
 
     def toggle_source(self) -> None:
         """Switch between Markdown and formatted text."""
@@ -196,7 +196,7 @@ class RichTextEdit(QTextEdit):
         self._value = None
         self._find_embeds()
         self.changed.emit()
-        self.draft_changed.emit()
+        self.input_changed.emit()
 
     # --- commands ---
 

@@ -26,7 +26,7 @@ from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.history import changes_card
 from lms_desktop.views.gradebook.dialogs import print_reports, report_menu
-from lms_desktop.views.gradebook.transfers import OfferGradesDialog
+from lms_desktop.views.gradebook.grade_transfers import OfferGradesDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     Card,

@@ -30,8 +30,8 @@ from lms_desktop.client.gradebook.reports import merge_reports, report_name, sav
 from lms_desktop.client.gradebook.settings import delete_manual_column, save_manual_column
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.records import load_record
-from lms_desktop.formats.import_report import ImportRow, ImportStatus
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.gradebook.gradebook import ManualColumn

@@ -17,18 +17,18 @@ from lms_desktop.client.files.file_names import portable_name, summarize_names
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, immediate_edits, parse_paste, save_edits
 from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
+from lms_desktop.client.gradebook.grade_transfers import list_offers
 from lms_desktop.client.gradebook.loading import GradebookLoader
-from lms_desktop.client.gradebook.transfers import list_offers
 from lms_desktop.client.grading.grades import preview_release
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
-from lms_desktop.school.gradebook.transfers import OfferRow
+from lms_desktop.school.gradebook.grade_transfers import OfferRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.gradebook import dialogs
+from lms_desktop.views.gradebook.grade_transfers import AcceptGradesDialog
 from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, ITEM_WIDTH, NAME_WIDTH, GradeGrid
 from lms_desktop.views.gradebook.scheme_dialog import SchemeDialog
-from lms_desktop.views.gradebook.transfers import AcceptGradesDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     Banner,

@@ -80,7 +80,7 @@ def _check_box(name: str, text: str, checked: bool) -> QCheckBox:
 class CategoriesEditor(QWidget):
     """Edits the categories and the category of each item."""
 
-    draft_changed = Signal()
+    input_changed = Signal()
 
     def __init__(self, book: Gradebook) -> None:
         super().__init__()
@@ -144,13 +144,13 @@ class CategoriesEditor(QWidget):
             if rule in self._saved_rules or rule != GradeItemRule(rule.item)
         )
 
-    def draft_text(self) -> str:
+    def input_text(self) -> str:
         """Return the input as JSON, for autosave."""
         rules = [(rule.item, rule.category, rule.extra_credit) for rule in self.rules()]
         return json.dumps([self.weighted.isChecked(), self._inputs(), rules])
 
-    def restore_draft(self, text: str) -> None:
-        """Restore the input from `draft_text`."""
+    def restore_input(self, text: str) -> None:
+        """Restore the input from `input_text`."""
         weighted, inputs, rules = json.loads(text)
         self._rules = {item: GradeItemRule(item) for item in self._items}
         self._rules |= {rule[0]: GradeItemRule(*rule) for rule in rules}
@@ -208,7 +208,7 @@ class CategoriesEditor(QWidget):
             category=index if index < len(self._fields) else None,
             extra_credit=extra.isChecked(),
         )
-        self.draft_changed.emit()
+        self.input_changed.emit()
 
     def _on_change(self, *_value: object) -> None:
         names = [row.name.text() for row in self._fields]
@@ -221,7 +221,7 @@ class CategoriesEditor(QWidget):
         for row in self._fields:
             row.weight.setEnabled(self.weighted.isChecked())
         self._notice.set_message(self._weights_notice() if self.weighted.isChecked() else "", "warning")
-        self.draft_changed.emit()
+        self.input_changed.emit()
 
     def _weights_notice(self) -> str:
         try:

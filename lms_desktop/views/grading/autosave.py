@@ -16,9 +16,9 @@ from PySide6.QtCore import QTimer
 
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading import grades as api
+from lms_desktop.client.grading.grade_autosaves import save_grade_form_soon
 from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict
 from lms_desktop.client.grading.grades import GradingRow
-from lms_desktop.client.grading.local_drafts import autosave_local_draft
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.views.grade_changes.release_dialogs import notify_conflict
 from lms_desktop.views.screen.page import PageContext
@@ -62,7 +62,7 @@ class GradeAutosaver:
         self._acknowledged: dict[int, GradeContent] = {}
         self._saves_in_flight = 0
         self._save_finished = asyncio.Event()
-        self.completed_saves = 0  # A roster requested before the latest save completed is stale.
+        self.completed_saves = 0  # A grading list requested before the latest save completed is stale.
         self._undo_stack: deque[UndoEntry] = deque(maxlen=MAX_UNDO)
         self._idle_timer = QTimer(singleShot=True, interval=context.intervals.grade_autosave_ms)
         self._idle_timer.timeout.connect(lambda: self._context.run_in_background(self._on_idle_timeout()))
@@ -81,7 +81,7 @@ class GradeAutosaver:
     def record_edit(self, row: GradingRow, content: GradeContent) -> None:
         """Save an edit locally and restart the idle timer."""
         content = self._edits[row.student] = replace(content, scale=row.scale)
-        autosave_local_draft(
+        save_grade_form_soon(
             self._context.session,
             assignment=self._assignment,
             student=row.student,
@@ -96,16 +96,16 @@ class GradeAutosaver:
         return edit and edit.at_scale(row.scale)
 
     def with_local_edits(self, row: GradingRow) -> GradingRow:
-        """Return the row with any edits made since the roster was loaded."""
+        """Return the row with any edits made since the grading list was loaded."""
         content = self._edit(row)
         if content is None or (row.latest_grade is not None and grade_content(row) == content):
             return row
-        return replace(row, local_draft=content)
+        return replace(row, autosaved=content)
 
-    def on_roster_loaded(self, rows: tuple[GradingRow, ...], *, is_stale: bool) -> None:
-        """Forget the edits that a reloaded roster already reflects.
+    def on_grading_list_loaded(self, rows: tuple[GradingRow, ...], *, is_stale: bool) -> None:
+        """Forget the edits that a reloaded grading list already reflects.
 
-        Unless the roster is stale, also forget acknowledged edits, which may have lost a conflict.
+        Unless the grading list is stale, also forget acknowledged edits, which may have lost a conflict.
         """
         for row in rows:
             known = (grade_content(row), None if is_stale else self._acknowledged.get(row.student))
@@ -172,5 +172,5 @@ class GradeAutosaver:
 
 
 def grade_content(row: GradingRow, *, saved_only: bool = False) -> GradeContent:
-    """Return a student's latest grade, or a blank one. `saved_only` ignores any local draft."""
+    """Return a student's latest grade, or a blank one. `saved_only` ignores any local autosave."""
     return (row.saved_grade if saved_only else row.latest_grade) or GradeContent()

@@ -9,7 +9,7 @@ from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
 
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.grading import bulk_download as api
-from lms_desktop.client.grading.grades import GradingRoster
+from lms_desktop.client.grading.grades import GradingList
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.file_actions import show_folder
@@ -20,12 +20,14 @@ from lms_desktop.views.widgets.dialogs import Dialog
 class BulkDownloadDialog(Dialog):
     """Starts downloading when opened. A cancelled download keeps its files and can be resumed."""
 
-    def __init__(self, parent: QWidget, context: PageContext, roster: GradingRoster, folder: Path) -> None:
+    def __init__(
+        self, parent: QWidget, context: PageContext, grading_list: GradingList, folder: Path
+    ) -> None:
         super().__init__(
             parent, "bulk", _("Download all submissions"), _("&Close"), context.messages, width=560
         )
         self._context = context
-        self._roster = roster
+        self._grading_list = grading_list
         self._folder = folder
         self.bar = named(QProgressBar(), "bulk.progress", _("Download progress"))
         self.bar.setTextVisible(False)
@@ -59,14 +61,16 @@ class BulkDownloadDialog(Dialog):
         self.submit_button.setEnabled(False)
         self.cancel_button.setVisible(True)
         self._show_progress(
-            api.DownloadProgress(0, sum(row.current_version is not None for row in self._roster.rows), "")
+            api.DownloadProgress(
+                0, sum(row.current_version is not None for row in self._grading_list.rows), ""
+            )
         )
         self.tasks.start(self._download(), key="download", on_error=self._on_error)
 
     async def _download(self) -> None:
         result = await api.download_submissions(
             self._context.session,
-            assignment=self._roster.row.assignment,
+            assignment=self._grading_list.row.assignment,
             folder=self._folder,
             on_progress=self._show_progress,
         )

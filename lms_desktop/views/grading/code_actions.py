@@ -7,7 +7,7 @@ from PySide6.QtWidgets import QMenu
 
 from lms_desktop.assessment.code_tests import CodeTestSuite, is_program
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import GradingRoster
+from lms_desktop.client.grading.grades import GradingList
 from lms_desktop.client.programming.running import read_stored_program
 from lms_desktop.client.programming.suites import load_suite
 from lms_desktop.i18n import _
@@ -23,13 +23,15 @@ from lms_desktop.views.widgets.icons import icon
 class CodeActions:
     """Adds Run to the viewer, and the test editor and Autograde to the page's menu."""
 
-    _roster: GradingRoster
+    _grading_list: GradingList
 
     def __init__(self, page: Page, viewer: FileView, menu: QMenu, save_form: Callable[[], None]) -> None:
         self._page, self._viewer, self._save_form = page, viewer, save_form
         start = partial(page.tasks.start, key="code")
         self._edit = menu.addAction(
-            icon("check-circle"), _("P&ython tests ..."), lambda: start(edit_suite(page, self._roster.row))
+            icon("check-circle"),
+            _("P&ython tests ..."),
+            lambda: start(edit_suite(page, self._grading_list.row)),
         )
         self._edit.setObjectName("grading.more.tests")
         self._grade = menu.addAction(icon("play"), _("Autograde"), lambda: start(self._autograde()))
@@ -41,11 +43,11 @@ class CodeActions:
         viewer.file_changed.connect(self._on_file_changed)
         self._run_button.hide()
 
-    def set_roster(self, roster: GradingRoster) -> None:
+    def set_grading_list(self, grading_list: GradingList) -> None:
         """Offer the actions that suit the assignment and the user's role."""
-        self._roster = roster
-        self._edit.setVisible(roster.row.quiz is None and roster.course.is_staff)
-        self._grade.setVisible(roster.row.quiz is None)
+        self._grading_list = grading_list
+        self._edit.setVisible(grading_list.row.quiz is None and grading_list.course.is_staff)
+        self._grade.setVisible(grading_list.row.quiz is None)
 
     def _on_file_changed(self) -> None:
         stored = self._viewer.stored_files
@@ -54,7 +56,7 @@ class CodeActions:
         )
 
     async def _load_suite(self) -> CodeTestSuite:
-        row = self._roster.row
+        row = self._grading_list.row
         return await load_suite(self._page.session, course=row.course, assignment=row.assignment)
 
     async def _run(self) -> None:
@@ -67,4 +69,4 @@ class CodeActions:
         if not suite.has_tests:
             hint = _("An instructor can add them under “Python tests”.")
             raise InvalidInputError(_("This assignment has no tests."), hint=hint)
-        AutogradeDialog(self._page, self._roster, suite).open()
+        AutogradeDialog(self._page, self._grading_list, suite).open()

@@ -9,8 +9,8 @@ from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QWidget
 from lms_desktop.client.grading import comment_bank as api
 from lms_desktop.client.grading.comment_bank import Comment
 from lms_desktop.client.grading.points import format_points, parse_points_adjustment
-from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
+from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import button, hbox, label, named

@@ -12,7 +12,7 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_exact_time
 from lms_desktop.client.grading.duplicates import DuplicateFile, DuplicateIndex, load_distributed_files
 from lms_desktop.client.grading.grades import (
-    GradingRoster,
+    GradingList,
     GradingRow,
     open_submission,
 )
@@ -44,15 +44,15 @@ class DuplicateFilesBanner(Banner):
         self._duplicates: tuple[DuplicateFile, ...] = ()
 
     async def load_starter(self, row: AssignmentRow) -> None:
-        """Find out which files `set_roster` should ignore. If they are unavailable, grading continues."""
+        """Load the files that `set_grading_list` ignores. If they are unavailable, grading continues."""
         if row.revision != self._revision:
             self._starter = await load_distributed_files(self._context.session, row.assignment)
             self._revision = row.revision
 
-    def set_roster(self, roster: GradingRoster, student: GradingRow | None) -> None:
+    def set_grading_list(self, grading_list: GradingList, student: GradingRow | None) -> None:
         """Rebuild the duplicate index and show the result for `student`."""
-        self._index = DuplicateIndex(roster, self._starter)
-        self._format_name = partial(redact_file_name, roster.hidden_names)
+        self._index = DuplicateIndex(grading_list, self._starter)
+        self._format_name = partial(redact_file_name, grading_list.hidden_names)
         self.show_student(student)
 
     def show_student(self, student: GradingRow | None) -> None:

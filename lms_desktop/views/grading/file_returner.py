@@ -26,7 +26,7 @@ class FileReturner:
 
     Args:
         current: Returns the student in the form, or None once the page has closed.
-        rows: Returns the latest roster's rows.
+        rows: Returns the latest grading list's rows.
     """
 
     def __init__(

@@ -10,8 +10,8 @@ from PySide6.QtWidgets import QProgressBar, QWidget
 from lms_desktop.client.grading import grade_csv as api
 from lms_desktop.client.grading.grade_csv import ImportLine, ImportState
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.formats.import_report import ImportRow, ImportStatus
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, label, named
 from lms_desktop.views.widgets.dialogs import Dialog

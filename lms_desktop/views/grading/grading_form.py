@@ -17,7 +17,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_collected, format_datetime, now_ms
 from lms_desktop.client.grading.grade_history import GradeConflict
-from lms_desktop.client.grading.grades import GradingRoster, GradingRow
+from lms_desktop.client.grading.grades import GradingList, GradingRow
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.regrade_requests import Regrades, RegradeThread
 from lms_desktop.client.grading.rubric_scores import rescore_grade
@@ -207,18 +207,18 @@ class GradingForm(QWidget):
         """The student's oldest unanswered regrade request."""
         return next(iter(self._regrades.open_threads(self._row.student)), None) if self._row else None
 
-    def set_roster(self, roster: GradingRoster) -> None:
+    def set_grading_list(self, grading_list: GradingList) -> None:
         """Set the assignment's grading type, rubric and regrade requests."""
-        self._regrades = roster.regrades
-        self._grading = roster.row.content.grading
-        is_staff, quiz = roster.course.is_staff, roster.row.quiz
+        self._regrades = grading_list.regrades
+        self._grading = grading_list.row.content.grading
+        is_staff, quiz = grading_list.course.is_staff, grading_list.row.quiz
         self._can_return = is_staff and not (quiz and quiz.practice)
         self._points_field.setVisible(self._grading is GradingType.POINTS)
         self._completion_field.setVisible(self._grading is GradingType.COMPLETION)
         self.rubric_button.setVisible(is_staff and quiz is None and self._grading is GradingType.POINTS)
-        if roster.rubric != self.rubric.rubric:
-            self.rubric.set_rubric(roster.rubric)
-            relabel(self.rubric_button, _("Edit rubric") if roster.rubric else _("Add rubric"))
+        if grading_list.rubric != self.rubric.rubric:
+            self.rubric.set_rubric(grading_list.rubric)
+            relabel(self.rubric_button, _("Edit rubric") if grading_list.rubric else _("Add rubric"))
 
     def focus_score(self) -> None:
         """Move the focus to the rubric, or to the points if there is none."""
@@ -260,7 +260,7 @@ class GradingForm(QWidget):
     def show_row(self, student: GradingRow) -> None:
         """Reset the form to a student's latest grade."""
         self._set_fields(student.latest_grade or GradeContent())
-        self.is_dirty = student.has_local_draft
+        self.is_dirty = student.has_autosave
         self.error_banner.set_message("")
         self._note.hide()
         self.show_conflict(None)

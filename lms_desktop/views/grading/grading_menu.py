@@ -6,7 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from lms_desktop.client.grading import grade_csv
-from lms_desktop.client.grading.grades import GradingRoster
+from lms_desktop.client.grading.grades import GradingList
 from lms_desktop.i18n import _
 from lms_desktop.views.grading.bulk_download import BulkDownloadDialog
 from lms_desktop.views.grading.grade_import import GradeImportDialog
@@ -26,7 +26,7 @@ class GradingMenu:
     ) -> None:
         self._page = page
         self._save_form = save_form
-        self.roster: GradingRoster | None = None
+        self.grading_list: GradingList | None = None
         self.button = menu_button(
             "grading.more",
             _("&More"),
@@ -42,38 +42,38 @@ class GradingMenu:
 
     def view_assignment(self) -> None:
         """Show the instructions, attachments and rubric as students see them."""
-        if self.roster is not None:
-            row = self.roster.row
+        if self.grading_list is not None:
+            row = self.grading_list.row
             self._page.context.navigate(Route("assignment_preview", row.assignment, row.content.title))
 
     def download(self) -> None:
         """Ask for a folder and download all submissions into it."""
-        roster = self.roster
-        if roster is not None:
+        grading_list = self.grading_list
+        if grading_list is not None:
             choose_folder(
                 self._page,
                 _("Choose a download folder"),
-                lambda path: BulkDownloadDialog(self._page, self._page.context, roster, path).open(),
+                lambda path: BulkDownloadDialog(self._page, self._page.context, grading_list, path).open(),
             )
 
     def return_files(self) -> None:
         """Open the dialog for returning annotated files in bulk."""
-        if self.roster is not None:
+        if self.grading_list is not None:
             self._save_form()
             page = self._page
-            ReturnFilesDialog(page, page.context, self.roster.row.assignment, page.refresh).open()
+            ReturnFilesDialog(page, page.context, self.grading_list.row.assignment, page.refresh).open()
 
     def export_csv(self) -> None:
         """Ask for a destination and export the grades as CSV."""
-        roster = self.roster
-        if roster is not None:
-            suggestion = grade_csv.default_csv_name(roster)
+        grading_list = self.grading_list
+        if grading_list is not None:
+            suggestion = grade_csv.default_csv_name(grading_list)
             self._save_form()
             choose_save_path(
                 self._page,
                 _("Export grades"),
                 suggestion,
-                lambda path: self._page.tasks.start(self._write(roster.row.assignment, path)),
+                lambda path: self._page.tasks.start(self._write(grading_list.row.assignment, path)),
             )
 
     async def _write(self, assignment: int, path: Path) -> None:
@@ -83,14 +83,14 @@ class GradingMenu:
 
     def import_csv(self) -> None:
         """Ask for a CSV file and open the import preview."""
-        roster, page = self.roster, self._page
-        if roster is not None:
+        grading_list, page = self.grading_list, self._page
+        if grading_list is not None:
             self._save_form()
             choose_file(
                 page,
                 _("Import grades"),
                 _("CSV files (*.csv)"),
                 lambda path: GradeImportDialog(
-                    page, page.context, roster.row.assignment, path, page.refresh
+                    page, page.context, grading_list.row.assignment, path, page.refresh
                 ).open(),
             )

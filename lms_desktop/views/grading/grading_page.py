@@ -21,7 +21,7 @@ from lms_desktop.client.grading import returned_files
 from lms_desktop.client.grading.bulk_download import student_folder_name
 from lms_desktop.client.grading.comment_bank import Comment, apply_points_adjustment
 from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict
-from lms_desktop.client.grading.grades import GradingRoster, GradingRow
+from lms_desktop.client.grading.grades import GradingList, GradingRow
 from lms_desktop.client.grading.rubrics import redact_file_name
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.submissions import claims as claims_api
@@ -97,7 +97,7 @@ class GradingPage(Page):
         self._assignment = self.assignment_id = route.key
         self._initial_student: int | None = route.item
         self._former = (route.item,) if route.item else ()  # The gradebook also links to former students.
-        self._roster: api.GradingRoster | None = None
+        self._grading_list: api.GradingList | None = None
         self._row: GradingRow | None = None
         self._cache = SubmissionCache(context.session)
         self.autosaver = GradeAutosaver(context, self._assignment, self._save_form, self._on_saved)
@@ -214,7 +214,7 @@ class GradingPage(Page):
             self.form,
             self.autosaver,
             lambda: self._row,
-            lambda: self._roster.rows if self._roster else (),
+            lambda: self._grading_list.rows if self._grading_list else (),
         )
         self._rubric_actions = RubricActions(self, self.form, self.menu.button.menu())
         self._code_actions = CodeActions(self, self.file, self.menu.button.menu(), self._save_form)
@@ -232,84 +232,90 @@ class GradingPage(Page):
         self.form.conflict_resolved.connect(self._on_conflict_choice)
 
     async def load(self) -> None:
-        """Reload the roster without overwriting edits in progress."""
+        """Reload the list without overwriting edits in progress."""
         await self._show_loaded(
-            api.load_grading_roster(
-                self.session, assignment=self._assignment, previous=self._roster, former=self._former
+            api.load_grading_list(
+                self.session, assignment=self._assignment, previous=self._grading_list, former=self._former
             )
         )
 
     async def apply_changes(self, changes: ChangeSet) -> None:
-        """After submissions, reload only their students and the selected one, who may have a local draft."""
-        roster = self.menu.roster  # has the real names even while they are hidden
-        if roster is None or self._row is None or not changes.is_student_activity:
+        """After submissions, reload only their students and the selected one, who may have an autosave."""
+        grading_list = self.menu.grading_list  # has the real names even while they are hidden
+        if grading_list is None or self._row is None or not changes.is_student_activity:
             await self.load()
         else:
             students = {self._row.student, *(changes.students or ())}
-            await self._show_loaded(api.reload_grading_rows(self.session, roster, students))
+            await self._show_loaded(api.reload_grading_rows(self.session, grading_list, students))
 
-    async def _show_loaded(self, loading: Awaitable[GradingRoster]) -> None:
+    async def _show_loaded(self, loading: Awaitable[GradingList]) -> None:
         saves_before = self.autosaver.completed_saves
-        roster = await loading
-        self.menu.roster, self.course_id = roster, roster.row.course
-        self._live_button.setVisible(roster.row.quiz is None)
-        if roster.row.quiz is not None:
+        grading_list = await loading
+        self.menu.grading_list, self.course_id = grading_list, grading_list.row.course
+        self._live_button.setVisible(grading_list.row.quiz is None)
+        if grading_list.row.quiz is not None:
             self._score_quiz()
-        roster = await self._rubric_actions.prepare(roster)
-        self.show_roster(roster, is_stale=saves_before != self.autosaver.completed_saves)
-        await self._duplicates_banner.load_starter(roster.row)
-        self._duplicates_banner.set_roster(roster, self._row)
+        grading_list = await self._rubric_actions.prepare(grading_list)
+        self.show_grading_list(grading_list, is_stale=saves_before != self.autosaver.completed_saves)
+        await self._duplicates_banner.load_starter(grading_list.row)
+        self._duplicates_banner.set_grading_list(grading_list, self._row)
         claims = await claims_api.list_claims(self.session, assignment=self._assignment)
         header = _("Submissions lost during a system recovery (verified by receipt):")
         lines = [claims_api.format_claim_for_staff(claim, self.context.zone) for claim in claims]
         self._claims.set_message("\n".join((header, *lines)) if claims else "", "accent")
 
-    def show_roster(self, roster: api.GradingRoster, *, is_stale: bool = False) -> None:
-        """Update the page. A stale roster, which predates the latest save, leaves the form unchanged."""
-        is_first_load = self._roster is None
-        names_toggled = self._roster is not None and bool(self._roster.hidden_names) != bool(
-            roster.hidden_names
+    def show_grading_list(self, grading_list: api.GradingList, *, is_stale: bool = False) -> None:
+        """Update the page. A stale list, which predates the latest save, leaves the form unchanged."""
+        is_first_load = self._grading_list is None
+        names_toggled = self._grading_list is not None and bool(self._grading_list.hidden_names) != bool(
+            grading_list.hidden_names
         )
-        self.chooser.format_name = self.file.format_name = partial(redact_file_name, roster.hidden_names)
-        self._roster = roster
-        self.form.set_roster(roster)
+        self.chooser.format_name = self.file.format_name = partial(
+            redact_file_name, grading_list.hidden_names
+        )
+        self._grading_list = grading_list
+        self.form.set_grading_list(grading_list)
         self.form.versions.configure(
-            is_quiz=roster.row.quiz is not None, can_decline=self.session.supports(VersionChoice)
+            is_quiz=grading_list.row.quiz is not None, can_decline=self.session.supports(VersionChoice)
         )
-        self._code_actions.set_roster(roster)
-        self._title.setText(roster.row.content.title)
-        submitted = sum(student.current_version is not None for student in roster.rows)
-        ungraded = sum(needs_grading(student, self.form.rubric.pinned_criterion) for student in roster.rows)
-        drafts = [row for row in roster.rows if row.has_unreleased_changes or row.has_local_draft]
+        self._code_actions.set_grading_list(grading_list)
+        self._title.setText(grading_list.row.content.title)
+        submitted = sum(student.current_version is not None for student in grading_list.rows)
+        ungraded = sum(
+            needs_grading(student, self.form.rubric.pinned_criterion) for student in grading_list.rows
+        )
+        drafts = [row for row in grading_list.rows if row.has_unreleased_changes or row.has_autosave]
         self._subtitle.setText(
             _(
                 "{course_title}  ·  {submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} "
                 "to release"
             ).format(
-                course_title=roster.course.content.title,
+                course_title=grading_list.course.content.title,
                 submitted=submitted,
-                count=len(roster.rows),
+                count=len(grading_list.rows),
                 waiting=ungraded,
                 drafts=sum(not row.is_partly_graded for row in drafts),
             )
         )
         self._release_button.setEnabled(bool(drafts))
         self._next_button.setEnabled(ungraded > 0)
-        self.list.set_rows(roster.rows)
-        if is_first_load and roster.rows:
-            start = next((student for student in roster.rows if needs_grading(student)), roster.rows[0])
+        self.list.set_rows(grading_list.rows)
+        if is_first_load and grading_list.rows:
             start = next(
-                (student for student in roster.rows if student.student == self._initial_student), start
+                (student for student in grading_list.rows if needs_grading(student)), grading_list.rows[0]
+            )
+            start = next(
+                (student for student in grading_list.rows if student.student == self._initial_student), start
             )
             self.list.select(start.student)
             self.list.setFocus()
         elif not is_stale:
-            self._update_current_student(roster)
+            self._update_current_student(grading_list)
         if names_toggled and self._row is not None:
             self._show_version(_default_version(self._row))
-        self.autosaver.on_roster_loaded(roster.rows, is_stale=is_stale)
+        self.autosaver.on_grading_list_loaded(grading_list.rows, is_stale=is_stale)
 
-    def _update_current_student(self, roster: api.GradingRoster) -> None:
+    def _update_current_student(self, grading_list: api.GradingList) -> None:
         """Apply changes to the selected student without overwriting edits in progress."""
         current, shown = self.list.selected_row(), self._row
         if current is None or shown is None or current.student != shown.student:
@@ -387,7 +393,7 @@ class GradingPage(Page):
         self.messages.info(_("No more submissions to grade"))
 
     def _on_select(self, student: GradingRow | None) -> None:
-        if student is None or self._roster is None:
+        if student is None or self._grading_list is None:
             return
         if self._row is not None and student.student == self._row.student:
             return
@@ -542,9 +548,9 @@ class GradingPage(Page):
 
     def open_comment_bank(self) -> None:
         """Open the comment bank to insert a comment into the feedback."""
-        if self._roster is not None and self._row is not None:
+        if self._grading_list is not None and self._row is not None:
             selected = self.form.feedback.textCursor().selection().toPlainText()
-            dialog = CommentBankDialog(self, self.context, self._roster.row.course, selected)
+            dialog = CommentBankDialog(self, self.context, self._grading_list.row.course, selected)
             dialog.chosen.connect(self._insert)
             dialog.open()
 
@@ -553,13 +559,13 @@ class GradingPage(Page):
         selected = self.form.feedback.textCursor().selection().toPlainText().strip()
         if not selected:
             self.messages.info(_("Select some feedback text first"))
-        elif self._roster is not None:
-            EditCommentDialog(self, self.context, self._roster.row.course, selected).open()
+        elif self._grading_list is not None:
+            EditCommentDialog(self, self.context, self._grading_list.row.course, selected).open()
 
     def _insert(self, comment: Comment) -> None:
-        if self._roster is not None:
+        if self._grading_list is not None:
             points = apply_points_adjustment(
-                self.form.value().points, comment.points, self._roster.row.content.points
+                self.form.value().points, comment.points, self._grading_list.row.content.points
             )
             self.form.insert_comment(comment.text, points)
             self.form.feedback.setFocus()
@@ -603,7 +609,7 @@ class GradingPage(Page):
         if self._row is None or not isinstance(self._open_files, DecryptedSubmission):
             return file
         prefix = student_folder_name(self._row, self._open_files.version)
-        if self._roster is not None and self._roster.hidden_names:
+        if self._grading_list is not None and self._grading_list.hidden_names:
             prefix = self._row.name
         return replace(file, name=f"{prefix} - {self.file.format_name(PurePosixPath(file.name).name)}")
 
@@ -619,8 +625,8 @@ class GradingPage(Page):
             self.form.mark_clean()
             saved = student.student
             await self.autosaver.save(student, self.form.value())
-        rows = self._roster.rows if self._roster is not None else ()
-        unsent = [row for row in rows if row.has_local_draft and row.released is None]
+        rows = self._grading_list.rows if self._grading_list is not None else ()
+        unsent = [row for row in rows if row.has_autosave and row.released is None]
         if unsent and (await self.session.status()).quorum:  # Left over from a crash or a loss of quorum.
             for row in unsent:
                 if row.student != saved:

@@ -28,7 +28,7 @@ def grading_badge(student: GradingRow) -> tuple[str, str]:
     if student.released is not None:
         return (
             (_("{points}, changed").format(points=points), "warning")
-            if student.has_unreleased_changes or student.has_local_draft
+            if student.has_unreleased_changes or student.has_autosave
             else (points, "success")
         )
     if (grade := student.latest_grade) and grade.points is None and any(s.selection for s in grade.scores):

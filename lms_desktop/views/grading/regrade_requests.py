@@ -28,19 +28,19 @@ from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
 class RegradeSettingsDialog(Dialog):
     """Sets the deadline for an assignment's regrade requests, and lists those received."""
 
-    def __init__(self, parent: QWidget, context: PageContext, roster: grades.GradingRoster) -> None:
+    def __init__(self, parent: QWidget, context: PageContext, grading_list: grades.GradingList) -> None:
         super().__init__(parent, "regrades", _("Regrade requests"), _("&Save"), context.messages)
         self._session = context.session
-        self._assignment = roster.row.assignment
-        text, until = _("&Allow regrade requests"), roster.regrades.until
+        self._assignment = grading_list.row.assignment
+        text, until = _("&Allow regrade requests"), grading_list.regrades.until
         self._allowed = named(QCheckBox(text), "regrades.allowed", text)
         self._until = DueDateEdit("regrades.until", _("Until"), context.zone, until)
         self._until.setEnabled(False)
         self._allowed.toggled.connect(self._until.setEnabled)
         self._allowed.setChecked(until is not None)
         self.add(self._allowed, form_field(_("Until"), self._until, zone_hint(context.zone)))
-        names = {row.student: row.name for row in roster.rows}
-        for thread in roster.regrades.threads:
+        names = {row.student: row.name for row in grading_list.rows}
+        for thread in grading_list.regrades.threads:
             if thread.request.row.student in names:
                 self.add(label(names[thread.request.row.student], "small"), thread_card(thread))
         self.on_submit = self._save

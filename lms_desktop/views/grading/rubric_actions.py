@@ -6,9 +6,9 @@ from functools import partial
 
 from PySide6.QtWidgets import QMenu
 
-from lms_desktop.client.drafts import TextDraft
-from lms_desktop.client.grading.grades import GradingRoster
+from lms_desktop.client.grading.grades import GradingList
 from lms_desktop.client.grading.rubrics import hide_names
+from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grading.grading_form import GradingForm
@@ -26,7 +26,7 @@ class RubricActions:
     def __init__(self, page: Page, form: GradingForm, menu: QMenu) -> None:
         self._page = page
         self._form = form
-        self._roster: GradingRoster | None = None
+        self._grading_list: GradingList | None = None
         self._setting = f"hide-names/{page.assignment_id}"
         self._edit = menu.addAction(icon("grading"), _("R&ubric ..."), self._edit_rubric)
         self._regrades = menu.addAction(icon("question"), _("Re&grade requests ..."), self._edit_regrades)
@@ -46,34 +46,34 @@ class RubricActions:
         shortcut(page, "[", partial(form.rubric.step, -1))
         shortcut(page, "]", partial(form.rubric.step, 1))
 
-    async def prepare(self, roster: GradingRoster) -> GradingRoster:
-        """Return the roster to display: without names, if the grader hid them on this computer."""
-        if self._roster is None:
-            stored = await self._page.session.drafts.load(self._setting, TextDraft)
+    async def prepare(self, grading_list: GradingList) -> GradingList:
+        """Return the grading list to display: without names, if the grader hid them on this computer."""
+        if self._grading_list is None:
+            stored = await self._page.session.local_autosaves.load(self._setting, SavedText)
             self._hide.setChecked(stored is not None)
         self._edit.setVisible(
-            roster.course.is_staff
-            and roster.row.quiz is None
-            and roster.row.content.grading is GradingType.POINTS
+            grading_list.course.is_staff
+            and grading_list.row.quiz is None
+            and grading_list.row.content.grading is GradingType.POINTS
         )
-        self._regrades.setVisible(roster.course.is_staff)
-        self._roster = hide_names(roster) if self._hide.isChecked() else roster
-        return self._roster
+        self._regrades.setVisible(grading_list.course.is_staff)
+        self._grading_list = hide_names(grading_list) if self._hide.isChecked() else grading_list
+        return self._grading_list
 
     async def _toggle_names(self) -> None:
         self._page.refresh()
         if self._hide.isChecked():
-            await self._page.session.drafts.save(self._setting, TextDraft(""))
+            await self._page.session.local_autosaves.save(self._setting, SavedText(""))
         else:
-            await self._page.session.drafts.delete(self._setting)
+            await self._page.session.local_autosaves.delete(self._setting)
 
     def _edit_rubric(self) -> None:
-        if self._roster is not None:
-            RubricDialog(self._page, self._page.context, self._roster, self._roster.rubric).open()
+        if self._grading_list is not None:
+            RubricDialog(self._page, self._page.context, self._grading_list, self._grading_list.rubric).open()
 
     def _edit_regrades(self) -> None:
-        if self._roster is not None:
-            RegradeSettingsDialog(self._page, self._page.context, self._roster).open()
+        if self._grading_list is not None:
+            RegradeSettingsDialog(self._page, self._page.context, self._grading_list).open()
 
     def _reply(self) -> None:
         form = self._form

@@ -15,7 +15,7 @@ from lms_desktop.assessment.rubrics import MAX_CRITERIA, MAX_ITEMS, MAX_TEXT_LEN
 from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.changes import GradeChange
-from lms_desktop.client.grading.grades import GradingRoster, save_rescored_drafts
+from lms_desktop.client.grading.grades import GradingList, save_rescored_drafts
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubric_text import (
@@ -69,7 +69,7 @@ KIND_LABELS = (N_("Levels"), N_("Deductions"), N_("Additions"), N_("Typed points
 class CriteriaEditor(QWidget):
     """One card of fields per criterion. `criteria` holds what has been typed."""
 
-    draft_changed = Signal()
+    input_changed = Signal()
 
     def __init__(self, criteria: list[CriterionText]) -> None:
         super().__init__()
@@ -78,12 +78,12 @@ class CriteriaEditor(QWidget):
         self.setLayout(self._cards)
         self.set_criteria(criteria)
 
-    def draft_text(self) -> str:
+    def input_text(self) -> str:
         """Serialise the input for `FormAutosave`."""
         return msgspec.json.encode(self.criteria).decode()
 
-    def restore_draft(self, text: str) -> None:
-        """Restore the result of `draft_text`."""
+    def restore_input(self, text: str) -> None:
+        """Restore the result of `input_text`."""
         self.set_criteria(msgspec.json.decode(text, type=list[CriterionText]))
 
     def set_criteria(self, criteria: list[CriterionText]) -> None:
@@ -100,7 +100,7 @@ class CriteriaEditor(QWidget):
         self._cards.addLayout(hbox(add, None))
         if focus and (field := self.findChild(QWidget, focus)) is not None:
             QTimer.singleShot(0, field, partial(self._focus, field))  # once it is laid out
-        self.draft_changed.emit()
+        self.input_changed.emit()
 
     def _focus(self, field: QWidget) -> None:
         field.setFocus()
@@ -117,7 +117,7 @@ class CriteriaEditor(QWidget):
 
         def on_edit(text: str) -> None:
             setattr(typed, attribute, text)
-            self.draft_changed.emit()
+            self.input_changed.emit()
 
         field.textChanged.connect(on_edit)
         return field
@@ -216,7 +216,7 @@ class RubricForm(QWidget):
         )
         self._course, self._base, self._maximum = course, rubric, content.points
         self._is_published = is_published
-        self._roster: GradingRoster | None = None
+        self._grading_list: GradingList | None = None
         if is_published:
             notice = _("Students can see the rubric as soon as you save it.")
         elif context.session.rules_version >= 2:
@@ -244,12 +244,12 @@ class RubricForm(QWidget):
             stretch=0,
         )
         self.setLayout(vbox(header, self.editor, gap=12))
-        self.editor.draft_changed.connect(self._preview)
+        self.editor.input_changed.connect(self._preview)
         self._preview()
 
-    def show_effects_on(self, roster: GradingRoster) -> None:
+    def show_effects_on(self, grading_list: GradingList) -> None:
         """Preview how edits change these grades."""
-        self._roster = roster
+        self._grading_list = grading_list
         self._preview()
 
     def set_assignment(self, content: Assignment) -> None:
@@ -262,7 +262,7 @@ class RubricForm(QWidget):
         parse_rubric(self.editor.criteria)
 
     def _can_keep_shares(self, edited: Rubric) -> bool:
-        rows = self._roster.rows if self._roster else ()
+        rows = self._grading_list.rows if self._grading_list else ()
         has_scores = any(row.latest_grade and row.latest_grade.scores for row in rows)
         kept = inherit_scales(edited, self._base, self._maximum, keep_shares=True)
         return has_scores and is_reweighted(edited, self._base) and self._session.supports(kept)
@@ -277,7 +277,10 @@ class RubricForm(QWidget):
             return  # still being typed; saving reports it
         self._keep_shares.setVisible(self._can_keep_shares(edited))
         rubric = inherit_scales(edited, self._base, self._maximum, keep_shares=self._keeps_shares(edited))
-        lines, maximum = preview_rescore(self._roster, rubric) if self._roster else [], self._maximum
+        lines, maximum = (
+            preview_rescore(self._grading_list, rubric) if self._grading_list else [],
+            self._maximum,
+        )
         text = _("Total: {total} points.")
         if not rubric.criteria:
             text = _("Saving removes the rubric. Existing grades keep their points.") if self._base else ""
@@ -375,16 +378,16 @@ class RubricDialog(Dialog):
     """Edits the rubric without leaving the grading page."""
 
     def __init__(
-        self, parent: QWidget, context: PageContext, roster: GradingRoster, rubric: Rubric | None
+        self, parent: QWidget, context: PageContext, grading_list: GradingList, rubric: Rubric | None
     ) -> None:
         super().__init__(
             parent, "rubric", _("Rubric"), _("&Save rubric"), context.messages, risk="visible", width=780
         )
-        row = roster.row
+        row = grading_list.row
         self.form = form = RubricForm(self, context, row.course, row.content, rubric, is_published=True)
         self.add(form, None)
         self.add_status(form.status)
-        form.show_effects_on(roster)
+        form.show_effects_on(grading_list)
 
         async def save() -> None:
             if await form.save(row.assignment):

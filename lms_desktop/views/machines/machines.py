@@ -18,6 +18,7 @@ from lms_desktop.protocol.local import MachineInfo, TutorState
 from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.protocol.tutor import CPU_DEVICE
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.machines.language_models import ModelsDialog
 from lms_desktop.views.machines.machine_dialogs import (
     DisasterRecoveryDialog,
     LabShutdownDialog,
@@ -25,7 +26,6 @@ from lms_desktop.views.machines.machine_dialogs import (
     ProvisioningFilesDialog,
     RenameMachineDialog,
 )
-from lms_desktop.views.machines.models import ModelsDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     Banner,

@@ -22,9 +22,9 @@ from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.people import AccountRow
-from lms_desktop.views.access.devices import DevicesDialog
 from lms_desktop.views.audit.erasure import ErasePersonDialog
 from lms_desktop.views.cohorts.cohorts import CohortsDialog
+from lms_desktop.views.home_access.devices import DevicesDialog
 from lms_desktop.views.people.invitations import ReinviteDialog, show_invitations
 from lms_desktop.views.people.roster_import import ImportRosterDialog, choose_roster_file
 from lms_desktop.views.people.year_end import YearEndDialog

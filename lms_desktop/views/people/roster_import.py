@@ -20,17 +20,17 @@ from lms_desktop.client.people.roster.columns import (
     remember_mapping,
     suggest_mapping,
 )
-from lms_desktop.client.people.roster.files import RosterTable
-from lms_desktop.client.people.roster.plan import (
+from lms_desktop.client.people.roster.comparison import (
     AccountChange,
     Leaver,
     RosterOptions,
     RosterPlan,
     UncertainMatch,
 )
+from lms_desktop.client.people.roster.files import RosterTable
 from lms_desktop.client.session import Role
-from lms_desktop.formats.import_report import ImportRow, ImportStatus
 from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.school import limits
 from lms_desktop.school.cohorts.cohorts import EnrolmentRow
 from lms_desktop.views.cohorts.cohorts import confirm_departures

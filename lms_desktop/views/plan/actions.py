@@ -27,7 +27,7 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import has_passed
-from lms_desktop.views.courses.base import format_unpublished_message
+from lms_desktop.views.courses.form_dialog import format_unpublished_message
 from lms_desktop.views.courses.material_dialogs import (
     EditFilesDialog,
     LinkDialog,

@@ -4,10 +4,10 @@ from PySide6.QtWidgets import QProgressBar, QSizePolicy
 
 from lms_desktop.assessment.code_tests import CodeTestSuite
 from lms_desktop.assessment.rubrics import Rubric
-from lms_desktop.client.grading.grades import GradingRoster
+from lms_desktop.client.grading.grades import GradingList
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.programming import drafts
-from lms_desktop.client.programming.drafts import AutogradeLine, AutogradeState
+from lms_desktop.client.programming import autograding
+from lms_desktop.client.programming.autograding import AutogradeLine, AutogradeState
 from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.client.programming.suites import prepare_rubric
 from lms_desktop.i18n import N_, _
@@ -29,7 +29,7 @@ _STATES = {
 class AutogradeDialog(Dialog):
     """Starts at once. Closing it stops the work and keeps the drafts saved so far."""
 
-    def __init__(self, page: Page, roster: GradingRoster, suite: CodeTestSuite) -> None:
+    def __init__(self, page: Page, grading_list: GradingList, suite: CodeTestSuite) -> None:
         super().__init__(page, "autograde", _("Autograde"), _("Done"), page.messages, width=1100)
         self._session = page.session
         self._rubric = Rubric()
@@ -39,11 +39,11 @@ class AutogradeDialog(Dialog):
         self._progress = named(QProgressBar(textVisible=False), "autograde.progress", _("Progress"))
         columns: list[Column[AutogradeLine]] = [
             Column(_("Student"), lambda line: line.row.name, width=240, strong=True),
-            Column(_("Result"), lambda line: line.problem or drafts.format_pass_count(line.results)),
+            Column(_("Result"), lambda line: line.problem or autograding.format_pass_count(line.results)),
             Column(
                 _("Points"),
                 lambda line: "\N{EN DASH}".join(
-                    map(format_points, drafts.points_range(line.results, self._rubric))
+                    map(format_points, autograding.points_range(line.results, self._rubric))
                 ),
                 width=110,
             ),
@@ -74,22 +74,24 @@ class AutogradeDialog(Dialog):
         self.footer.insertWidget(0, self._replace)
         self._replace.hide()
         relabel(self.cancel_button, _("Stop"))
-        self.tasks.start(self._grade(roster, suite), busy=self.submit_button, on_error=self._on_error)
+        self.tasks.start(self._grade(grading_list, suite), busy=self.submit_button, on_error=self._on_error)
 
-    async def _grade(self, roster: GradingRoster, suite: CodeTestSuite) -> None:
-        self._rubric = await prepare_rubric(self._session, suite, roster)
-        total, maximum = self._rubric.points, roster.row.content.points
+    async def _grade(self, grading_list: GradingList, suite: CodeTestSuite) -> None:
+        self._rubric = await prepare_rubric(self._session, suite, grading_list)
+        total, maximum = self._rubric.points, grading_list.row.content.points
         if total and total != maximum:
             text = _("The rubric adds up to {total} points, but the assignment is worth {maximum}.")
             text = text.format(total=format_points(total), maximum=format_points(maximum))
             advice = _("Correct the rubric, then autograde again.")
             self._mismatch.set_message(f"{text} {advice}", "warning")
-        rows = [row for row in roster.rows if row.current_version is not None and not row.exempt]
+        rows = [row for row in grading_list.rows if row.current_version is not None and not row.exempt]
         self._progress.setMaximum(len(rows))
         with ProgramRunner(suite, self._status.set_message) as runner:
             for row in rows:
                 self._status.set_message(_("Testing the submission of {name} ...").format(name=row.name))
-                self._lines.append(await drafts.autograde_student(self._session, runner, row, self._rubric))
+                self._lines.append(
+                    await autograding.autograde_student(self._session, runner, row, self._rubric)
+                )
                 self._progress.setValue(len(self._lines))
                 self._table.set_rows(self._lines)
                 if len(self._lines) == 1:
@@ -99,7 +101,7 @@ class AutogradeDialog(Dialog):
     async def _overwrite(self) -> None:
         for index, line in enumerate(self._lines):
             if line.state is AutogradeState.KEPT:
-                self._lines[index] = await drafts.save_results(
+                self._lines[index] = await autograding.save_results(
                     self._session, line, self._rubric, overwrite=True
                 )
                 self._table.set_rows(self._lines)

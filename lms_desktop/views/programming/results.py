@@ -9,7 +9,7 @@ from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTestSuite
 from lms_desktop.assessment.output_comparison import normalize_output
-from lms_desktop.client.programming.drafts import format_pass_count
+from lms_desktop.client.programming.autograding import format_pass_count
 from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.i18n import N_, _
 from lms_desktop.sandbox.autograder import CaseResult, CaseStatus

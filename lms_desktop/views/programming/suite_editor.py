@@ -27,8 +27,8 @@ from lms_desktop.client.grading.grades import save_rescored_drafts
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
 from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.client.programming.suites import check_suite, load_suite, save_suite
-from lms_desktop.formats.import_report import ImportRow, ImportStatus
 from lms_desktop.i18n import N_, _
+from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.sandbox.autograder import describe_model_failures
 from lms_desktop.sandbox.folders import read_tests
 from lms_desktop.sandbox.process import ProgramFiles
@@ -74,7 +74,7 @@ _Contents = tuple[str, str, bytes]
 class CaseListEditor(QWidget):
     """The list of tests and files, with a form for the selected one."""
 
-    draft_changed = Signal()
+    input_changed = Signal()
 
     def __init__(self, cases: Sequence[CodeTest], add_button: QWidget) -> None:
         super().__init__()
@@ -146,12 +146,12 @@ class CaseListEditor(QWidget):
             elif any(contents):
                 self._digests[contents] = hashlib.sha256(encoded).hexdigest()
 
-    def draft_text(self) -> str:
+    def input_text(self) -> str:
         pairs = ((case, self._digests.get(_contents(case), "")) for case in self.cases)
         entries = [(_with_contents(case, ("", "", b"")) if key else case, key) for case, key in pairs]
         return msgspec.json.encode(entries).decode()
 
-    def restore_draft(self, text: str) -> None:
+    def restore_input(self, text: str) -> None:
         known = {digest: contents for contents, digest in self._digests.items()}
         saved = {case.name: _contents(case) for case in self.cases}
         cases, absent = [], []
@@ -171,7 +171,7 @@ class CaseListEditor(QWidget):
         self._table.set_rows([*enumerate(cases)])
         self._table.select(min(selected, len(cases) - 1))
         self._show(self._table.selected_row())
-        self.draft_changed.emit()
+        self.input_changed.emit()
 
     def append(self, case: CodeTest) -> None:
         """Add a case and start editing it. Unit tests and queries replace the initial blank test."""
@@ -238,7 +238,7 @@ class CaseListEditor(QWidget):
             )
             self._label_fields(case)
             self._table.update_rows([(self._index, case)])
-            self.draft_changed.emit()
+            self.input_changed.emit()
 
 
 class SuiteForm(QWidget):
@@ -270,7 +270,7 @@ class SuiteForm(QWidget):
             suite.cases or [_placeholder()], menu_button("suite.add", _("&Add"), entries)
         )
         self._total = label("", "muted", wrap=True)
-        self._editor.draft_changed.connect(self._show_total)
+        self._editor.input_changed.connect(self._show_total)
         self._show_total()
         self._tabs = named(QTabWidget(), "suite.tabs", _("Python tests"))
         self._tabs.addTab(self._editor, _("Tests and files"))
@@ -414,8 +414,8 @@ class SuiteForm(QWidget):
             "",
         )
         if self._is_published and not result.is_pending:
-            roster = await save_rescored_drafts(session, assignment=assignment)
-            if suite.has_tests and any(student.saved_grade for student in roster.rows):
+            grading_list = await save_rescored_drafts(session, assignment=assignment)
+            if suite.has_tests and any(student.saved_grade for student in grading_list.rows):
                 hint = _("Autograde to update the existing grades.")
         if failures:
             hint = describe_model_failures(failures)

@@ -7,8 +7,8 @@ from PySide6.QtWidgets import QProgressBar, QWidget
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook.restoring import preview_restore
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.recovery import changes, restorer
-from lms_desktop.client.recovery.changes import LostChange
+from lms_desktop.client.recovery import lost_changes, restorer
+from lms_desktop.client.recovery.lost_changes import LostChange
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.tutor.tutor import TutorMode
 from lms_desktop.views.grade_changes.preview import confirm_changes
@@ -151,7 +151,7 @@ class LostChangesDialog(Dialog):
         self.submit_button.setEnabled(not busy and any(not change.manual_reason for change in self._changes))
 
     async def _reload(self) -> None:
-        self._changes = (await changes.load_lost_changes(self._session)).own
+        self._changes = (await lost_changes.load_lost_changes(self._session)).own
         if not self._changes:
             self.accept()
             return

@@ -1,8 +1,8 @@
-"""Autosave: user input is stored as an encrypted local draft until it is sent or discarded.
+"""Autosave: user input is encrypted and stored on this computer until it is sent or discarded.
 
-Esc, the close button, navigation, lock, sign-out, quitting and crashes all keep the draft. Use `FormAutosave`
+Esc, the close button, navigation, lock, sign-out, quitting and crashes all keep it. Use `FormAutosave`
 for a form and `TextAutosave` for a single text field. A custom widget takes part in a form by providing the
-signal `draft_changed` and the methods `draft_text() -> str` and `restore_draft(text)`, which cover its
+signal `input_changed` and the methods `input_text() -> str` and `restore_input(text)`, which cover its
 children too.
 """
 
@@ -27,8 +27,8 @@ from PySide6.QtWidgets import (
 )
 from shiboken6 import isValid
 
-from lms_desktop.client.drafts import FormDraft, TextDraft
 from lms_desktop.client.errors import FileWriteError
+from lms_desktop.client.local_autosaves import SavedForm, SavedText
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, label, relabel
@@ -38,7 +38,7 @@ from lms_desktop.views.widgets.notifications import ToastAction
 
 
 class TextAutosave(QObject):
-    """Autosaves one text field. The field can be switched between several named drafts."""
+    """Autosaves one text field. The field can be switched between several named autosaves."""
 
     def __init__(self, field: QPlainTextEdit, context: PageContext) -> None:
         super().__init__(field)
@@ -46,14 +46,14 @@ class TextAutosave(QObject):
         self._context = context
         self._name = ""
         self._is_restoring = False
-        self._is_loaded = False  # A draft that has not been read is never overwritten.
-        self._typed: dict[str, str] = {}  # input that arrived while its draft was loading
-        self.notice = local_draft_notice()
-        """Says, while there is a draft, that it stays on this computer. Put it below the field."""
+        self._is_loaded = False  # An autosave that has not been read is never overwritten.
+        self._typed: dict[str, str] = {}  # input that arrived while its autosave was loading
+        self.notice = autosave_notice()
+        """Says, while there is an autosave, that it stays on this computer. Put it below the field."""
         field.textChanged.connect(self._on_change)
 
     def open(self, name: str, *, restore: bool = True) -> None:
-        """Switch to the draft `name`, loading its text if `restore` is set."""
+        """Switch to the autosave `name`, loading its text if `restore` is set."""
         if name == self._name:
             return
         self._name, self._is_loaded = name, not restore
@@ -62,14 +62,14 @@ class TextAutosave(QObject):
             self._context.run_in_background(self._load(name))
 
     async def _load(self, name: str) -> None:
-        draft = await self._context.session.drafts.load(name, TextDraft)
+        autosave = await self._context.session.local_autosaves.load(name, SavedText)
         typed = self._typed.pop(name, "")
-        text = "\n".join(filter(None, dict.fromkeys((draft.text if draft else "", typed))))
+        text = "\n".join(filter(None, dict.fromkeys((autosave.text if autosave else "", typed))))
         if typed:
-            _save_soon(self._context, name, TextDraft(text))
+            _save_soon(self._context, name, SavedText(text))
         if isValid(self._field) and name == self._name and not self._is_loaded:
             self._is_loaded = True
-            if draft:
+            if autosave:
                 self._set_text(text)
                 self._field.moveCursor(QTextCursor.MoveOperation.End)
 
@@ -86,20 +86,20 @@ class TextAutosave(QObject):
     def _save(self) -> None:
         text = self._field.toPlainText()
         if self._is_loaded:
-            _save_soon(self._context, self._name, TextDraft(text) if text.strip() else None)
+            _save_soon(self._context, self._name, SavedText(text) if text.strip() else None)
         else:
             self._typed[self._name] = text
 
     def begin_send(self) -> None:
-        """Clear the field for sending, but keep the draft until `finish_send` is called."""
+        """Clear the field for sending, but keep the autosave until `finish_send` is called."""
         self._set_text("")
 
     def finish_send(self) -> None:
-        """Delete the draft after a successful send, unless the user has typed something new."""
+        """Delete the autosave after a successful send, unless the user has typed something new."""
         self._save()
 
     def clear(self) -> None:
-        """Clear the field and delete the draft."""
+        """Clear the field and delete the autosave."""
         self._set_text("")
         self._save()
 
@@ -142,21 +142,21 @@ _ACCESSORS = (
 
 
 _CUSTOM_ACCESSOR = _FieldAccessor(
-    QWidget, "draft_changed", lambda field: field.draft_text(), lambda field, text: field.restore_draft(text)
+    QWidget, "input_changed", lambda field: field.input_text(), lambda field, text: field.restore_input(text)
 )
 
 
 class FormAutosave(QObject):
     """Autosaves the named fields of a form, and restores them when it is opened again.
 
-    Create it once the fields have their initial values. A dialog's draft is deleted when the dialog is
+    Create it once the fields have their initial values. A dialog's autosave is deleted when the dialog is
     accepted, or by its Cancel button, which reads "Discard" while there are changes and can be undone.
     Pages call `clear`, and put `notice` in their layout.
 
     Args:
         form: A dialog or any other widget.
         context: Of the signed-in user.
-        name: Identifies what is edited, so that a draft never appears in the form of something else.
+        name: Identifies what is edited, so that an autosave never appears in the form of something else.
         only: The fields to save; by default all but passwords, keys and search boxes.
     """
 
@@ -180,7 +180,7 @@ class FormAutosave(QObject):
         }
         self._initial = self._texts()
         self._pending: dict[str, str] = {}  # stored values for fields whose choices are still loading
-        self._bases: dict[str, str] = {}  # of the restored draft; see `TypedForm`
+        self._bases: dict[str, str] = {}  # of the restored autosave; see `TypedForm`
         self._loaded = self._is_unreadable = False
         self._stopped = False
         self._announced = False
@@ -190,8 +190,8 @@ class FormAutosave(QObject):
             if isinstance(form, Dialog) and form.cancel_button.text() == _("Cancel")
             else None
         )
-        self._typed: dict[str, str] = {}  # input that arrived while the draft was loading
-        self.notice = local_draft_notice()
+        self._typed: dict[str, str] = {}  # input that arrived while the autosave was loading
+        self.notice = autosave_notice()
         for field, accessor in self._fields.values():
             getattr(field, accessor.signal_name).connect(self._on_change)
         if isinstance(form, Dialog):
@@ -213,7 +213,7 @@ class FormAutosave(QObject):
         self.deleteLater()
 
     def clear(self) -> None:
-        """Delete the draft; the current values count as unchanged. Also works once the form is gone."""
+        """Delete the autosave; the current values count as unchanged. Also works once the form is gone."""
         self._typed, self._pending, self._bases = {}, {}, {}
         if self._active:
             self._initial = self._texts()
@@ -227,17 +227,17 @@ class FormAutosave(QObject):
         return bool(self._changes())
 
     def move_to(self, name: str) -> None:
-        """Move the draft, because what is edited now has an ID."""
+        """Move the autosave, because what is edited now has an ID."""
         _save_soon(self._context, self._name, None)
         self._name = f"form/{self._form.objectName()}/{name}"
         self._on_change()
 
     def discard(self) -> Callable[[], object]:
-        """Delete the draft, and return a function that brings it back when the form is next created."""
-        drafts = self._context.session.drafts
-        drafts.discard(self._name, self._to_draft(self._changes()))
+        """Delete the autosave, and return a function that brings it back when the form is next created."""
+        autosaves = self._context.session.local_autosaves
+        autosaves.discard(self._name, self._to_autosave(self._changes()))
         self.clear()
-        return partial(drafts.undo_discard, self._name)
+        return partial(autosaves.undo_discard, self._name)
 
     @property
     def _active(self) -> bool:
@@ -253,16 +253,16 @@ class FormAutosave(QObject):
 
     async def _load(self, loading: Sequence[asyncio.Task[Any]], list_sizes: dict[str, int]) -> None:
         try:
-            draft = await self._context.session.drafts.load(self._name, FormDraft)
+            autosave = await self._context.session.local_autosaves.load(self._name, SavedForm)
         except FileWriteError:
             self._is_unreadable = True
             raise
-        self._pending = dict(draft.fields) if draft else {}
-        self._bases = dict(draft.bases) if draft else {}
+        self._pending = dict(autosave.fields) if autosave else {}
+        self._bases = dict(autosave.bases) if autosave else {}
         self._loaded = True
         if self._typed:
-            _save_soon(self._context, self._name, self._to_draft(self._pending | self._typed))
-        if draft is None:
+            _save_soon(self._context, self._name, self._to_autosave(self._pending | self._typed))
+        if autosave is None:
             self._offer_undo()
         running = set(loading)
         while self._active:
@@ -311,10 +311,10 @@ class FormAutosave(QObject):
         def undo() -> None:
             banner.hide()
             self._undo_banner = None
-            self._context.session.drafts.undo_discard(self._name)
+            self._context.session.local_autosaves.undo_discard(self._name)
             self._context.run_in_background(self._load((), {}))
 
-        can_undo = self._context.session.drafts.can_undo_discard(self._name)
+        can_undo = self._context.session.local_autosaves.can_undo_discard(self._name)
         if can_undo and self._active and isinstance(self._form, Dialog):
             banner = Banner(_("Draft discarded"), "accent", button(_("Undo"), "draft.undo", on_click=undo))
             self._undo_banner = banner
@@ -326,8 +326,8 @@ class FormAutosave(QObject):
             return
         changes = self._changes()
         if self._loaded:
-            _save_soon(self._context, self._name, self._to_draft(changes) if changes else None)
-        else:  # A draft that has not been read is never overwritten.
+            _save_soon(self._context, self._name, self._to_autosave(changes) if changes else None)
+        else:  # An autosave that has not been read is never overwritten.
             self._typed = changes
         _show_notice(self.notice, self._loaded and bool(changes))
         self.changed.emit()
@@ -340,7 +340,7 @@ class FormAutosave(QObject):
         context, name, form = self._context, self._name, self._form
 
         def undo() -> None:
-            context.session.drafts.undo_discard(name)
+            context.session.local_autosaves.undo_discard(name)
             if not (isinstance(form, Dialog) and form.reopen()):
                 _announce_saved(context)
 
@@ -358,38 +358,38 @@ class FormAutosave(QObject):
             _announce_saved(self._context)
         self.stop()
 
-    def _to_draft(self, changes: dict[str, str]) -> FormDraft:
+    def _to_autosave(self, changes: dict[str, str]) -> SavedForm:
         bases = tuple(
             (name, self._bases.get(name, self._initial[name]))
             for name, (field, _accessor) in self._fields.items()
             if name in changes and isinstance(field, QLineEdit | QPlainTextEdit | QTextEdit)
         )
-        return FormDraft(tuple(changes.items()), bases)
+        return SavedForm(tuple(changes.items()), bases)
 
 
-def _save_soon(context: PageContext, name: str, draft: TextDraft | FormDraft | None) -> None:
+def _save_soon(context: PageContext, name: str, autosave: SavedText | SavedForm | None) -> None:
     if not context.session.locked:
-        context.session.drafts.save_soon(name, draft)
+        context.session.local_autosaves.save_soon(name, autosave)
 
 
 def _announce_saved(context: PageContext) -> None:
     context.messages.info(_("Draft saved on this computer only. Reopen the form here to continue."))
 
 
-def local_draft_notice(*, is_hidden: bool = True) -> QWidget:
-    """Return the label that says that a draft does not follow the user to another computer."""
+def autosave_notice(*, is_hidden: bool = True) -> QWidget:
+    """Return the label that says that an autosave does not follow the user to another computer."""
     notice = label(_("Draft saved on this computer only"), "small")
     if is_hidden:
         notice.hide()
     return notice
 
 
-def _show_notice(notice: QWidget, has_draft: bool) -> None:
-    notice.setVisible(has_draft and notice.parent() is not None)
+def _show_notice(notice: QWidget, has_autosave: bool) -> None:
+    notice.setVisible(has_autosave and notice.parent() is not None)
 
 
 def _accessor_for(field: QWidget) -> _FieldAccessor | None:
-    if hasattr(field, "restore_draft"):
+    if hasattr(field, "restore_input"):
         return _CUSTOM_ACCESSOR
     return next(
         (accessor for accessor in _ACCESSORS if isinstance(field, accessor.kind) and _is_saveable(field)),

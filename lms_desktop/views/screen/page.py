@@ -21,8 +21,8 @@ from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.deadlines import end_of_minute, has_passed
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.screen.chat_state import TutorChat
 from lms_desktop.views.screen.intervals import Intervals
-from lms_desktop.views.screen.tutor_chat import TutorChat
 from lms_desktop.views.widgets.common import EmptyState, button, clear_layout, hbox, label, vbox, wrap_layout
 from lms_desktop.views.widgets.focus import FOCUS_SCOPE_PROPERTY, restore_focus
 from lms_desktop.views.widgets.notifications import Notifier, describe_error

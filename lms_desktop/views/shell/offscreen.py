@@ -18,8 +18,8 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.resources import resource
+from lms_desktop.views.screen.chat_state import TutorChat
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.screen.tutor_chat import TutorChat
 from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.language import apply_language
 from lms_desktop.views.shell.window import AppWindow

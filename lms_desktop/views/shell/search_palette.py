@@ -9,7 +9,7 @@ from PySide6.QtCore import QEvent, QObject, QSize, Qt
 from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QLineEdit, QListWidget, QListWidgetItem, QWidget
 
-from lms_desktop.client.home import search as api
+from lms_desktop.client import search as api
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.screen.page import Route

@@ -15,13 +15,13 @@ from lms_desktop.client.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _, available_languages
 from lms_desktop.school import limits
-from lms_desktop.school.access.settings import get_access_settings
+from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.appearance import AppearanceRow
-from lms_desktop.views.access.devices import DevicesDialog
-from lms_desktop.views.access.pairing import PairDeviceDialog
-from lms_desktop.views.access.settings import AccessSettingsDialog
+from lms_desktop.views.home_access.devices import DevicesDialog
+from lms_desktop.views.home_access.pairing import PairDeviceDialog
+from lms_desktop.views.home_access.settings import AccessSettingsDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.shell.appearance import apply_appearance

@@ -8,18 +8,18 @@ from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtGui import QAction, QResizeEvent
 from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
 
-from lms_desktop.client.access.devices import refresh_pins
+from lms_desktop.client import inbox as inbox_api
+from lms_desktop.client.change_filter import ChangeFilter
 from lms_desktop.client.checkpoint import LedgerState
 from lms_desktop.client.courses.course import activate_courses
 from lms_desktop.client.discussions import discussions as discussions_api
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.formatting import set_cluster_clock_offset
 from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.home import inbox as inbox_api
-from lms_desktop.client.home.change_filter import ChangeFilter
+from lms_desktop.client.home_access.devices import refresh_pins
 from lms_desktop.client.link import ConnectionChanged, Event
 from lms_desktop.client.people.appearance import load_appearance
-from lms_desktop.client.recovery import changes as lost_changes
+from lms_desktop.client.recovery import lost_changes as lost_changes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import submit, unsubmitted, working_copies
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
@@ -714,7 +714,7 @@ class Shell(QWidget):
         if self.tasks.running:
             await asyncio.wait(self.tasks.running, timeout=timeout_s)
         if not self.session.locked:
-            await self.session.drafts.flush()
+            await self.session.local_autosaves.flush()
 
     def resume(self) -> None:
         """Reopen the page that `suspend` closed."""

@@ -55,7 +55,7 @@ AUTO_SIGN_OUT_MINUTES = 15  # after a student's screen is locked
 PRELOADED_MODULES = (
     "lms_desktop.client.signin",
     "lms_desktop.views.shell.shell",
-    "lms_desktop.views.home.dashboard",
+    "lms_desktop.views.dashboard",
 )
 
 
@@ -343,7 +343,7 @@ class AppWindow(QWidget):
         from lms_desktop.views.shell.shell import Shell
 
         self._discard_prepared_shell()
-        session.on_draft_error = self.messages.error
+        session.on_autosave_error = self.messages.error
         machine_name = self._machine or (session.link.node.machine_name if session.link.node else "")
         self._prepared_shell = Shell(
             session, self.messages, self._preferences, machine_name=machine_name, intervals=self._intervals
@@ -415,7 +415,7 @@ class AppWindow(QWidget):
             await asyncio.to_thread(working_copies.restore, session)
         except FileWriteError as error:
             self.messages.error(error)
-        await session.drafts.report_earlier_keys()
+        await session.local_autosaves.report_earlier_keys()
         await self._delete_plaintext_files(session)
         await shell.context.workspaces.recover()
         await resume_submissions(shell)

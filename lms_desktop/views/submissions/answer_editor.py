@@ -6,7 +6,7 @@ from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QPlainTextEdit, QWidget
 from shiboken6 import isValid
 
-from lms_desktop.client.submissions.answer_drafts import DIVIDER
+from lms_desktop.client.submissions.answer_autosaves import DIVIDER
 from lms_desktop.client.submissions.typed_answers import load_typed_answer
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.submissions.submissions import SubmissionRow
@@ -17,7 +17,7 @@ MIN_EDITOR_HEIGHT = 400
 
 
 class AnswerSync(QWidget):
-    """Keeps a text field and an assignment's `AnswerDraft` equal, and says how far it is saved.
+    """Keeps a text field and an assignment's `AnswerAutosave` equal, and says how far it is saved.
 
     The owner places `banner` above the field.
     """

@@ -14,9 +14,9 @@ from shiboken6 import isValid
 
 from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError
 from lms_desktop.client.files import pdf_conversion
+from lms_desktop.client.files.destinations import FilePlacement
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.folder_scan import Excluded
-from lms_desktop.client.files.placement import FilePlacement
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.submissions import submit as api
 from lms_desktop.client.submissions import temp_files, unsubmitted, working_copies
@@ -39,7 +39,7 @@ MAX_EDITED_SHOWN = 20
 
 
 class FileSelection(QWidget):
-    """Checks chosen files, and keeps the selection as a local draft. It shows a picker until there is one.
+    """Checks chosen files, and keeps the selection as a local autosave. It shows a picker until there is one.
 
     Attributes:
         error_banner: Laid out by the owner, because it outlasts the selection.
@@ -174,7 +174,7 @@ class FileSelection(QWidget):
             self.add_files([Path(os.fsdecode(path)) for path in selection.unchecked])
             await self._save_selection(self.prepared)
 
-    async def _restore_files(self, selection: unsubmitted.SelectionDraft) -> None:
+    async def _restore_files(self, selection: unsubmitted.SavedSelection) -> None:
         with contextlib.suppress(FileWriteError):  # the check names the files that are missing
             await asyncio.to_thread(working_copies.restore, self.session)  # sign-in may still be decrypting
         prepared = api.PreparedSubmission(
@@ -198,7 +198,7 @@ class FileSelection(QWidget):
         if not (chosen or unchecked):
             await unsubmitted.discard_selection(self.session, self._assignment)
         else:
-            selection = unsubmitted.SelectionDraft(
+            selection = unsubmitted.SavedSelection(
                 chosen,
                 self._latest_version,
                 os.fsencode(self._typed_file or ""),

@@ -7,12 +7,12 @@ from functools import partial
 
 from PySide6.QtWidgets import QProgressBar
 
+from lms_desktop.client import dashboard as dashboard_api
 from lms_desktop.client.gradebook.explanation import format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grade_history import HistoryEntry, load_grade_history
 from lms_desktop.client.grading.own_grades import format_score, status_badge
-from lms_desktop.client.home import dashboard as dashboard_api
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
     load_assignment_details,

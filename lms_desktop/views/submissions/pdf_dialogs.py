@@ -77,7 +77,7 @@ class _CreatePdfDialog(Dialog):
 class CombineFilesDialog(_CreatePdfDialog):
     """Combines files into one PDF. They can be reordered with buttons, Alt+arrow keys or dragging."""
 
-    draft_changed = Signal()
+    input_changed = Signal()
 
     def __init__(
         self, parent: QWidget, context: PageContext, paths: Sequence[Path], name: str, on_created: PdfCallback
@@ -119,14 +119,14 @@ class CombineFilesDialog(_CreatePdfDialog):
             self.busy,
         )
         self.add_files(tuple(paths))
-        FormAutosave(self, context, self.draft_text())
+        FormAutosave(self, context, self.input_text())
 
-    def draft_text(self) -> str:
+    def input_text(self) -> str:
         """Return the paths, in order, as JSON."""
         return json.dumps([str(path) for path in self.pdf_source()])
 
-    def restore_draft(self, text: str) -> None:
-        """List the paths from `draft_text`."""
+    def restore_input(self, text: str) -> None:
+        """List the paths from `input_text`."""
         self.list.clear()
         self.add_files([Path(path) for path in json.loads(text)])
 
@@ -179,7 +179,7 @@ class CombineFilesDialog(_CreatePdfDialog):
         self.down_button.setEnabled(0 <= index < count - 1)
         self.remove_button.setEnabled(index >= 0)
         self.submit_button.setEnabled(count > 0)
-        self.draft_changed.emit()
+        self.input_changed.emit()
         size = 0
         for path in self.pdf_source():
             try:

@@ -21,9 +21,9 @@ from lms_desktop.client.grading.rubric_text import (
     format_item_points,
 )
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, ReleasedGrade
-from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import has_passed
+from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import Card, button, divider, hbox, label, pill, vbox

@@ -9,8 +9,8 @@ from pathlib import Path
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import InvalidFileError
+from lms_desktop.client.files.destinations import Ambiguity, FilePlacement
 from lms_desktop.client.files.folder_scan import Excluded
-from lms_desktop.client.files.placement import Ambiguity, FilePlacement
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.file_view import FileView

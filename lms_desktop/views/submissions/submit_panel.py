@@ -11,7 +11,7 @@ from lms_desktop.client.submissions.student_assignment import AssignmentDetails,
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.assignments import SubmissionType
-from lms_desktop.views.screen.autosave import TextAutosave, local_draft_notice
+from lms_desktop.views.screen.autosave import TextAutosave, autosave_notice
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.submissions.answer_editor import TypedAnswerEditor
 from lms_desktop.views.submissions.file_selection import FileSelection
@@ -105,12 +105,12 @@ class SubmitPanel(Card):
         self.note.setTabChangesFocus(True)
         self.note.setMaximumHeight(3 * self.note.fontMetrics().lineSpacing() + 18)
         self._note_autosave = TextAutosave(self.note, self.context)
-        self._note_autosave.open(self._note_draft_key)
+        self._note_autosave.open(self._note_autosave_name)
         self._resubmit_label = label("", "muted", wrap=True)
-        return wrap_layout(vbox(self._resubmit_label, self.note, local_draft_notice(is_hidden=False)))
+        return wrap_layout(vbox(self._resubmit_label, self.note, autosave_notice(is_hidden=False)))
 
     @property
-    def _note_draft_key(self) -> str:
+    def _note_autosave_name(self) -> str:
         return f"note/{self._assignment}"
 
     def _show_only(self, *widgets: QWidget) -> None:
@@ -281,7 +281,7 @@ class SubmitPanel(Card):
             return False
         try:
             typed = await self.selection.mark_submitted(prepared)
-            await self.session.drafts.delete(self._note_draft_key)
+            await self.session.local_autosaves.delete(self._note_autosave_name)
         finally:
             self._saving = False
         if not self._closed:

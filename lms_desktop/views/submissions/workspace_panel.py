@@ -14,7 +14,7 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.client.submissions.submit import PreparedSubmission, new_selection
-from lms_desktop.client.workspaces import transfer
+from lms_desktop.client.workspaces import import_export
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _, ngettext
@@ -211,7 +211,7 @@ class WorkspacePanel(QWidget):
 
     async def read_files(self) -> dict[str, bytes]:
         """Return the files as they are on disk now, by relative POSIX path."""
-        files = await transfer.read_files(self.workspace)
+        files = await import_export.read_files(self.workspace)
         self._page.context.workspaces.wake(self._assignment)
         return files
 
@@ -246,7 +246,7 @@ class WorkspacePanel(QWidget):
 
     async def _submit_files(self) -> None:
         workspace = self.workspace
-        prepared = await transfer.prepare_workspace_submission(workspace)
+        prepared = await import_export.prepare_workspace_submission(workspace)
         self._on_submit(prepared, bool(workspace.conflicts or workspace.warning) or not workspace.is_complete)
 
     async def _toggle_hand(self) -> None:
@@ -266,12 +266,12 @@ class WorkspacePanel(QWidget):
         choose_folder(self, title, lambda path: self._start(partial(action, path)))
 
     async def _export(self, parent: Path) -> None:
-        folder = await transfer.export_workspace(self.workspace, parent)
+        folder = await import_export.export_workspace(self.workspace, parent)
         text = _("Exported to “{folder}”. Import that folder when you are back.")
         self._page.messages.success(text.format(folder=folder.name), hint=str(parent))
 
     async def _import(self, source: Path) -> None:
-        names, problems = await transfer.import_workspace(self.workspace, source)
+        names, problems = await import_export.import_workspace(self.workspace, source)
         messages = self._page.messages
         if problems:
             text = _("Not imported: {names}").format(names=summarize_names(list(problems)))
@@ -303,7 +303,7 @@ def _unsubmitted_text(workspace: Workspace, submitted: PreparedSubmission | None
     hashes = {file.sha256 for file in submitted.previous_files}
     names = [
         file.entry.name
-        for file in transfer.files_to_submit(workspace.state.files, workspace.row.content)
+        for file in import_export.files_to_submit(workspace.state.files, workspace.row.content)
         if not file.is_starter
         and file.time > submitted.previous.queued_at
         and file.entry.sha256 not in hashes

@@ -22,19 +22,19 @@ from lms_desktop.client.tutor import tutor_settings as settings_api
 from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange
-from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import N_, _, format_integer, ngettext
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.tutor.tutor import TutorMode, TutorPolicyRow
+from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.screen.autosave import TextAutosave
-from lms_desktop.views.screen.page import RELOAD_DELAY_MS, Page, PageContext, Route
-from lms_desktop.views.screen.tutor_chat import (
+from lms_desktop.views.screen.chat_state import (
     READY_STATUS_POLL_MS,
     STATUS_POLL_MS,
     TutorChat,
     tutor_status_label,
 )
+from lms_desktop.views.screen.page import RELOAD_DELAY_MS, Page, PageContext, Route
 from lms_desktop.views.tutor.ask_instructor import AskInstructorDialog
 from lms_desktop.views.tutor.attachment_editor import AttachmentEditor
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard

@@ -33,8 +33,8 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.quizzes.practice_results import PracticeResults
 from lms_desktop.school.tutor.tutor import TutorHelpLevel, TutorMode, TutorSettingRow
 from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.chat_state import READY_STATUS_POLL_MS, STATUS_POLL_MS, tutor_status_label
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.screen.tutor_chat import READY_STATUS_POLL_MS, STATUS_POLL_MS, tutor_status_label
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard
 from lms_desktop.views.tutor.insights import InsightsTab
 from lms_desktop.views.tutor.skills import ClassSkillsTab

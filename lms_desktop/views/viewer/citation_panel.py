@@ -16,7 +16,7 @@ from lms_desktop.documents.preview.content import PlainText, PreviewContent, Ric
 from lms_desktop.documents.preview.document import open_file
 from lms_desktop.documents.preview.sanitizer import render_content
 from lms_desktop.documents.text_search import locate_quote
-from lms_desktop.formats.file_types import FileType, file_type, is_paginated
+from lms_desktop.file_types import FileType, file_type, is_paginated
 from lms_desktop.i18n import _
 from lms_desktop.views.viewer.media_view import MediaView
 from lms_desktop.views.viewer.pdf_viewer import PdfViewer

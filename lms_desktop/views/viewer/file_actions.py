@@ -21,7 +21,7 @@ from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.temp_files import write_temp_file
 from lms_desktop.documents.office.conversion import convert_document, needs_conversion
-from lms_desktop.formats.file_types import FileType
+from lms_desktop.file_types import FileType
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.printing import print_pdf

@@ -17,9 +17,9 @@ from lms_desktop.client.files.generated_files import classify_paths, display_ord
 from lms_desktop.client.files.integrity import name_problem
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.session import Role
-from lms_desktop.formats.subtitles import is_subtitle
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.courses.assignments import RequiredFile
+from lms_desktop.text.subtitles import is_subtitle
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions, show_folder
 from lms_desktop.views.viewer.file_view import FileView

@@ -29,7 +29,7 @@ from lms_desktop.documents.preview.content import (
 from lms_desktop.documents.preview.document import PreviewDocument, open_file
 from lms_desktop.documents.preview.messages import ExtractRequest, ExtractResult, OpenResult
 from lms_desktop.documents.preview.sanitizer import render_content
-from lms_desktop.formats.file_types import FileType, file_type
+from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.school import limits
 from lms_desktop.system.limited_process import ResourceLimitError

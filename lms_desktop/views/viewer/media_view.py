@@ -15,9 +15,9 @@ from PySide6.QtWidgets import QAbstractButton, QSizePolicy, QSlider, QStyle, QWi
 
 from lms_desktop.documents.media.messages import PlayerControls, PlayerState
 from lms_desktop.documents.media.playback import play
-from lms_desktop.formats.subtitles import format_offset
 from lms_desktop.i18n import N_, _
 from lms_desktop.system.limited_process import ResourceLimitError
+from lms_desktop.text.subtitles import format_offset
 from lms_desktop.views.screen.page import PLAYING_PROPERTY
 from lms_desktop.views.widgets.common import (
     Banner,

@@ -42,10 +42,10 @@ from lms_desktop.documents.preview.content import (
 from lms_desktop.documents.preview.embeds import render_embed, render_image_file
 from lms_desktop.documents.preview.speech import speak_embed, spoken_text
 from lms_desktop.errors import UserFacingError
-from lms_desktop.formats.file_types import FileType, file_type
-from lms_desktop.formats.markdown import IMAGE_URL, ITEM_URL
+from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import N_, _
 from lms_desktop.system.limited_process import ResourceLimitError
+from lms_desktop.text.markdown import IMAGE_URL, ITEM_URL
 from lms_desktop.views.screen.item_links import open_item_link
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.viewer.embed_images import MAX_EMBED_PIXELS, paint_embed, transparent_image

@@ -50,7 +50,7 @@ from lms_desktop.views.widgets.tasks import TaskScope
 EDIT_SIGNALS = (
     (QLineEdit, "textEdited"),
     (QPlainTextEdit, "textChanged"),
-    (QTextEdit, "draft_changed"),  # read-only views lack it
+    (QTextEdit, "input_changed"),  # read-only views lack it
     (QAbstractSpinBox, "editingFinished"),
     (QComboBox, "activated"),
     (QListWidget, "itemChanged"),

@@ -9,7 +9,7 @@ from PySide6.QtCore import QDate, QDateTime, QLocale, Qt, QTime, QTimeZone
 from PySide6.QtGui import QTextCharFormat
 from PySide6.QtWidgets import QCalendarWidget, QCheckBox, QDateTimeEdit, QToolButton, QWidget
 
-from lms_desktop.client.courses.roster import AssignmentRoster, describe_due_date_change
+from lms_desktop.client.courses.submission_list import SubmissionList, describe_due_date_change
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.i18n import _
@@ -144,16 +144,16 @@ class DueDateNotice(Banner):
         self._due = due
         self._past_warning = past_warning
         self._on_change = on_change
-        self._roster: AssignmentRoster | None = None
+        self._submission_list: SubmissionList | None = None
         due.dateTimeChanged.connect(self.refresh)
         if closes is not None:
             closes.enabled.toggled.connect(self.refresh)
             closes.at.dateTimeChanged.connect(self.refresh)
         self.refresh()
 
-    def set_roster(self, roster: AssignmentRoster) -> None:
+    def set_submission_list(self, submission_list: SubmissionList) -> None:
         """Set the students for whom the effects are shown."""
-        self._roster = roster
+        self._submission_list = submission_list
         self.refresh()
 
     def refresh(self) -> None:
@@ -163,9 +163,9 @@ class DueDateNotice(Banner):
         if self._closes is not None and self._closes.is_past():
             is_past = True
             messages = [_("The closing date is in the past. Only students with an extension can submit.")]
-        if self._roster is not None:
+        if self._submission_list is not None:
             try:
-                messages += describe_due_date_change(self._roster, self._due.timestamp(), now_ms())
+                messages += describe_due_date_change(self._submission_list, self._due.timestamp(), now_ms())
             except InvalidInputError as error:  # skipped by daylight saving
                 messages = [error.message]
         self.set_message(" ".join(messages), "warning" if is_past else "accent")

@@ -8,8 +8,8 @@ from pathlib import Path
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.files.csv_export import save_csv
-from lms_desktop.formats.import_report import ImportRow, ImportStatus
 from lms_desktop.i18n import N_, _, format_integer
+from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.views.widgets.common import button, hbox, label, vbox
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path
 from lms_desktop.views.widgets.fields import DropDown

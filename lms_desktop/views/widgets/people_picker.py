@@ -45,12 +45,12 @@ class PeoplePicker(QWidget):
     """A list of people with checkboxes. Emits `changed` when the selection changes."""
 
     changed = Signal()
-    draft_changed = Signal()
+    input_changed = Signal()
 
     def __init__(self, object_name: str, accessible_name: str, empty_text: str) -> None:
         super().__init__()
         self.setObjectName(f"{object_name}.choices")
-        self.changed.connect(self.draft_changed)
+        self.changed.connect(self.input_changed)
         self._choices: tuple[PersonChoice, ...] = ()
         self._empty_text = empty_text
         self.search = named(QLineEdit(), f"{object_name}.search", _("Search by name or username"))
@@ -109,7 +109,7 @@ class PeoplePicker(QWidget):
         if self.selected_people() != before:
             self._on_selection_changed()
 
-    def draft_text(self) -> str:
+    def input_text(self) -> str:
         """Return the user's changes only ("+3 -5"), so that restoring them does not undo a colleague's."""
         selected = set(self.selected_people())
         return " ".join(
@@ -118,8 +118,8 @@ class PeoplePicker(QWidget):
             if choice.enabled and choice.checked != (choice.person in selected)
         )
 
-    def restore_draft(self, text: str) -> None:
-        """Apply the changes from `draft_text`."""
+    def restore_input(self, text: str) -> None:
+        """Apply the changes from `input_text`."""
         changes = set(text.split())
         self.list.blockSignals(True)
         for choice, item in zip(self._choices, self._items(), strict=True):

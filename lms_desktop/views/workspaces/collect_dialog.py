@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QProgressBar
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.gradebook import changes
-from lms_desktop.client.grading.grades import GradingRoster, GradingRow
+from lms_desktop.client.grading.grades import GradingList, GradingRow
 from lms_desktop.client.workspaces.collecting import CollectableWork, collect_work, preview_collection
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.grade_changes.preview import confirm_changes
@@ -23,12 +23,12 @@ class CollectDialog(Dialog):
     """Lists what will be collected from whom, and how old it is. One failure does not stop the others."""
 
     def __init__(
-        self, page: Page, roster: GradingRoster, rows: Sequence[GradingRow], *, hide_names: bool
+        self, page: Page, grading_list: GradingList, rows: Sequence[GradingRow], *, hide_names: bool
     ) -> None:
         super().__init__(
             page, "collect", _("Collect work"), _("Collect work"), page.messages, risk="visible", width=760
         )
-        self._page, self._assignment, self._hide_names = page, roster.row, hide_names
+        self._page, self._assignment, self._hide_names = page, grading_list.row, hide_names
         self.table: Table[CollectableWork] = Table(
             "collect.students",
             _("Students"),
@@ -58,10 +58,10 @@ class CollectDialog(Dialog):
         self.add_status(self._progress)
         self.on_submit = self._collect
         self.submit_button.setEnabled(False)
-        self.tasks.start(self._load(roster, rows), on_error=self.show_error)
+        self.tasks.start(self._load(grading_list, rows), on_error=self.show_error)
 
-    async def _load(self, roster: GradingRoster, rows: Sequence[GradingRow]) -> None:
-        preview = await preview_collection(self._page.session, roster, rows, self._show_progress)
+    async def _load(self, grading_list: GradingList, rows: Sequence[GradingRow]) -> None:
+        preview = await preview_collection(self._page.session, grading_list, rows, self._show_progress)
         self.table.set_rows(sorted(preview, key=lambda work: bool(work.skip_reason)))
         self.submit_button.setEnabled(not all(work.skip_reason for work in preview))
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from PySide6.QtCore import QTimer
 
 from lms_desktop.client.formatting import format_time_ago, now_ms
-from lms_desktop.client.grading.grades import GradingRoster, GradingRow, load_grading_roster
+from lms_desktop.client.grading.grades import GradingList, GradingRow, load_grading_list
 from lms_desktop.client.workspaces.presence import StudentActivity, load_activity, lower_hand
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.outcomes import Changes
@@ -58,7 +58,7 @@ class LiveClassPage(Page):
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self._assignment = self.assignment_id = route.key
-        self._roster: GradingRoster | None = None
+        self._grading_list: GradingList | None = None
         self._activity: dict[int, StudentActivity] = {}
         self._is_projecting = False
         self._title, self._summary = label("", "title", wrap=True), label("", "muted", wrap=True)
@@ -129,11 +129,11 @@ class LiveClassPage(Page):
         self._timer.start()
 
     async def load(self) -> None:
-        self._roster = await load_grading_roster(
-            self.session, assignment=self._assignment, previous=self._roster
+        self._grading_list = await load_grading_list(
+            self.session, assignment=self._assignment, previous=self._grading_list
         )
-        self.course_id = self._roster.row.course
-        self._title.setText(self._roster.row.content.title)
+        self.course_id = self._grading_list.row.course
+        self._title.setText(self._grading_list.row.content.title)
         await self._poll()
 
     def set_projecting(self, is_projecting: bool) -> None:
@@ -145,15 +145,15 @@ class LiveClassPage(Page):
             self.tasks.start(self._poll(), key="poll")
 
     async def _poll(self) -> None:
-        assert self._roster is not None
-        students = [row.student for row in self._roster.rows if row.is_listed and not row.is_inactive]
-        self._activity = await load_activity(self.session, self._roster.row, students)
+        assert self._grading_list is not None
+        students = [row.student for row in self._grading_list.rows if row.is_listed and not row.is_inactive]
+        self._activity = await load_activity(self.session, self._grading_list.row, students)
         self._show_rows()
 
     def _show_rows(self) -> None:
-        if self._roster is None:
+        if self._grading_list is None:
             return
-        rows = [self._row(row) for row in self._roster.rows if row.student in self._activity]
+        rows = [self._row(row) for row in self._grading_list.rows if row.student in self._activity]
         if self._is_projecting:  # Alphabetical order would give the names away.
             rows.sort(
                 key=lambda row: (
@@ -200,17 +200,17 @@ class LiveClassPage(Page):
         self._collect.setEnabled(bool(self._activity))
 
     async def _lower_hands(self) -> None:
-        assert self._roster is not None
+        assert self._grading_list is not None
         hands = self._hands()
         self.table.clearSelection()
         for row in hands:
-            await send(self, lower_hand(self.session, self._roster.row, row.activity))
+            await send(self, lower_hand(self.session, self._grading_list.row, row.activity))
         await self._poll()
 
     def _ask_collect(self) -> None:
-        assert self._roster is not None
+        assert self._grading_list is not None
         rows = [row.grading for row in self.table.selected_rows() or self.table.rows.rows]
-        CollectDialog(self, self._roster, rows, hide_names=self._is_projecting).open()
+        CollectDialog(self, self._grading_list, rows, hide_names=self._is_projecting).open()
 
     def _grade(self, student: int | None) -> None:
         self.context.navigate(Route("grading", self._assignment, self._title.text(), student))

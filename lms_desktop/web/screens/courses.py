@@ -4,7 +4,7 @@ from lms_desktop.client.courses.course import get_material, list_courses, open_m
 from lms_desktop.client.courses.plan import PlanItem, count_progress, load_plan
 from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.home.plan_labels import PlanLabels, format_progress, item_icon, link_host
+from lms_desktop.client.plan_labels import PlanLabels, format_progress, item_icon, link_host
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.web.app import App

@@ -28,10 +28,10 @@ from lms_desktop.client.submissions.student_assignment import (
 )
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.documents.text.encoding import decode_text
-from lms_desktop.formats.file_types import FileType, file_extension, file_type
-from lms_desktop.formats.markdown import IMAGE_URL
-from lms_desktop.formats.subtitles import parse_cues
+from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import _
+from lms_desktop.text.markdown import IMAGE_URL
+from lms_desktop.text.subtitles import parse_cues
 from lms_desktop.web import rich_text
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (

@@ -19,8 +19,8 @@ from lms_desktop.client.grading.rubric_text import (
     format_item_points,
 )
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade
-from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
+from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
     Element,

@@ -12,7 +12,7 @@ from lms_desktop.client.submissions.selection_messages import validation_message
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.submissions.submit import PreparedSubmission, open_own_submission
 from lms_desktop.client.submissions.typed_answers import ANSWER_FILE_NAME, check_answer, load_typed_answer
-from lms_desktop.formats.file_types import FileType, file_type
+from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (

@@ -30,8 +30,8 @@ from lms_desktop.client.tutor.tutor import CHECK_WORK, StudyKind, StudyTask, che
 from lms_desktop.client.tutor.tutor_settings import describe_restriction, get_effective_setting
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.tutor import RelevanceReason
-from lms_desktop.safety.phrases import contains_risk_phrase
 from lms_desktop.school.tutor.tutor import DocumentKind
+from lms_desktop.text.risk_phrases import contains_risk_phrase
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
     Content,

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.people.roster.columns import RosterField, remember_mapping, suggest_mapping
+from lms_desktop.client.people.roster.comparison import RosterOptions, RosterPlan, plan_import
 from lms_desktop.client.people.roster.files import MAX_ROWS, RosterTable, read_tables
 from lms_desktop.client.people.roster.matching import identifier_hash
-from lms_desktop.client.people.roster.plan import RosterOptions, RosterPlan, plan_import
 from lms_desktop.client.people.roster.rows import read_entries
 from lms_desktop.school import limits
 from lms_desktop.school.cohorts.cohorts import CohortRow

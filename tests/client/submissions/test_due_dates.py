@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.client.courses.dates import shift_by_days
-from lms_desktop.client.courses.roster import AssignmentRoster, describe_due_date_change
+from lms_desktop.client.courses.submission_list import SubmissionList, describe_due_date_change
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.deadlines import DAY, HOUR, Timing, from_local, to_local
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
@@ -56,7 +56,7 @@ def status_row(
 
 def describe_change(new_due: int, *rows: SubmissionStatusRow, due: int = NOW) -> str:
     row = replace(ROW, content=replace(ROW.content, due=due))
-    return " ".join(describe_due_date_change(AssignmentRoster(row, rows, {}, {}, NOW), new_due, NOW))
+    return " ".join(describe_due_date_change(SubmissionList(row, rows, {}, {}, NOW), new_due, NOW))
 
 
 def test_later_due_date_reports_who_is_no_longer_overdue_or_late() -> None:

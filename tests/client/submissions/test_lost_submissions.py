@@ -9,7 +9,6 @@ from typing import Any, cast
 
 import pytest
 
-from lms_desktop.client.drafts import DraftStore
 from lms_desktop.client.encryption import Decryptor, SubmissionContent
 from lms_desktop.client.errors import (
     ClientError,
@@ -17,6 +16,7 @@ from lms_desktop.client.errors import (
     NodeRequestError,
     NodeUnreachableError,
 )
+from lms_desktop.client.local_autosaves import LocalAutosaveStore
 from lms_desktop.client.submissions import claims, lost_submissions
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor, SavedReceipt
 from lms_desktop.protocol.local import ListEarlierReceipts
@@ -39,7 +39,7 @@ class FakeSession:
 
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.person = SimpleNamespace(number=ALICE, role=Role.STUDENT)
-        self.drafts = DraftStore(folder, bytes(32))
+        self.local_autosaves = LocalAutosaveStore(folder, bytes(32))
         self.link = SimpleNamespace(connected=True, call=self.call)
         self.decryptor = Decryptor(cast(Any, self.link), bytes(32), ALICE, KEYS, 1)
         self.node_receipts: list[bytes] = []  # receipts that only the node has
@@ -80,7 +80,7 @@ class FakeSession:
         return LostSubmissionMonitor(cast(Any, self))
 
     def cached_count(self) -> int:
-        return len(list(asyncio.run(self.drafts.names("receipt/"))))
+        return len(list(asyncio.run(self.local_autosaves.names("receipt/"))))
 
 
 @pytest.fixture
@@ -195,7 +195,8 @@ def test_receipts_held_only_by_the_node_are_claimed_after_recovery(
     assert len(asyncio.run(monitor.run())) == 2
     assert session.claimed == [8, 7]
     drafts = [
-        asyncio.run(session.drafts.load(name, SavedReceipt)) for name in asyncio.run(session.drafts.names(""))
+        asyncio.run(session.local_autosaves.load(name, SavedReceipt))
+        for name in asyncio.run(session.local_autosaves.names(""))
     ]
     cached = [FileReceipt.parse(draft.raw) for draft in drafts if draft is not None]
     proof = (NONCE, FILES) if keys == "the same" else (bytes(32), ())
@@ -208,7 +209,7 @@ def test_old_receipts_are_not_prefetched(
     monkeypatch.setattr(lost_submissions, "PREFETCHED_RECEIPTS", 2)
     session.receipts = {index: receipts[index] for index in (8, 7, 6, 5)}
     asyncio.run(session.new_monitor().run())
-    assert set(asyncio.run(session.drafts.names("receipt/"))) == {"receipt/1/7", "receipt/1/8"}
+    assert set(asyncio.run(session.local_autosaves.names("receipt/"))) == {"receipt/1/7", "receipt/1/8"}
 
 
 def test_only_the_newest_receipts_are_cached(
@@ -221,7 +222,7 @@ def test_only_the_newest_receipts_are_cached(
     session.receipts = {8: receipts[8], 7: receipts[7], **session.receipts}
     asyncio.run(monitor.run())
     expected = {"receipt/1/7", "receipt/1/8"}
-    assert set(asyncio.run(session.drafts.names("receipt/"))) == expected
+    assert set(asyncio.run(session.local_autosaves.names("receipt/"))) == expected
     session.receipts[6] = b"not asked for again"
     asyncio.run(session.new_monitor().run())
-    assert set(asyncio.run(session.drafts.names("receipt/"))) == expected
+    assert set(asyncio.run(session.local_autosaves.names("receipt/"))) == expected

@@ -50,7 +50,7 @@ async def answer_text(session: Session, room: Classroom, reason: str, assignment
 
 async def grade(room: Classroom, assignment: int, *, release: bool) -> None:
     """Give the first student 15 of 20 points, with feedback."""
-    result = await grades.load_grading_roster(room.instructor, assignment=assignment)
+    result = await grades.load_grading_list(room.instructor, assignment=assignment)
     row = next(row for row in result.rows if row.student == room.students[0].person.number)
     await grades.save_grade_draft(
         room.instructor, assignment=assignment, row=row, points=1500, feedback=FEEDBACK

@@ -6,14 +6,13 @@ from unittest.mock import patch
 
 import pytest
 
-from lms_desktop.client import signin
+from lms_desktop.client import dashboard, signin
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.courses.course import CourseDetails
 from lms_desktop.client.errors import CommandRejectedError, NodeRequestError, SignInError
 from lms_desktop.client.files import blobs
-from lms_desktop.client.home import dashboard
-from lms_desktop.client.home.search import build_index, find_matches
 from lms_desktop.client.people import people
+from lms_desktop.client.search import build_index, find_matches
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow

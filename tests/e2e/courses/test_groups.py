@@ -95,7 +95,7 @@ def test_assistant_reads_grades_and_replies_only_within_their_group(tmp_path: Pa
             assert active.keys() == {(before, mia.person.number), (assignment, mia.person.number)}
             await set_exempt(assignment, False, mia)
 
-            (row,) = (await grades.load_grading_roster(tom, assignment=assignment)).rows
+            (row,) = (await grades.load_grading_list(tom, assignment=assignment)).rows
             await grades.save_grade_draft(tom, assignment=assignment, row=row, points=1500, feedback="Good.")
             await grades.release_grades(tom, preview=await grades.preview_release(tom, assignment=assignment))
             (card,) = await discussions.list_course_threads(tom)
@@ -103,7 +103,7 @@ def test_assistant_reads_grades_and_replies_only_within_their_group(tmp_path: Pa
             await discussions.post_reply(tom, question=card.question, text="On Friday.")
             thread = await discussions.load_thread(instructor, question=card.question)
             assert [post.text for post in thread.posts] == ["From Mia Larsen", "On Friday."]
-            mias, yusufs = (await grades.load_grading_roster(instructor, assignment=assignment)).rows
+            mias, yusufs = (await grades.load_grading_list(instructor, assignment=assignment)).rows
             assert (mias.released_grade, yusufs.released_grade) == (GradeContent(1500, "Good."), None)
 
             await staff.set_staff(instructor, course=course, people=[classroom.admin.person.number])

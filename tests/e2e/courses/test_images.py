@@ -17,9 +17,9 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.machines import restore
 from lms_desktop.client.people import people
 from lms_desktop.demo.nodes import create_demo_nodes
-from lms_desktop.formats.markdown import read_image_url
 from lms_desktop.school.courses.images import list_image_uploads
 from lms_desktop.school.courses.materials import Material, current_file_sizes
+from lms_desktop.text.markdown import read_image_url
 from tests.e2e.lab import Classroom, has_blob
 from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key

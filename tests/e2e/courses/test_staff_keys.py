@@ -31,7 +31,7 @@ async def rotate_course_key(
 
 
 async def first_row(session: Session, assignment: int) -> grades.GradingRow:
-    return (await grades.load_grading_roster(session, assignment=assignment)).rows[0]
+    return (await grades.load_grading_list(session, assignment=assignment)).rows[0]
 
 
 def test_new_staff_read_earlier_grades_and_former_staff_cannot_read_later_ones(classroom: Classroom) -> None:

@@ -12,12 +12,13 @@ from unittest.mock import AsyncMock
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.client import dashboard, inbox
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import announcements, course, extensions, staff, versions
 from lms_desktop.client.courses import copy as course_copy
-from lms_desktop.client.courses import roster as rosters
+from lms_desktop.client.courses import submission_list as submission_lists
 from lms_desktop.client.courses.overrides import load_overrides
-from lms_desktop.client.courses.roster import SubmissionState
+from lms_desktop.client.courses.submission_list import SubmissionState
 from lms_desktop.client.errors import (
     CannotDecryptError,
     CommandRejectedError,
@@ -26,7 +27,6 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.grading import comment_bank, grades
 from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.home import dashboard, inbox
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session
@@ -110,7 +110,9 @@ def test_bulk_extension_applies_to_all_and_export_escapes_formulas(
     async def run() -> None:
         instructor, students = teaching.classroom.instructor, teaching.classroom.students
         assignment = await new_assignment(teaching.classroom)
-        due = (await rosters.load_roster(instructor, assignment=assignment)).row.content.due + DAY_MS
+        due = (
+            await submission_lists.load_submission_list(instructor, assignment=assignment)
+        ).row.content.due + DAY_MS
         batch = await extensions.grant_extension(
             instructor,
             assignment=assignment,
@@ -122,14 +124,18 @@ def test_bulk_extension_applies_to_all_and_export_escapes_formulas(
         for student in students:
             page = await load_assignment_details(student, assignment=assignment)
             assert (page.deadline.status.due, page.extension_reason) == (due, "<i>The strike</i>")
-        roster = await rosters.load_roster(instructor, assignment=assignment)
-        assert {line.name for line in roster.statuses} >= set(NAMES)
-        assert {line.due for line in roster.statuses} == {due}
-        assert set(roster.extensions.values()) == {"<i>The strike</i>"}
-        assert all(roster.state(line) is SubmissionState.NOT_SUBMITTED for line in roster.statuses)
+        submission_list = await submission_lists.load_submission_list(instructor, assignment=assignment)
+        assert {line.name for line in submission_list.statuses} >= set(NAMES)
+        assert {line.due for line in submission_list.statuses} == {due}
+        assert set(submission_list.extensions.values()) == {"<i>The strike</i>"}
+        assert all(
+            submission_list.state(line) is SubmissionState.NOT_SUBMITTED for line in submission_list.statuses
+        )
 
-        path = await rosters.export_roster(
-            roster=roster, rows=roster.statuses, destination=tmp_path / "missing.csv"
+        path = await submission_lists.export_submission_list(
+            submission_list=submission_list,
+            rows=submission_list.statuses,
+            destination=tmp_path / "missing.csv",
         )
         with path.open(encoding="utf-8-sig", newline="") as file:
             saved = {row["name"]: row for row in csv.DictReader(file)}
@@ -179,10 +185,10 @@ def test_closed_assignment_honours_extensions_and_exemptions(
         )
 
         async def states() -> dict[int, tuple[SubmissionState, str]]:
-            roster = await rosters.load_roster(instructor, assignment=assignment)
+            submission_list = await submission_lists.load_submission_list(instructor, assignment=assignment)
             return {
-                line.student: (roster.state(line), roster.exemptions.get(line.student, ""))
-                for line in roster.statuses
+                line.student: (submission_list.state(line), submission_list.exemptions.get(line.student, ""))
+                for line in submission_list.statuses
             }
 
         assert (await states())[first.person.number] == (SubmissionState.ON_TIME, "")
@@ -303,7 +309,7 @@ def test_replacing_a_file_keeps_its_history_and_resets_read_status(
         async def read() -> bool:
             line = next(
                 line
-                for line in await rosters.list_readers(instructor, created)
+                for line in await submission_lists.list_readers(instructor, created)
                 if line.person == student.person.number
             )
             return line.current
@@ -350,9 +356,11 @@ def test_announcements_reach_their_audience_and_track_readers(
             return (item.readers, item.audience) == (1, 5)
 
         await eventually(seen)
-        lines = await rosters.list_readers(instructor, announcement.announcement, "announcement")
+        lines = await submission_lists.list_readers(instructor, announcement.announcement, "announcement")
         assert [line.person for line in lines if line.read is not None] == [first.person.number]
-        path = await rosters.export_readers(instructor, rows=lines, destination=tmp_path / "seen.csv")
+        path = await submission_lists.export_readers(
+            instructor, rows=lines, destination=tmp_path / "seen.csv"
+        )
         assert "'=HYPERLINK(1)" in path.read_text("utf-8-sig")
         await announcements.edit(
             instructor,
@@ -392,7 +400,7 @@ def test_announcements_reach_their_audience_and_track_readers(
 
 async def points_of(session: Session, assignment: int) -> int | None:
     """Return the first student's score, or None if this session cannot decrypt it."""
-    row = (await grades.load_grading_roster(session, assignment=assignment)).rows[0]
+    row = (await grades.load_grading_list(session, assignment=assignment)).rows[0]
     return row.saved_grade.points if row.saved_grade is not None else None
 
 
@@ -404,7 +412,7 @@ def test_staff_changes_rotate_the_key_and_recovery_key_can_appoint_staff(teachin
             teaching.colleague,
             await new_assignment(teaching.classroom),
         )
-        row = (await grades.load_grading_roster(instructor, assignment=assignment)).rows[0]
+        row = (await grades.load_grading_list(instructor, assignment=assignment)).rows[0]
         await grades.save_grade_draft(instructor, assignment=assignment, row=row, points=700, feedback="")
         both = (instructor.person.number, colleague.person.number)
         offered = await staff.list_staff_candidates(instructor, course=classroom.course)

@@ -17,13 +17,13 @@ from lms_desktop.client.courses.dates import shift_by_days
 from lms_desktop.client.courses.extensions import grant_extension
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
+from lms_desktop.client.import_export.importer import CourseImport, ImportOptions
+from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.client.transfer.importer import CourseImport, ImportOptions
-from lms_desktop.client.transfer.reading import read_course
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY, MINUTE, NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft

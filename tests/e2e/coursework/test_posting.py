@@ -25,7 +25,6 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_paper
 from lms_desktop.client.records import load_record
 from lms_desktop.client.session import Session
-from lms_desktop.formats.markdown import IMAGE_URL
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment, list_assignments
 from lms_desktop.school.courses.courses import Course
@@ -33,6 +32,7 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.text.markdown import IMAGE_URL
 from tests.e2e.lab import DAY_MS, Classroom, read_single_file
 from tests.support.images import png
 from tests.support.quiz_items import ITEMS

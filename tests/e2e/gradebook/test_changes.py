@@ -61,7 +61,7 @@ def test_rescale_is_one_reversible_write_and_covers_grades_that_arrive_later(cla
         staff, work = classroom.instructor, classroom.assignment
         await paste(classroom, "17.99")
         await release(classroom, work)
-        first, stale = (await grades.load_grading_roster(staff, assignment=work)).rows
+        first, stale = (await grades.load_grading_list(staff, assignment=work)).rows
         await edit(classroom, work, points=300)
         assert await seen(classroom, work) == (270, 300)
         assert (await load(classroom)).lines[0].cells[0].record == first.grade, "nothing to interrupt"
@@ -84,10 +84,14 @@ def test_rubric_follows_a_rescale_until_it_is_edited_to_fit(classroom: Classroom
     async def grade(title: str, points: int, possible: int) -> None:
         rubric = Rubric((Criterion(1, title, CriterionKind.POINTS, possible),))
         await rubrics.save_rubric(staff, course=classroom.course, assignment=work, rubric=rubric)
-        roster = await grades.load_grading_roster(staff, assignment=work)
-        assert roster.rubric
+        grading_list = await grades.load_grading_list(staff, assignment=work)
+        assert grading_list.rubric
         await rubrics.save_criterion_scores(
-            staff, assignment=work, row=roster.rows[0], rubric=roster.rubric, scores={1: (points, "")}
+            staff,
+            assignment=work,
+            row=grading_list.rows[0],
+            rubric=grading_list.rubric,
+            scores={1: (points, "")},
         )
         await release(classroom, work)
 
@@ -248,7 +252,7 @@ def test_a_correction_after_a_rescale_is_not_scaled_again(classroom: Classroom) 
         await paste(classroom, "18")
         await release(classroom, work)
         await edit(classroom, work, points=1000)
-        row = (await grades.load_grading_roster(staff, assignment=work)).rows[0]
+        row = (await grades.load_grading_list(staff, assignment=work)).rows[0]
         await grades.regrade(staff, assignment=work, row=row, points=800, feedback="")
         assert await seen(classroom, work) == (800, 1000)
 
@@ -263,13 +267,13 @@ def test_clearing_points_does_not_move_the_feedback_to_a_newer_version(
         staff, mia, work = classroom.instructor, classroom.students[0], classroom.assignment
         if not was_missing:
             await submit_file(mia, work, pdfs.sample(tmp_path))
-        first = (await grades.load_grading_roster(staff, assignment=work)).rows[0]
+        first = (await grades.load_grading_list(staff, assignment=work)).rows[0]
         await grades.save_grade_draft(staff, assignment=work, row=first, points=0, feedback="See me")
         await submit_file(mia, work, pdfs.unique(tmp_path, "second.pdf", 3))
         book = await load(classroom)
         cleared = editing.parse_edit(book, book.lines[0], 0, "")
         assert await editing.save_edits(staff, course=classroom.course, edits=[cleared]) == []
-        row = (await grades.load_grading_roster(staff, assignment=work)).rows[0]
+        row = (await grades.load_grading_list(staff, assignment=work)).rows[0]
         assert row.saved_grade is not None
         assert (row.saved_grade.points, row.graded_submission) == (None, first.submission)
 

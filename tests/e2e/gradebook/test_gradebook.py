@@ -14,6 +14,7 @@ from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, 
 from lms_desktop.cli import verify
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, course, extensions, staff
+from lms_desktop.client.dashboard import load_student_overview
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.gradebook import editing, settings
 from lms_desktop.client.gradebook.book import Gradebook
@@ -25,9 +26,8 @@ from lms_desktop.client.gradebook.restoring import preview_restore
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.grade_csv import export_grades, preview_import
 from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.home.dashboard import load_student_overview
 from lms_desktop.client.people import people
-from lms_desktop.client.recovery import changes, restorer
+from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
 from lms_desktop.demo.gradebook import seed_gradebook
 from lms_desktop.i18n import set_language
@@ -106,13 +106,13 @@ def test_interrupted_paste_can_be_repeated_and_keeps_feedback(classroom: Classro
 
     async def scenario() -> None:
         instructor, assignment = classroom.instructor, classroom.assignment
-        row = (await grades.load_grading_roster(instructor, assignment=assignment)).rows[0]
+        row = (await grades.load_grading_list(instructor, assignment=assignment)).rows[0]
         await grades.save_grade_draft(instructor, assignment=assignment, row=row, points=1, feedback="Good")
         await add_column(classroom)
         with pytest.raises(InterruptedError):
             await paste(classroom, "7,5\t1\n8\t2\n", on_progress=crash)
         assert [await paste(classroom, "7,5\t1\n8\t2\n") for _again in range(2)] == [2, 0]
-        saved = (await grades.load_grading_roster(instructor, assignment=assignment)).rows[0].saved_grade
+        saved = (await grades.load_grading_list(instructor, assignment=assignment)).rows[0].saved_grade
         assert saved is not None
         assert (saved.points, saved.feedback) == (750, "Good")
         for invalid in ("21\n-1", "=A1\n1,500", "mia\t1\nLarsen, Mia\t2"):
@@ -201,8 +201,8 @@ def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) 
             await paste(classroom, "\n55%", column=2)
             await editing.release_manual_grades(classroom.instructor, course=classroom.course, item=0)
         session = await session_at(classroom.school, classroom.school.nodes[0], "omar")
-        await eventually(lambda: changes.count_lost_changes(session))
-        lost = (await changes.load_lost_changes(session)).own
+        await eventually(lambda: lost_changes.count_lost_changes(session))
+        lost = (await lost_changes.load_lost_changes(session)).own
         assert "55% (F)" in [change.total_after for change in await preview_restore(session, lost)]
         assert await restorer.restore_changes(session, lost) == {}
         assert await percents(classroom, session) == [8000, 5500]

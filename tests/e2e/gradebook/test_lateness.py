@@ -13,22 +13,26 @@ from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses import copy, course
-from lms_desktop.client.courses.roster import SubmissionState, describe_due_date_change, load_roster
 from lms_desktop.client.courses.scheme import load_scheme
+from lms_desktop.client.courses.submission_list import (
+    SubmissionState,
+    describe_due_date_change,
+    load_submission_list,
+)
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.history import load_change_history
 from lms_desktop.client.gradebook.settings import parse_holidays
-from lms_desktop.client.grading.grades import load_grading_roster
+from lms_desktop.client.grading.grades import load_grading_list
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper
-from lms_desktop.client.home.inbox import InboxKind, load_inbox
+from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring
 from lms_desktop.client.quizzes.attempt import QuizAttempt, start_attempt
 from lms_desktop.client.quizzes.timing import set_extra_time
-from lms_desktop.client.submissions.history import load_submission_history
+from lms_desktop.client.submissions.my_submissions import load_submission_history
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.deadlines import DAY, MINUTE
 from lms_desktop.school.machines.lifecycle import Void
@@ -90,22 +94,24 @@ class Sitting:
         """Return the label, which every screen must agree on."""
         staff, student, number = self.room.instructor, self.room.students[0], self.quiz.assignment
         details = await load_assignment_details(student, assignment=number)
-        row = (await load_grading_roster(staff, assignment=number)).rows[0]
-        roster = await load_roster(staff, assignment=number)
+        row = (await load_grading_list(staff, assignment=number)).rows[0]
+        grading_list = await load_submission_list(staff, assignment=number)
         labels = [
             details.deadline.status.is_late,
             details.versions[0].is_late,
             bool(details.versions[0].late_text),
             row.is_late,
             row.versions[0].is_late,
-            roster.statuses[0].is_late,
+            grading_list.statuses[0].is_late,
             any(entry.is_late for entry in await load_own_grades(student)),
             (await load_submission_history(student)).entries[0].row.is_late,
             any(cell.late for cell in (await load(self.room)).lines[0].cells),
         ]
         assert len(set(labels)) == 1, labels
         is_listed = any(item.kind == InboxKind.LATE for item in await load_inbox(staff))
-        assert is_listed == (row.needs_grading and roster.state(roster.statuses[0]) is SubmissionState.LATE)
+        assert is_listed == (
+            row.needs_grading and grading_list.state(grading_list.statuses[0]) is SubmissionState.LATE
+        )
         return labels[0]
 
 
@@ -133,8 +139,10 @@ def test_excusing_extra_time_is_previewed_and_shown_in_the_history(sitting: Sitt
         latest, *_ = await load_change_history(student, course=room.course, student=student.person.number)
         assert (latest.reason, latest.change) == ("Rule for extra time changed", change)
 
-        roster = await load_roster(room.instructor, assignment=quiz.assignment)
-        effects = describe_due_date_change(roster, roster.row.content.due + MINUTE, roster.now_ms)
+        grading_list = await load_submission_list(room.instructor, assignment=quiz.assignment)
+        effects = describe_due_date_change(
+            grading_list, grading_list.row.content.due + MINUTE, grading_list.now_ms
+        )
         assert not any("late" in effect for effect in effects)
         async with open_home(room) as home:
             phone = await home.pair(student)

@@ -16,7 +16,7 @@ from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.client.people import people
 from lms_desktop.client.programming.suites import load_suite, save_suite
-from lms_desktop.client.recovery import changes, restorer
+from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
 from lms_desktop.school.courses.drafts import DraftReference
@@ -119,8 +119,8 @@ def test_records_restored_after_a_recovery_stay_hidden(classroom: Classroom) -> 
         async with abandoned_history(classroom):
             number = await save_draft_with_records(classroom)
         staff = await session_at(classroom.school, classroom.school.nodes[0], "omar")
-        await eventually(lambda: changes.count_lost_changes(staff))
-        assert await restorer.restore_changes(staff, (await changes.load_lost_changes(staff)).own) == {}
+        await eventually(lambda: lost_changes.count_lost_changes(staff))
+        assert await restorer.restore_changes(staff, (await lost_changes.load_lost_changes(staff)).own) == {}
         assert await disclosed_keys(staff, here) == [None, None]
         (draft,) = await drafts.list_drafts(staff, course=here)
         await drafts.publish(staff, course=here, content=TEST, draft=draft)

@@ -31,9 +31,9 @@ from lms_desktop.client.grading import (
     grades,
     returned_files,
 )
+from lms_desktop.client.grading.grade_autosaves import save_grade_form
 from lms_desktop.client.grading.grade_csv import ImportState
 from lms_desktop.client.grading.grade_history import find_grade_conflict
-from lms_desktop.client.grading.local_drafts import save_local_draft
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.returned_files import ReturnState
 from lms_desktop.client.people import people
@@ -72,8 +72,8 @@ class GradingFixture:
 
     async def rows(self, session: Session | None = None) -> dict[str, grades.GradingRow]:
         """Return the grading rows by username."""
-        roster = await grades.load_grading_roster(session or self.staff, assignment=self.assignment)
-        return {row.username: row for row in roster.rows}
+        grading_list = await grades.load_grading_list(session or self.staff, assignment=self.assignment)
+        return {row.username: row for row in grading_list.rows}
 
     async def draft(self, username: str, points: int, session: Session | None = None) -> None:
         row = (await self.rows(session))[username]
@@ -458,13 +458,13 @@ def test_stale_local_draft_does_not_hide_a_newer_grade(graders: GradingFixture) 
         first, second, assignment = graders.staff, graders.second, await new_assignment(graders.classroom)
 
         async def row(username: str) -> grades.GradingRow:
-            roster = (await grades.load_grading_roster(first, assignment=assignment)).rows
-            return next(row for row in roster if row.username == username)
+            grading_list = (await grades.load_grading_list(first, assignment=assignment)).rows
+            return next(row for row in grading_list if row.username == username)
 
         for username in ("nul", "long"):  # Drafts left by an app crash.
             student = (await row(username)).student
             draft = GradeContent(800, "an old thought")
-            await save_local_draft(
+            await save_grade_form(
                 first, assignment=assignment, student=student, content=draft, base_grade=None
             )
             assert (await row(username)).latest_grade == GradeContent(800, "an old thought")
@@ -484,7 +484,7 @@ def test_stale_local_draft_does_not_hide_a_newer_grade(graders: GradingFixture) 
 
         colleagues, own = await row("nul"), await row("long")
         assert [item.latest_grade and item.latest_grade.points for item in (colleagues, own)] == [600, 700]
-        assert not any(item.has_local_draft for item in (colleagues, own)), (
+        assert not any(item.has_autosave for item in (colleagues, own)), (
             "autosave would overwrite the newer grade"
         )
         conflict = await find_grade_conflict(first, assignment=assignment, student=colleagues.student)
@@ -527,7 +527,7 @@ def test_imported_grade_applies_to_the_exported_version(graders: GradingFixture,
         assert (name, "Someone else" in reason) == (late.name, True), (
             "a conflict must be reported as a failure"
         )
-        rows = (await grades.load_grading_roster(staff, assignment=assignment)).rows
+        rows = (await grades.load_grading_list(staff, assignment=assignment)).rows
         assert {row.username for row in rows if row.is_outdated} == set(graders.submitted_files)
 
     asyncio.run(run())
@@ -628,7 +628,7 @@ def test_edit_made_while_a_save_is_queued_stays_as_local_draft(graders: GradingF
                 grades.save_grade_draft(staff, assignment=assignment, row=row, points=1, feedback="")
             )
             await graders.rows()
-            await save_local_draft(
+            await save_grade_form(
                 staff,
                 assignment=assignment,
                 student=row.student,
@@ -637,7 +637,7 @@ def test_edit_made_while_a_save_is_queued_stays_as_local_draft(graders: GradingF
             )
         await save_task
         row = (await graders.rows())["nul"]
-        assert (row.saved_grade, row.local_draft) == (GradeContent(1), GradeContent(2))
+        assert (row.saved_grade, row.autosaved) == (GradeContent(1), GradeContent(2))
 
     asyncio.run(run())
 

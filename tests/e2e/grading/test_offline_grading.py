@@ -14,7 +14,7 @@ from lms_desktop.client.gradebook import editing
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.grade_history import find_grade_conflict
-from lms_desktop.client.home.inbox import InboxItem, load_inbox
+from lms_desktop.client.inbox import InboxItem, load_inbox
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from tests.e2e.gradebook.test_gradebook import add_column, paste, percents, release
@@ -59,7 +59,7 @@ def test_last_edit_wins_and_conflicts_with_colleagues_are_reported(
         async def enter(session: Session, step: str) -> None:
             for assignment, (steps, _expected) in cases.items():
                 if step in steps:
-                    row = (await grades.load_grading_roster(session, assignment=assignment)).rows[0]
+                    row = (await grades.load_grading_list(session, assignment=assignment)).rows[0]
                     save = grades.regrade if row.released else grades.save_grade_draft
                     await save(session, assignment=assignment, row=row, points=steps[step], feedback="")
                     if step == "released":

@@ -26,7 +26,7 @@ def test_a_grade_written_after_the_preview_is_not_released_by_it(
         await submit_file(student, assignment, pdfs.sample(tmp_path))
 
         async def arrived() -> grades.GradingRow | None:
-            rows = (await grades.load_grading_roster(staff, assignment=assignment)).rows
+            rows = (await grades.load_grading_list(staff, assignment=assignment)).rows
             return next((row for row in rows if row.current_version is not None), None)
 
         async def draft(points: int) -> grades.ReleasePreview:

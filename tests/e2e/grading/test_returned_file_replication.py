@@ -23,7 +23,7 @@ def test_returned_file_reaches_all_storage_nodes_and_opens_on_another_machine(
         annotated = pdfs.unique(tmp_path, "annotated.pdf", 3)
 
         async def arrived() -> grades.GradingRow | None:
-            rows = (await grades.load_grading_roster(staff, assignment=assignment)).rows
+            rows = (await grades.load_grading_list(staff, assignment=assignment)).rows
             return next((row for row in rows if row.current_version is not None), None)
 
         row = await eventually(arrived)

@@ -19,7 +19,7 @@ from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
-from lms_desktop.client.recovery import changes, restorer
+from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.signin import sign_in
 from lms_desktop.client.submissions.student_assignment import load_released_annotations
@@ -44,7 +44,7 @@ def key(room: Classroom) -> dict[str, Any]:
 
 
 async def rows(room: Classroom) -> tuple[grades.GradingRow, ...]:
-    return (await grades.load_grading_roster(room.instructor, assignment=room.assignment)).rows
+    return (await grades.load_grading_list(room.instructor, assignment=room.assignment)).rows
 
 
 async def gradebook_cells(room: Classroom) -> list[tuple[int | None, int | None, bool]]:
@@ -272,8 +272,10 @@ def test_records_are_restored_from_a_backup_on_a_new_machine(classroom: Classroo
 def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) -> None:
     async def restore(username: str) -> Session:
         session = await session_at(classroom.school, classroom.school.nodes[0], username)
-        await eventually(lambda: changes.count_lost_changes(session))
-        assert await restorer.restore_changes(session, (await changes.load_lost_changes(session)).own) == {}
+        await eventually(lambda: lost_changes.count_lost_changes(session))
+        assert (
+            await restorer.restore_changes(session, (await lost_changes.load_lost_changes(session)).own) == {}
+        )
         return session
 
     async def scenario() -> None:
@@ -290,7 +292,7 @@ def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) 
 
 
 @pytest.mark.parametrize("interrupted", [list_grades_by_id, list_assignment_statuses])
-def test_grade_saved_while_the_roster_loads_is_never_shown_as_blank(
+def test_grade_saved_while_the_grading_list_loads_is_never_shown_as_blank(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch, interrupted: object
 ) -> None:
     session, run_query = classroom.instructor, classroom.instructor.query

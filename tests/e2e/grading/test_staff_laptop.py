@@ -56,7 +56,7 @@ def test_weekend_of_grading_with_inbound_connections_blocked(lab: Classroom, tmp
             node.kill()
         staff = await laptop.restart_offline()
         await eventually(lambda: is_ready(staff))
-        (row,) = (await grades.load_grading_roster(staff, assignment=assignment)).rows
+        (row,) = (await grades.load_grading_list(staff, assignment=assignment)).rows
         opened = await grades.open_submission(staff, version=row.versions[0])
         assert await read_single_file(opened) == essay.read_bytes()
         await rubrics.save_rubric(staff, course=lab.course, assignment=assignment, rubric=RUBRIC)

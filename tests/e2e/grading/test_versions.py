@@ -18,10 +18,10 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook import editing
 from lms_desktop.client.grading import bulk_download, grade_csv, grades, returned_files, rubrics
+from lms_desktop.client.grading.grade_autosaves import save_grade_form
 from lms_desktop.client.grading.grade_history import find_grade_conflict
-from lms_desktop.client.grading.local_drafts import save_local_draft
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.programming import drafts as autograding
+from lms_desktop.client.programming import autograding as autograding
 from lms_desktop.client.programming.suites import CRITERION_IDS
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.session import Session
@@ -48,8 +48,8 @@ def room(templates: Templates, tmp_path: Path) -> Iterator[Classroom]:
 
 
 async def load_row(room: Classroom, session: Session | None = None) -> grades.GradingRow:
-    roster = await grades.load_grading_roster(session or room.instructor, assignment=room.assignment)
-    return roster.rows[0]
+    grading_list = await grades.load_grading_list(session or room.instructor, assignment=room.assignment)
+    return grading_list.rows[0]
 
 
 async def save(session: Session, row: grades.GradingRow, points: int, feedback: str = "") -> None:
@@ -341,7 +341,7 @@ def test_zero_for_a_missed_quiz_gives_way_to_an_attempt_that_awaits_review(room:
 def test_unsent_zero_remembers_that_the_work_was_missing(room: Classroom, tmp_path: Path) -> None:
     async def scenario() -> None:
         row, zero = await load_row(room), GradeContent(0)
-        await save_local_draft(
+        await save_grade_form(
             room.instructor,
             assignment=room.assignment,
             student=row.student,

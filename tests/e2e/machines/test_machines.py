@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from lms_desktop.client.audit import audit
+from lms_desktop.client.dashboard import load_administrator_overview
 from lms_desktop.client.errors import CommandRejectedError, NodeRequestError
-from lms_desktop.client.home.dashboard import load_administrator_overview
 from lms_desktop.client.machines import machines
 from lms_desktop.protocol.local import ItemState, MachineInfo, StopNode
 from lms_desktop.school.audit.audit import AuditFilter

@@ -58,7 +58,7 @@ def test_removed_machine_reports_removal_and_syncs_after_rejoining(tmp_path: Pat
 
         async def is_committed() -> bool:
             (row,) = (
-                await grades.load_grading_roster(classroom.instructor, assignment=classroom.assignment)
+                await grades.load_grading_list(classroom.instructor, assignment=classroom.assignment)
             ).rows
             return bool(row.versions)
 

@@ -87,11 +87,11 @@ async def submit_and_save_receipt(student: Session, assignment: int, file: Path,
 
 
 async def grade_and_release(classroom: Classroom, assignment: int, points: int) -> None:
-    roster = await grades.load_grading_roster(classroom.instructor, assignment=assignment)
+    grading_list = await grades.load_grading_list(classroom.instructor, assignment=assignment)
     await grades.save_grade_draft(
         classroom.instructor,
         assignment=assignment,
-        row=roster.rows[0],
+        row=grading_list.rows[0],
         points=points,
         feedback="Well argued.",
     )
@@ -260,8 +260,8 @@ def test_restore_after_total_loss_preserves_work_and_receipts(tmp_path: Path) ->
         classroom.instructor = await signin.sign_in(
             e.link, username="omar", passphrase=passphrases["omar"], user_data=e.user_data
         )
-        roster = await grades.load_grading_roster(classroom.instructor, assignment=classroom.assignment)
-        work = await grades.open_submission(classroom.instructor, version=roster.rows[0].versions[0])
+        grading_list = await grades.load_grading_list(classroom.instructor, assignment=classroom.assignment)
+        work = await grades.open_submission(classroom.instructor, version=grading_list.rows[0].versions[0])
         assert await read_single_file(work) == submissions[classroom.assignment][0].read_bytes(), (
             "staff open it on a machine that joined"
         )

@@ -21,7 +21,7 @@ async def grade(classroom: Classroom, assignment: int, points: int, *, version: 
     """Wait for `version` to replicate, then grade it and release the grade."""
 
     async def arrived() -> grades.GradingRow | None:
-        (row,) = (await grades.load_grading_roster(classroom.instructor, assignment=assignment)).rows
+        (row,) = (await grades.load_grading_list(classroom.instructor, assignment=assignment)).rows
         return row if len(row.versions) == version else None
 
     row = await eventually(arrived)

@@ -5,13 +5,13 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.client import dashboard
 from lms_desktop.client.courses import course, extensions, staff
 from lms_desktop.client.discussions import discussions
 from lms_desktop.client.errors import CannotDecryptError, SignInError
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
-from lms_desktop.client.home import dashboard
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session
@@ -36,7 +36,7 @@ pytestmark = pytest.mark.slow
 
 async def grade(session: Session, assignment: int, points: int, *, release: bool) -> None:
     """Grade the only student, and optionally release the grade."""
-    row = (await grades.load_grading_roster(session, assignment=assignment)).rows[0]
+    row = (await grades.load_grading_list(session, assignment=assignment)).rows[0]
     await grades.save_grade_draft(session, assignment=assignment, row=row, points=points, feedback="As said.")
     if release:
         preview = await grades.preview_release(session, assignment=assignment)

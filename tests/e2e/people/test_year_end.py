@@ -7,11 +7,11 @@ from pypdf import PdfReader
 
 from lms_desktop.client.cohorts import cohorts, year_end
 from lms_desktop.client.courses import copy, course
-from lms_desktop.client.home.inbox import InboxKind, load_inbox
+from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.client.people import people
 from lms_desktop.client.people.roster import importer
+from lms_desktop.client.people.roster.comparison import RosterOptions, RosterPlan
 from lms_desktop.client.people.roster.files import RosterTable
-from lms_desktop.client.people.roster.plan import RosterOptions, RosterPlan
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from tests.e2e.gradebook.test_gradebook import load, paste, percents, release

@@ -21,7 +21,7 @@ from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.records import load_records
-from lms_desktop.client.recovery import changes, restorer
+from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import MAX_BATCH_COMMANDS
 from lms_desktop.school.outcomes import Outcome
@@ -85,8 +85,8 @@ def test_results_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) 
         async with abandoned_history(classroom):
             await grade_and_release(classroom, quiz)
         staff = await session_at(school, school.nodes[0], classroom.instructor.person.username)
-        await eventually(lambda: changes.count_lost_changes(staff))
-        assert await restorer.restore_changes(staff, (await changes.load_lost_changes(staff)).own) == {}
+        await eventually(lambda: lost_changes.count_lost_changes(staff))
+        assert await restorer.restore_changes(staff, (await lost_changes.load_lost_changes(staff)).own) == {}
         assert await load_records(staff, QuizMark, course=quiz.course)
         assert await reviewed(await session_at(school, school.nodes[0], "mia"), quiz) == (150, "Why?")
 

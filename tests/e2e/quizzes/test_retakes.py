@@ -26,7 +26,7 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz
 from lms_desktop.client.records import load_records
-from lms_desktop.client.recovery import changes, restorer
+from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
@@ -53,7 +53,7 @@ async def take(student: Session, quiz: QuizRow, *values: str) -> QuizAttempt:
 
 async def scored_row(room: Classroom, quiz: QuizRow) -> grades.GradingRow:
     assert await QuizScorer(room.instructor, quiz.assignment).score()
-    rows = (await grades.load_grading_roster(room.instructor, assignment=quiz.assignment)).rows
+    rows = (await grades.load_grading_list(room.instructor, assignment=quiz.assignment)).rows
     return next(row for row in rows if row.versions)
 
 
@@ -136,8 +136,8 @@ def test_settings_and_granted_attempts_lost_in_a_recovery_are_restored(classroom
             await edit_quiz_settings(staff, quiz, replace(quiz.settings, minutes=7))
             await proctoring.grant_attempt(staff, quiz, student.person.number)
         staff = await session_at(school, school.nodes[0], staff.person.username)
-        await eventually(lambda: changes.count_lost_changes(staff))
-        assert await restorer.restore_changes(staff, (await changes.load_lost_changes(staff)).own) == {}
+        await eventually(lambda: lost_changes.count_lost_changes(staff))
+        assert await restorer.restore_changes(staff, (await lost_changes.load_lost_changes(staff)).own) == {}
         quiz = await load_quiz(staff, quiz.assignment)
         assert (quiz.settings.minutes, quiz.allowed_attempts(student.person.number)) == (7, 2)
 

@@ -24,7 +24,7 @@ from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
-from lms_desktop.client.home.inbox import load_inbox
+from lms_desktop.client.inbox import load_inbox
 from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import publishing

@@ -15,10 +15,9 @@ from lms_desktop.client.grading import comment_bank, grades, returned_files
 from lms_desktop.client.grading.grade_history import load_grade_history
 from lms_desktop.client.machines import disaster_recovery
 from lms_desktop.client.people import people
-from lms_desktop.client.recovery import changes, restorer
+from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Session
 from lms_desktop.demo.school import STUDENTS, DemoSchool, wait_for_voters
-from lms_desktop.formats.markdown import IMAGE_URL
 from lms_desktop.school.audit.audit import (
     AuditFilter,
     Purge,
@@ -34,6 +33,7 @@ from lms_desktop.school.grading.grades import GradeDraft
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import Trait
+from lms_desktop.text.markdown import IMAGE_URL
 from tests.e2e.lab import has_blob, read_single_file, temporary_classroom
 from tests.support.images import png
 from tests.support.orphans import (
@@ -60,12 +60,12 @@ def recovered(templates: Templates) -> Iterator[Recovered]:
         yield copy
 
 
-async def wait_for_lost_changes(staff: Session, count: int = ORPHANS) -> list[changes.LostChange]:
+async def wait_for_lost_changes(staff: Session, count: int = ORPHANS) -> list[lost_changes.LostChange]:
     async def complete() -> bool:
-        return await changes.count_lost_changes(staff) == count
+        return await lost_changes.count_lost_changes(staff) == count
 
     await eventually(complete)
-    return (await changes.load_lost_changes(staff)).own
+    return (await lost_changes.load_lost_changes(staff)).own
 
 
 async def restore_question(school: DemoSchool) -> None:
@@ -194,7 +194,10 @@ def test_erasing_a_student_removes_the_lost_changes_about_them(recovered: Recove
         entries = tuple(row.position for row in await admin.query(list_name_entries, student))
         await admin.send(Purge(entries, "Left", student), label="")
         shown = str(
-            [(change.summary, change.plaintext) for change in (await changes.load_lost_changes(staff)).own]
+            [
+                (change.summary, change.plaintext)
+                for change in (await lost_changes.load_lost_changes(staff)).own
+            ]
         )
         assert not [secret for secret in (STUDENTS[0].name, "Well argued", "Ill") if secret in shown]
 

@@ -1,14 +1,14 @@
 """Step 6: hidden drafts, a previewed release, and a regrade with its history."""
 
+from lms_desktop.client import dashboard
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_autosaves import save_grade_form
 from lms_desktop.client.grading.grade_history import load_grade_history
 from lms_desktop.client.grading.grades import GradingRow
-from lms_desktop.client.grading.local_drafts import save_local_draft
 from lms_desktop.client.grading.own_grades import load_own_grades
-from lms_desktop.client.home import dashboard
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import (
     ReleasedGrade,
@@ -38,10 +38,10 @@ async def grade(scenario: ScenarioState) -> None:
     machine = scenario.machines["C"]
     scenario.sessions.pop(MIA).sign_out()
     instructor = await scenario.sign_in(INSTRUCTOR.username, machine)
-    roster = await grades.load_grading_roster(instructor, assignment=scenario.assignment)
-    rows = {row.username: row for row in roster.rows}
+    grading_list = await grades.load_grading_list(instructor, assignment=scenario.assignment)
+    rows = {row.username: row for row in grading_list.rows}
     submitters = {username for username, row in rows.items() if row.versions}
-    expect(set(rows) == set(GRADES), "The grading roster does not list the three students.")
+    expect(set(rows) == set(GRADES), "The grading grading_list does not list the three students.")
     expect(submitters == {MIA, YUSUF}, f"Unexpected submitters: {sorted(submitters)}.")
     for username in (MIA, YUSUF):
         submission = await grades.open_submission(instructor, version=rows[username].versions[0])
@@ -92,7 +92,7 @@ async def _draft(instructor: Session, assignment: int, rows: dict[str, GradingRo
     for username, (points, feedback) in GRADES.items():
         row = rows[username]
         typed = GradeContent(None, feedback[:10])
-        await save_local_draft(
+        await save_grade_form(
             instructor, assignment=assignment, student=row.student, content=typed, base_grade=row.grade
         )
         local = (await _row(instructor, assignment, username)).latest_grade
@@ -103,14 +103,14 @@ async def _draft(instructor: Session, assignment: int, rows: dict[str, GradingRo
 
         async def saved(username: str = username) -> bool:
             now = await _row(instructor, assignment, username)
-            return now.has_draft_grade and not now.has_local_draft
+            return now.has_draft_grade and not now.has_autosave
 
         await poll_until(saved, "A draft was not saved.")  # An election may still be in progress.
 
 
 async def _row(instructor: Session, assignment: int, username: str) -> GradingRow:
-    roster = await grades.load_grading_roster(instructor, assignment=assignment)
-    return next(row for row in roster.rows if row.username == username)
+    grading_list = await grades.load_grading_list(instructor, assignment=assignment)
+    return next(row for row in grading_list.rows if row.username == username)
 
 
 async def _check_draft_hidden(student: Session, assignment: int) -> None:
@@ -184,4 +184,4 @@ async def _regrade(instructor: Session, student: Session, assignment: int) -> No
 
 
 async def _course(instructor: Session, assignment: int) -> int:
-    return (await grades.load_grading_roster(instructor, assignment=assignment)).row.course
+    return (await grades.load_grading_list(instructor, assignment=assignment)).row.course

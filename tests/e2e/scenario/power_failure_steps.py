@@ -47,11 +47,11 @@ async def kill_all(scenario: ScenarioState) -> None:
 
 async def _check_records(scenario: ScenarioState) -> None:
     instructor = await scenario.sign_in(INSTRUCTOR.username, scenario.machines["A"])
-    roster = await grades.load_grading_roster(instructor, assignment=scenario.assignment)
-    counts = {row.username: len(row.versions) for row in roster.rows}
+    grading_list = await grades.load_grading_list(instructor, assignment=scenario.assignment)
+    counts = {row.username: len(row.versions) for row in grading_list.rows}
     expect(counts == {MIA: 2, YUSUF: 1, ZOFIA: 0}, f"The submissions are not what they were: {counts}.")
     expected = {**GRADES, YUSUF: REGRADED}
-    for row in roster.rows:
+    for row in grading_list.rows:
         shown = (
             None if row.released_grade is None else (row.released_grade.points, row.released_grade.feedback)
         )

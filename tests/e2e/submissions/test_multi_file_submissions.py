@@ -107,9 +107,9 @@ def test_project_is_downloaded_annotated_and_returned_with_original_names(
             prepared = await submit.prepare_submission(student, assignment=assignment, paths=[own / "game"])
             assert prepared.unmodified_starter_files == ("game/data/level.bin",)
             await submit_and_open(student, assignment, prepared)
-        roster = await grades.load_grading_roster(staff, assignment=assignment)
-        index = DuplicateIndex(roster)
-        first, second = (row for row in roster.rows if row.current_version is not None)
+        grading_list = await grades.load_grading_list(staff, assignment=assignment)
+        index = DuplicateIndex(grading_list)
+        first, second = (row for row in grading_list.rows if row.current_version is not None)
         duplicates = {duplicate.own.name: duplicate.others for duplicate in index.find_duplicates(first)}
         assert list(duplicates) == ["game/main.py"], "starter files are not duplicates"
         assert [(row.student, file.name) for row, file in duplicates["game/main.py"]] == [
@@ -132,7 +132,7 @@ def test_project_is_downloaded_annotated_and_returned_with_original_names(
         await preview.close()
         row = next(
             row
-            for row in (await grades.load_grading_roster(staff, assignment=assignment)).rows
+            for row in (await grades.load_grading_list(staff, assignment=assignment)).rows
             if row.student == first.student
         )
         assert row.saved_grade is not None

@@ -10,7 +10,7 @@ import pytest
 
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course, extensions
-from lms_desktop.client.courses.roster import load_roster
+from lms_desktop.client.courses.submission_list import load_submission_list
 from lms_desktop.client.grading import grades
 from lms_desktop.client.machines import machines
 from lms_desktop.client.submissions import receipts, submit
@@ -103,7 +103,7 @@ def test_last_of_one_users_offline_edits_wins(lab: Classroom) -> None:
             assert (batch.pending_count, exemption.pending_count) == (1, 1)
         instructor = staff
         for points in (500, 600):
-            (row,) = (await grades.load_grading_roster(instructor, assignment=assignment)).rows
+            (row,) = (await grades.load_grading_list(instructor, assignment=assignment)).rows
             assert (row.latest_grade and row.latest_grade.points) == (None if points == 500 else 500)
             sent = await grades.save_grade_draft(
                 instructor, assignment=assignment, row=row, points=points, feedback=""
@@ -121,16 +121,16 @@ def test_last_of_one_users_offline_edits_wins(lab: Classroom) -> None:
             await machine.restart()
         item = await staff.wait_for_state(exemption.sent[0].item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
         assert item.state is ItemState.ACCEPTED
-        roster = await load_roster(staff, assignment=assignment)
-        assert (roster.row.content.title, roster.row.content.due) == ("Corrected", later), (
+        grading_list = await load_submission_list(staff, assignment=assignment)
+        assert (grading_list.row.content.title, grading_list.row.content.due) == ("Corrected", later), (
             "the second form still had the old title"
         )
-        (line,) = roster.statuses
+        (line,) = grading_list.statuses
         assert (line.due, line.exempt) == (later + 5 * DAY_MS, False)
         assert sent is not None
         item = await instructor.wait_for_state(sent.item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
         assert item.state is ItemState.ACCEPTED
-        (row,) = (await grades.load_grading_roster(instructor, assignment=assignment)).rows
+        (row,) = (await grades.load_grading_list(instructor, assignment=assignment)).rows
         assert row.latest_grade is not None
         assert row.latest_grade.points == 600, "the later draft must win regardless of commit order"
 
@@ -195,7 +195,7 @@ def test_pending_submission_can_be_cancelled(lab: Classroom, tmp_path: Path) -> 
         assert resubmitted.state in (ItemState.ACCEPTED, ItemState.DURABLE)
         page = await load_assignment_details(student, assignment=assignment)
         assert [version.client_session for version in page.versions] == [resubmitted.client_session]
-        rows = (await grades.load_grading_roster(lab.instructor, assignment=assignment)).rows
+        rows = (await grades.load_grading_list(lab.instructor, assignment=assignment)).rows
         assert len(rows[0].versions) <= 1
 
     asyncio.run(run())

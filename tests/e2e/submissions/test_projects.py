@@ -11,7 +11,7 @@ from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading import bulk_download, grades, returned_files
 from lms_desktop.client.grading.duplicates import DuplicateIndex, load_distributed_files
-from lms_desktop.client.submissions import claims, history, receipts, submit
+from lms_desktop.client.submissions import claims, my_submissions, receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.trust.receipts import MAX_FILES, FileReceipt
@@ -36,10 +36,10 @@ def test_a_project_of_2000_files_is_submitted_verified_and_saved(
         receipt = await receipts.load_receipt(student, version=version)
         saved.write_bytes(await receipts.render_receipt_pdf(student, receipt=receipt))
         assert (await submit.prepare_submission(student, assignment=assignment, paths=[project])).is_unchanged
-        entries = (await history.load_submission_history(student)).entries
-        await history.export_history_csv(student, entries=entries, destination=tmp_path / "list.csv")
-        roster = await grades.load_grading_roster(classroom.instructor, assignment=assignment)
-        assert len(roster.files[version.submission]) == 2000
+        entries = (await my_submissions.load_submission_history(student)).entries
+        await my_submissions.export_history_csv(student, entries=entries, destination=tmp_path / "list.csv")
+        grading_list = await grades.load_grading_list(classroom.instructor, assignment=assignment)
+        assert len(grading_list.files[version.submission]) == 2000
         return (
             await bulk_download.download_submissions(
                 classroom.instructor, assignment=assignment, folder=tmp_path
@@ -102,7 +102,7 @@ def test_returned_files_are_added_and_replace_only_by_name(classroom: Classroom,
             assert await returned_files.return_matched_files(
                 staff, preview=preview
             ) == returned_files.BulkReturnResult(1, ())
-        rows = (await grades.load_grading_roster(staff, assignment=assignment)).rows
+        rows = (await grades.load_grading_list(staff, assignment=assignment)).rows
         (returned,) = [
             row.latest_grade.returned for row in rows if row.latest_grade and row.latest_grade.returned
         ]
@@ -118,12 +118,13 @@ def test_project_settings_are_not_reported_as_duplicates(classroom: Classroom, t
         project = write_tree(tmp_path / "p", ".classpath gradlew Assets/A.cs.meta Assets/A.cs")
         for student in classroom.students:
             await submit_file(student, classroom.assignment, project)
-        roster = await grades.load_grading_roster(classroom.instructor, assignment=classroom.assignment)
+        grading_list = await grades.load_grading_list(classroom.instructor, assignment=classroom.assignment)
         assert [
-            duplicate.own.name for duplicate in DuplicateIndex(roster).find_duplicates(roster.rows[0])
+            duplicate.own.name
+            for duplicate in DuplicateIndex(grading_list).find_duplicates(grading_list.rows[0])
         ] == ["p/Assets/A.cs"]
-        unpacked = next(iter(roster.files.values()))
-        assert DuplicateIndex(roster, unpacked).find_duplicates(roster.rows[0]) == ()
+        unpacked = next(iter(grading_list.files.values()))
+        assert DuplicateIndex(grading_list, unpacked).find_duplicates(grading_list.rows[0]) == ()
 
     asyncio.run(run())
 
@@ -166,8 +167,10 @@ def test_starter_files_of_earlier_revisions_are_not_duplicates(classroom: Classr
         )
         for student in classroom.students:
             await submit_file(student, assignment, project)
-        roster = await grades.load_grading_roster(staff, assignment=assignment)
-        index = DuplicateIndex(roster, await load_distributed_files(staff, assignment))
-        assert [duplicate.own.name for duplicate in index.find_duplicates(roster.rows[0])] == ["p/copied.py"]
+        grading_list = await grades.load_grading_list(staff, assignment=assignment)
+        index = DuplicateIndex(grading_list, await load_distributed_files(staff, assignment))
+        assert [duplicate.own.name for duplicate in index.find_duplicates(grading_list.rows[0])] == [
+            "p/copied.py"
+        ]
 
     asyncio.run(run())

@@ -9,14 +9,14 @@ from typing import Any
 
 import pytest
 
+from lms_desktop.client import search
 from lms_desktop.client.courses import announcements, extensions
 from lms_desktop.client.discussions import discussions
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.grading import grades
-from lms_desktop.client.home import search
 from lms_desktop.client.session import Session
-from lms_desktop.client.submissions import due_dates, history, receipts, submit, temp_files
+from lms_desktop.client.submissions import due_dates, my_submissions, receipts, submit, temp_files
 from lms_desktop.client.submissions.student_assignment import load_assignment_details, unsubmit
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.announcements import Announcement
@@ -48,8 +48,8 @@ def test_unsubmitted_version_stays_in_history_and_can_be_resubmitted(
         opened = await read_single_file(await submit.open_own_submission(student, version=version))
         assert opened == file.read_bytes()
         assert (await receipts.load_receipt(student, version=version)).raw[:64] == receipt.raw[:64]
-        roster = await grades.load_grading_roster(classroom.instructor, assignment=assignment)
-        (row,) = [row for row in roster.rows if row.student == student.person.number]
+        grading_list = await grades.load_grading_list(classroom.instructor, assignment=assignment)
+        (row,) = [row for row in grading_list.rows if row.student == student.person.number]
         assert row.current_version is None, "unsubmitted work must not need grading"
 
         prepared = await submit.prepare_submission(student, assignment=assignment, paths=[file])
@@ -78,8 +78,8 @@ def test_unsubmit_is_rejected_after_due_date_or_grade_release(classroom: Classro
 
         graded = await new_assignment(classroom)
         await submit_file(student, graded, file)
-        roster = await grades.load_grading_roster(classroom.instructor, assignment=graded)
-        (row,) = [row for row in roster.rows if row.student == student.person.number]
+        grading_list = await grades.load_grading_list(classroom.instructor, assignment=graded)
+        (row,) = [row for row in grading_list.rows if row.student == student.person.number]
         await grades.save_grade_draft(
             classroom.instructor, assignment=graded, row=row, points=700, feedback="Good."
         )
@@ -143,18 +143,18 @@ def test_submission_history_is_listed_and_exported(classroom: Classroom, tmp_pat
         await submit_file(student, assignment, first)
         second = pdfs.unique(tmp_path, "zweite Fassung – ж.pdf", 7)
         await submit_file(student, assignment, second)
-        loaded = await history.load_submission_history(student)
+        loaded = await my_submissions.load_submission_history(student)
         assert [entry.row.number for entry in loaded.entries[:2]] == [2, 1]
         assert [entry.row.is_current for entry in loaded.entries[:2]] == [True, False]
         assert loaded.entries[0].details is not None
         assert [file.name for file in loaded.entries[0].details.files] == [second.name]
         assert loaded.courses == ((classroom.course, "Testing"),)
         await submit_file(classroom.students[0], assignment, first)
-        others = await history.load_submission_history(classroom.students[0])
+        others = await my_submissions.load_submission_history(classroom.students[0])
         assert not {entry.row.submission for entry in others.entries} & {
             entry.row.submission for entry in loaded.entries
         }
-        saved = await history.export_history_csv(
+        saved = await my_submissions.export_history_csv(
             student, entries=loaded.entries, destination=tmp_path / "work.csv"
         )
         lines = list(csv.DictReader(io.StringIO(saved.read_text("utf-8-sig"))))
@@ -212,12 +212,12 @@ def test_temp_files_are_removed_unless_being_submitted(classroom: Classroom) -> 
             pdfs.sample(path.parent)
         client_session = bytes(16)
         upload = submit.PendingUpload(1, "Essay", "", (await inspect_file(in_use),), client_session, 1)
-        await student.drafts.save(f"submit/{client_session.hex()}", upload)
+        await student.local_autosaves.save(f"submit/{client_session.hex()}", upload)
         temp_files.remove_temp_files(student.private_dir, await temp_files.files_in_use(student))
         assert not copy.exists()
         assert not generated.exists()
         assert in_use.exists()
-        await student.drafts.delete(f"submit/{client_session.hex()}")
+        await student.local_autosaves.delete(f"submit/{client_session.hex()}")
         temp_files.remove_temp_files(student.private_dir, await temp_files.files_in_use(student))
         assert not in_use.exists()
 

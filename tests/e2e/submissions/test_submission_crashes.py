@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client import signin
-from lms_desktop.client.drafts import DraftStore
+from lms_desktop.client.local_autosaves import LocalAutosaveStore
 from lms_desktop.client.submissions import submit
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import STUDENTS, wait_for_voters
@@ -173,9 +173,9 @@ def test_app_crash_right_after_queueing_does_not_submit_twice(
         path = pdfs.sample(tmp_path)
         prepared = await submit.prepare_submission(student, assignment=assignment, paths=[path])
         with monkeypatch.context() as patch:
-            patch.setattr(DraftStore, "delete", lambda drafts, name: asyncio.sleep(0))
+            patch.setattr(LocalAutosaveStore, "delete", lambda drafts, name: asyncio.sleep(0))
             item = await submit.submit_files(student, assignment=assignment, prepared=prepared)
-        assert list(await student.drafts.names("submit/"))
+        assert list(await student.local_autosaves.names("submit/"))
         assert not await submit.list_pending_uploads(student), "a queued submission must not be resumed"
         duplicate = submit.PendingUpload(assignment, "", "", prepared.files, item.client_session, 0)
         assert (await submit.resume_upload(student, upload=duplicate)).key == item.key

@@ -22,7 +22,7 @@ from lms_desktop.client.quizzes.publishing import (
     load_student_paper,
     replace_answer_key,
 )
-from lms_desktop.client.recovery.changes import count_lost_changes, load_lost_changes
+from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.practice import PracticeRound

@@ -22,7 +22,7 @@ from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.records import decrypt_records, save_record
-from lms_desktop.client.recovery.changes import count_lost_changes, load_lost_changes
+from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.tutor.mastery import AnswerTally
@@ -332,7 +332,7 @@ def test_a_result_that_could_not_be_sent_is_sent_at_the_next_sign_in(classroom: 
         with failing, pytest.raises(NodeUnreachableError):
             await miss_fractions(classroom)
         assert await own_tallies(mia, classroom.course) == {"Fractions": MISSED}
-        await mia.drafts.flush()
+        await mia.local_autosaves.flush()
         again = await sign_in(classroom.school, "mia")
         await asyncio.gather(send_results(again), send_results(again))
         assert len(await stored_rows(classroom)) == 1

@@ -10,10 +10,10 @@ import psutil
 import pytest
 from pypdf import PdfReader
 
+from lms_desktop.client import dashboard
 from lms_desktop.client.courses import course, sources
 from lms_desktop.client.discussions import discussions
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, TutorDisabledError
-from lms_desktop.client.home import dashboard
 from lms_desktop.client.machines import machines
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import conversations, tutor, tutor_settings

@@ -14,16 +14,16 @@ import pytest
 
 from lms_desktop.client import signin
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.autosaves import read_saved
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import load_grading_roster, open_submission
+from lms_desktop.client.grading.grades import load_grading_list, open_submission
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.submit import submit_files
-from lms_desktop.client.workspaces import storage, transfer
+from lms_desktop.client.synced_autosaves import read_saved
+from lms_desktop.client.workspaces import import_export, storage
 from lms_desktop.client.workspaces.collecting import CollectableWork, collect_work, preview_collection
 from lms_desktop.client.workspaces.folder import WorkspaceFolder
 from lms_desktop.client.workspaces.manager import WorkspaceManager
@@ -86,8 +86,8 @@ class Computers:
         working_copies.sweep(self.folder / computer, lambda: None)
 
     async def preview(self) -> CollectableWork:
-        roster = await load_grading_roster(self.room.instructor, assignment=self.assignment)
-        works = await preview_collection(self.room.instructor, roster, roster.rows)
+        grading_list = await load_grading_list(self.room.instructor, assignment=self.assignment)
+        works = await preview_collection(self.room.instructor, grading_list, grading_list.rows)
         return next(work for work in works if work.row.username == "mia")
 
 
@@ -275,20 +275,20 @@ def test_homework_comes_back_without_overwriting_work_done_since(computers: Comp
     async def run() -> None:
         workspace = await computers.open("1")
         await save(workspace, {"both.py": "base"})
-        stick = await transfer.export_workspace(workspace, computers.folder)
+        stick = await import_export.export_workspace(workspace, computers.folder)
         write(stick, {"main.py": "home", "both.py": "home too", "new.py": "new"})
         await save(workspace, {"data.txt": "school", "both.py": "school too"})
         with pytest.raises(InvalidInputError, match="not the folder"):
-            await transfer.import_workspace(workspace, Path(stick.anchor))
-        await transfer.import_workspace(workspace, stick.parent)
+            await import_export.import_workspace(workspace, Path(stick.anchor))
+        await import_export.import_workspace(workspace, stick.parent)
         assert sorted(contents(workspace).values()) == ["home", "home too", "new", "school", "school too"]
         await save(workspace, {"main.py": "later"})
-        assert await transfer.import_workspace(workspace, stick) == ([], {})
+        assert await import_export.import_workspace(workspace, stick) == ([], {})
         write(stick, {"lib/util.py": "util"})
-        assert await transfer.import_workspace(workspace, stick / "lib") == (["lib/util.py"], {})
-        await transfer.export_workspace(workspace, stick.parent)
+        assert await import_export.import_workspace(workspace, stick / "lib") == (["lib/util.py"], {})
+        await import_export.export_workspace(workspace, stick.parent)
         with pytest.raises(InvalidInputError, match="several copies"):
-            await transfer.import_workspace(workspace, stick.parent)
+            await import_export.import_workspace(workspace, stick.parent)
 
     asyncio.run(run())
 
@@ -314,7 +314,9 @@ def test_starter_zips_are_unpacked_without_being_stored_again(computers: Compute
         assert first.state.blobs == {}
         await save(first, {"main.py": "mine"})
         assert contents(await computers.open("2")) == contents(first)
-        assert (await transfer.prepare_workspace_submission(first)).unmodified_starter_files == ("b/main.py",)
+        assert (await import_export.prepare_workspace_submission(first)).unmodified_starter_files == (
+            "b/main.py",
+        )
         collected = (await computers.preview()).files[0]
         assert await storage.read_file(computers.room.instructor, collected) == b"other"
 
@@ -325,7 +327,7 @@ def test_oversized_file_is_named_and_does_not_block_submitting(computers: Comput
     async def run() -> None:
         workspace = await computers.open("1")
         os.truncate(write(workspace.folder.path, {"log.txt": ""})[0], 21_000_000)
-        prepared = await transfer.prepare_workspace_submission(workspace)
+        prepared = await import_export.prepare_workspace_submission(workspace)
         assert {entry.file.name for entry in prepared.files} == set(STARTER)
         (error,) = prepared.rejected
         assert (error.location, error.hint) == ("log.txt", "Your files can total 20 MB.")
@@ -347,7 +349,10 @@ def test_collecting_is_labelled_repeatable_and_never_beats_a_later_submission(co
         stored = await open_submission(staff, version=version)
         assert {file.name: (await stored.read(file)).decode() for file in stored.files} == contents(workspace)
         await save(workspace, {"lib/main.py": "done"})
-        outdated, prepared = await computers.preview(), await transfer.prepare_workspace_submission(workspace)
+        outdated, prepared = (
+            await computers.preview(),
+            await import_export.prepare_workspace_submission(workspace),
+        )
         assert {entry.file.name for entry in prepared.files} == set(contents(workspace))
         item = await submit_files(workspace.session, assignment=computers.assignment, prepared=prepared)
         await workspace.session.wait_for_outcome(item, "")
@@ -588,7 +593,7 @@ def test_collecting_after_the_due_date_keeps_an_on_time_submission(computers: Co
     async def run() -> None:
         staff, workspace = computers.room.instructor, await computers.open("1")
         await save(workspace, {"main.py": "on time"})
-        prepared = await transfer.prepare_workspace_submission(workspace)
+        prepared = await import_export.prepare_workspace_submission(workspace)
         item = await submit_files(workspace.session, assignment=computers.assignment, prepared=prepared)
         await workspace.session.wait_for_outcome(item, "")
         await save(workspace, {"main.py": "changed since"})

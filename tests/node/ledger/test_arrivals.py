@@ -4,10 +4,10 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.school import limits
-from lms_desktop.school.access.settings import AccessSet, AccessSettings
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.courses.assignments import AssignmentClose
 from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, Timing
+from lms_desktop.school.home_access.settings import AccessSet, AccessSettings
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.submissions.arrivals import HANDOVER_MS

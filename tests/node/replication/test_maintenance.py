@@ -19,7 +19,7 @@ from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.raft.types import RaftSettings
 from lms_desktop.node.replication import maintenance
 from lms_desktop.node.replication.maintenance import LogMaintenance
-from lms_desktop.node.replication.segment_transfer import SegmentServer
+from lms_desktop.node.replication.segment_download import SegmentServer
 from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage
 from lms_desktop.node.storage.segment_files import SegmentDirectory
 from lms_desktop.node.storage.segment_format import SegmentCorruptError, SegmentIndex

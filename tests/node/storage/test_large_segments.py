@@ -12,8 +12,8 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.node.machine.timeouts import Timeouts
-from lms_desktop.node.replication import segment_transfer
-from lms_desktop.node.replication.segment_transfer import SegmentServer
+from lms_desktop.node.replication import segment_download
+from lms_desktop.node.replication.segment_download import SegmentServer
 from lms_desktop.node.storage import segment_format
 from lms_desktop.node.storage.compaction import compact, purge
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
@@ -22,7 +22,7 @@ from lms_desktop.protocol.consensus import Entry, EntryType, Position
 from lms_desktop.protocol.peers import GetSegmentPayloads
 from lms_desktop.trust.envelope import ZERO_HASH, entry_head
 from tests.node.endpoints import connected_endpoints
-from tests.node.replication.test_segment_transfer import Downloader, async_test
+from tests.node.replication.test_segment_download import Downloader, async_test
 from tests.node.storage.helpers import configuration_of, open_storage, run_steps, storage_with
 
 SEGMENT_ENTRIES = 100
@@ -34,8 +34,8 @@ SEGMENT_BYTES = SEGMENT_ENTRIES * PAYLOAD_BYTES
 @pytest.fixture(autouse=True)
 def _small_batches(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(segment_format, "BATCH_BYTES", BATCH_BYTES)
-    monkeypatch.setattr(segment_transfer, "MAX_RESPONSE_BYTES", PAYLOAD_BYTES)
-    monkeypatch.setattr(segment_transfer, "MAX_BUFFERED_BYTES", BATCH_BYTES)
+    monkeypatch.setattr(segment_download, "MAX_RESPONSE_BYTES", PAYLOAD_BYTES)
+    monkeypatch.setattr(segment_download, "MAX_BUFFERED_BYTES", BATCH_BYTES)
 
 
 @pytest.fixture(scope="module")
@@ -95,7 +95,7 @@ async def test_fetch_uses_bounded_memory_when_first_batch_stalls(
     tmp_path: Path, entries: Sequence[Entry], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     timeouts = Timeouts(transfer_request_timeout_s=0.5, segment_peer_backoff_s=0.0)
-    monkeypatch.setattr(segment_transfer, "MAX_SEGMENT_PAYLOADS", 4)
+    monkeypatch.setattr(segment_download, "MAX_SEGMENT_PAYLOADS", 4)
     for number in (1, 2):
         (tmp_path / str(number)).mkdir()
     async with connected_endpoints(1, 2, timeouts=timeouts) as peers:
@@ -128,7 +128,7 @@ async def test_fetch_uses_bounded_memory_when_first_batch_stalls(
         assert (
             PAYLOAD_BYTES
             <= buffered_bytes
-            <= BATCH_BYTES + 2 * segment_transfer.DOWNLOAD_CONCURRENCY * PAYLOAD_BYTES
+            <= BATCH_BYTES + 2 * segment_download.DOWNLOAD_CONCURRENCY * PAYLOAD_BYTES
         )
         assert [storage.entry(index) for index in (1, SEGMENT_ENTRIES)] == [entries[0], last]
         await lagging.fetcher.close()

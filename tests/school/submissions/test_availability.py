@@ -5,7 +5,6 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school import limits
-from lms_desktop.school.access.settings import AccessSet, AccessSettings
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.courses.assignments import (
     Assignment,
@@ -16,6 +15,7 @@ from lms_desktop.school.courses.assignments import (
 from lms_desktop.school.courses.overrides import Accommodation, ExtensionPermit
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.deadlines import MINUTE, NO_DUE_DATE, end_of_minute
+from lms_desktop.school.home_access.settings import AccessSet, AccessSettings
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.quizzes.quizzes import AttemptStart

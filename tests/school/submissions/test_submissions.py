@@ -5,7 +5,6 @@ from msgspec.structs import replace
 
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school import limits, rules
-from lms_desktop.school.access.settings import AccessSet, AccessSettings
 from lms_desktop.school.courses import assignments, overrides
 from lms_desktop.school.courses.assignments import (
     Assignment,
@@ -17,6 +16,7 @@ from lms_desktop.school.courses.courses import CourseSetStaff, CourseUnenrol
 from lms_desktop.school.courses.materials import Material, MaterialPublish
 from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.deadlines import DeadlineSource, Timing
+from lms_desktop.school.home_access.settings import AccessSet, AccessSettings
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Outcome
 from lms_desktop.school.submissions import submission_status, submissions

@@ -2,7 +2,7 @@
 
 import pytest
 
-from lms_desktop.safety.phrases import contains_risk_phrase
+from lms_desktop.text.risk_phrases import contains_risk_phrase
 from lms_desktop.tutor.relevance.safety import SEGMENT_WORDS, SafetyClassifier, split_segments
 from lms_desktop.tutor.retrieval.encoder import Encoder
 

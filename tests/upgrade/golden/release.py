@@ -15,11 +15,11 @@ from lms_desktop.assessment.items import BODY_TYPES
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course, drafts
 from lms_desktop.client.discussions import discussions
-from lms_desktop.client.drafts import TextDraft
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades, returned_files
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.client.quizzes.attempt import resume_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
@@ -27,7 +27,7 @@ from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import working_copies
-from lms_desktop.client.submissions.answer_drafts import load_local_answers
+from lms_desktop.client.submissions.answer_autosaves import load_local_answers
 from lms_desktop.client.tutor.conversations import list_course_exchanges
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.nodes import DemoNode
@@ -146,7 +146,7 @@ async def _graded_work(staff: Session, student: Session, ids: dict[str, int]) ->
             [scored.prompt.text, list(scored.prompt.fields[0].order), scored.points]
             for scored in attempt.responses
         ]
-    for row in (await grades.load_grading_roster(staff, assignment=ids["essay"])).rows:
+    for row in (await grades.load_grading_list(staff, assignment=ids["essay"])).rows:
         seen[f"essays of {row.name}"] = [
             await _hash_files(await grades.open_submission(staff, version=version))
             for version in row.versions
@@ -167,7 +167,9 @@ async def _unfinished_work(student: Session, ids: dict[str, int]) -> dict[str, A
     await workspace.open()
     return {
         "open attempt": [value for response in attempt.responses.values() for value in response.values],
-        "drafts": [draft.text for draft in (await student.drafts.load_all("golden", TextDraft)).values()],
+        "drafts": [
+            draft.text for draft in (await student.local_autosaves.load_all("golden", SavedText)).values()
+        ],
         "typed answers": [local.answer.text for local in (await load_local_answers(student)).values()],
         "working copies": edited,
         "workspace": _hash((workspace.folder.path / "main.py").read_bytes()),

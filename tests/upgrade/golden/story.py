@@ -17,7 +17,6 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw, build_quiz
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.client import records
-from lms_desktop.client.access import devices
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.cohorts import cohorts, year_end
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
@@ -25,15 +24,16 @@ from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
 from lms_desktop.client.discussions import discussions
-from lms_desktop.client.drafts import TextDraft
 from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, encrypt_item
 from lms_desktop.client.errors import CommandRejectedError
-from lms_desktop.client.gradebook import reports, transfers
+from lms_desktop.client.gradebook import grade_transfers, reports
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import comment_bank, grades, regrade_requests, returned_files
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.rubrics import save_rubric
+from lms_desktop.client.home_access import devices
+from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring, publishing, timing
@@ -43,7 +43,7 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save
 from lms_desktop.client.quizzes.submitting import upload_response_file
 from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.submissions import claims, receipts, student_assignment, submit, working_copies
-from lms_desktop.client.submissions.answer_drafts import AnswerDraft
+from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.tutor import tutor_settings
 from lms_desktop.demo.gradebook import seed_gradebook
 from lms_desktop.demo.nodes import create_demo_nodes
@@ -53,7 +53,6 @@ from lms_desktop.demo.school import submit_file, wait_for_voters
 from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
-from lms_desktop.school.access.devices import DeviceKind, DeviceRenew
 from lms_desktop.school.audit.audit import Checkpoint
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementSeen
 from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen
@@ -61,8 +60,9 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
+from lms_desktop.school.gradebook.grade_transfers import GradeOffer
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride
-from lms_desktop.school.gradebook.transfers import GradeOffer
+from lms_desktop.school.home_access.devices import DeviceKind, DeviceRenew
 from lms_desktop.school.machines.lifecycle import RulesUpgrade, Void
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.appearance import AppearanceSet
@@ -76,7 +76,7 @@ from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, TutorAnswer, TutorQuestion
 from lms_desktop.wire import encode
 from tests.e2e import lab
-from tests.e2e.access.devices import enable_access
+from tests.e2e.home_access.devices import enable_access
 from tests.e2e.remote import submit_from_home
 from tests.support.exams import EXAM, write_essay
 from tests.support.orphans import abandoned_history
@@ -265,9 +265,9 @@ class Story:
         await regrade_requests.request_regrade(
             mia, course=here, assignment=essay, criterion=None, text="Why?"
         )
-        roster = await grades.load_grading_roster(staff, assignment=essay)
-        await regrade_requests.reply_to_request(staff, roster.regrades.threads[0], "See my notes.")
-        hers, his, _ = roster.rows
+        grading_list = await grades.load_grading_list(staff, assignment=essay)
+        await regrade_requests.reply_to_request(staff, grading_list.regrades.threads[0], "See my notes.")
+        hers, his, _ = grading_list.rows
         assert hers.latest_grade is not None
         await grades.regrade(
             staff,
@@ -278,7 +278,7 @@ class Story:
             rubric=hers.latest_grade.rubric,
         )
         await grades.save_grade_draft(staff, assignment=essay, row=his, points=1250, feedback="Not released.")
-        row = (await grades.load_grading_roster(staff, assignment=essay)).rows[1]
+        row = (await grades.load_grading_list(staff, assignment=essay)).rows[1]
         marked = await drafts.validate_files([self.file("marked.txt")])
         await returned_files.return_files(staff, assignment=essay, row=row, files=marked)
         await comment_bank.save_comment(staff, course=here, text="Cite your sources.", points=-50)
@@ -439,13 +439,13 @@ class Story:
         write_essay(attempt, "Half a thought")
         await attempt.save()
         await self._publish("unsent")
-        typed = AnswerDraft(mia, await self._publish("typed"))
+        typed = AnswerAutosave(mia, await self._publish("typed"))
         await typed.load()
         typed.edit("Half an answer")
         await typed.sync()
         typed.stop()
-        await mia.drafts.save("golden", TextDraft("Half a message"))
-        await mia.drafts.flush()
+        await mia.local_autosaves.save("golden", SavedText("Half a message"))
+        await mia.local_autosaves.flush()
         copy = working_copies.create(mia, random_bytes(32))
         working_copies.add_file(copy, "sheet.txt", b"Blank")
         (copy / "sheet.txt").write_bytes(b"Filled in")
@@ -477,12 +477,12 @@ class Story:
         ).record_id
         await course.enrol(staff, course=following, students=(yusuf,))
         await seed_gradebook(staff, following, ())
-        offered = await transfers.list_offerable(staff, course=here, student=yusuf)
+        offered = await grade_transfers.list_offerable(staff, course=here, student=yusuf)
         older_format = GradeOffer(tuple(grade for grade in offered if not grade.missing))
         await records.save_record(staff, older_format, course=here, student=yusuf, slot=following)
-        await transfers.offer_grades(staff, course=here, student=yusuf, target=following)
-        transfer = await transfers.open_offer(staff, (await transfers.list_offers(staff))[0])
-        await transfers.accept_offer(staff, transfer, transfer.mapping)
+        await grade_transfers.offer_grades(staff, course=here, student=yusuf, target=following)
+        transfer = await grade_transfers.open_offer(staff, (await grade_transfers.list_offers(staff))[0])
+        await grade_transfers.accept_offer(staff, transfer, transfer.mapping)
         await year_end.end_year(admin, courses=[following])
         await course.archive_course(staff, course=following, archived=False)
         await course.unenrol(staff, course=here, student=zofia)

@@ -66,7 +66,7 @@ def texts(annotations) -> list[str]:
 
 async def first_row(scenario: GradingScenario) -> grades.GradingRow:
     return (
-        await grades.load_grading_roster(scenario.colleague, assignment=scenario.classroom.assignment)
+        await grades.load_grading_list(scenario.colleague, assignment=scenario.classroom.assignment)
     ).rows[0]
 
 

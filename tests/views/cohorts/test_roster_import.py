@@ -7,7 +7,7 @@ from PySide6.QtCore import Qt
 
 from lms_desktop.client.cohorts.cohorts import link_cohort
 from lms_desktop.client.courses.course import list_courses, unenrol
-from lms_desktop.client.home.inbox import InboxKind, load_inbox
+from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.client.session import Role
 from lms_desktop.school.cohorts.cohorts import list_cohorts

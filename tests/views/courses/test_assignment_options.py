@@ -15,7 +15,7 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import comment_bank, grades, rubrics
 from lms_desktop.client.grading.grading_type import check_grading_change
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.home.inbox import load_inbox
+from lms_desktop.client.inbox import load_inbox
 from lms_desktop.demo.school import submit_file
 from lms_desktop.school.courses.assignments import Assignment, GradingType
 from lms_desktop.school.courses.courses import Course

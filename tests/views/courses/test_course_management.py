@@ -1,4 +1,4 @@
-"""Course management in the UI: setup, rosters, announcements, invitations, staff and copying."""
+"""Course management in the UI: setup, submission_lists, announcements, invitations, staff and copying."""
 
 import csv
 from pathlib import Path
@@ -16,7 +16,7 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import extensions, staff
 from lms_desktop.client.discussions.discussions import ask_instructor
 from lms_desktop.client.formatting import format_due, now_ms
-from lms_desktop.client.home.inbox import InboxKind
+from lms_desktop.client.inbox import InboxKind
 from lms_desktop.client.people import people
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment
@@ -116,7 +116,7 @@ def test_publish_shows_audience_size_and_can_be_undone(omar: Actor, open_app) ->
         omar.window.toasts.clear()
 
 
-def test_roster_supports_extensions_exemptions_and_export(omar: Actor, tmp_path: Path) -> None:
+def test_submission_list_supports_extensions_exemptions_and_export(omar: Actor, tmp_path: Path) -> None:
     new_course(omar, "Lists")
     (card,) = course_details(omar).assignments
     open_coursework(omar, card.assignment)
@@ -131,36 +131,36 @@ def test_roster_supports_extensions_exemptions_and_export(omar: Actor, tmp_path:
     omar.wait_until(lambda: omar.page.work.content.due == card.content.due // 60_000 * 60_000 + DAY_MS)
 
     switch_to(omar, Tab.SUBMISSIONS)
-    page = omar.page.roster
+    page = omar.page.submission_list
     page.filter.setCurrentText("Not submitted")
     omar.wait_until(lambda: len(page.table.rows.rows) == 3)
     assert find_label_problems(omar.window) == []
     page.table.selectRow(0)
-    omar.press("roster.extend", settle=False)
+    omar.press("submission_list.extend", settle=False)
     wait_for_loaded_dialog(omar, "extension_dialog")
     omar.type("extension_dialog.reason", "<b>The bus</b>")
     omar.press("extension_dialog.ok", settle=False)
     omar.wait_until_closed("extension_dialog")
-    omar.wait_until(lambda: list(page.roster.extensions.values()) == ["<b>The bus</b>"])
+    omar.wait_until(lambda: list(page.submission_list.extensions.values()) == ["<b>The bus</b>"])
 
     page.table.selectRow(0)
     extended = page.table.selected_row().username
-    omar.press("roster.extend", settle=False)
+    omar.press("submission_list.extend", settle=False)
     wait_for_loaded_dialog(omar, "extension_dialog")
     omar.press("extension_dialog.remove", settle=False)
     omar.wait_until_closed("extension_dialog")
     omar.wait_until(
         lambda: [row.extended for row in page.table.rows.rows if row.username == extended] == [None]
     )
-    omar.press("roster.extend", settle=False)
+    omar.press("submission_list.extend", settle=False)
     wait_for_loaded_dialog(omar, "extension_dialog")
     omar.type("extension_dialog.reason", "<b>The bus</b>")
     omar.press("extension_dialog.ok", settle=False)
     omar.wait_until_closed("extension_dialog")
-    omar.wait_until(lambda: list(page.roster.extensions.values()) == ["<b>The bus</b>"])
+    omar.wait_until(lambda: list(page.submission_list.extensions.values()) == ["<b>The bus</b>"])
 
     page.table.selectRow(1)
-    omar.press("roster.exempt", settle=False)
+    omar.press("submission_list.exempt", settle=False)
     wait_for_loaded_dialog(omar, "exemption_dialog")
     omar.press("exemption_dialog.ok", settle=False)
     omar.wait_until_closed("exemption_dialog")

@@ -10,11 +10,11 @@ from lms_desktop.client.quizzes.bank import bank as bank_module
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.records import load_records
-from lms_desktop.formats.import_report import ImportStatus
+from lms_desktop.import_export.report import ImportStatus
 from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.views.import_export.dialogs import CourseImportDialog
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.transfer.dialogs import CourseImportDialog
 from tests.support.course_exports import pack
 from tests.support.oatutor import small_collection
 from tests.views.accessibility import find_label_problems

@@ -7,8 +7,8 @@ import pytest
 from lms_desktop.client.courses import course
 from lms_desktop.client.courses.extensions import close_assignment, grant_extension
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.home.inbox import InboxKind, load_inbox
-from lms_desktop.client.submissions.history import export_history_csv, load_submission_history
+from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.submissions.my_submissions import export_history_csv, load_submission_history
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType, list_assignments
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.coursework.tabs import Tab

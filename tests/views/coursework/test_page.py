@@ -71,7 +71,7 @@ def test_one_button_publishes_every_tab_and_a_failed_course_can_be_retried(omar:
     run(course.archive_course(staff, course=bad))
     omar.press("coursework.ok")
     omar.wait_for_text("Not posted to Science (8C)")
-    assert [row.username for row in omar.page.roster.statuses if row.is_assigned] == ["mia"]
+    assert [row.username for row in omar.page.submission_list.statuses if row.is_assigned] == ["mia"]
 
     run(course.archive_course(staff, course=bad, archived=False))
     omar.press("post.ok")
@@ -84,7 +84,7 @@ def test_one_button_publishes_every_tab_and_a_failed_course_can_be_retried(omar:
     switch_to(omar, Tab.ASSIGN)
     omar.press("coursework.everyone")
     omar.press("coursework.ok")
-    assert all(row.is_outstanding for row in omar.page.roster.statuses)
+    assert all(row.is_outstanding for row in omar.page.submission_list.statuses)
 
 
 def test_grading_form_shows_a_long_rubric_in_full(omar: Actor) -> None:

@@ -16,10 +16,10 @@ from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.images import read_image, store_image
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import load_plan
-from lms_desktop.formats.html_blocks import Span
-from lms_desktop.formats.markdown import IMAGE_URL
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
+from lms_desktop.text.html_blocks import Span
+from lms_desktop.text.markdown import IMAGE_URL
 from lms_desktop.views.courses.announcements import AnnouncementDialog
 from lms_desktop.views.courses.material_dialogs import PageDialog
 from lms_desktop.views.editor.text_edit import RichTextEdit
@@ -103,7 +103,7 @@ def test_announcement_with_an_image_a_formula_and_a_link_reaches_a_student(omar:
     assert text == f'![A prism]({url}){{width=120}}$x^2${{spoken="x squared"}}[Waves](item:12)'
 
     dialog.close()
-    omar.run(session.drafts.flush())
+    omar.run(session.local_autosaves.flush())
     assert find_secrets(omar.school.folder, {"url": url.encode(), **samples("image", png())}) == set()
     dialog = open_form(omar, AnnouncementDialog, None)
     omar.wait_until(lambda: dialog.text.value() == text)

@@ -11,10 +11,10 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.assessment.text import item_html
-from lms_desktop.formats.editable import normalise, read_html
-from lms_desktop.formats.html_blocks import Block, Span
-from lms_desktop.formats.html_to_markdown import write_blocks
-from lms_desktop.formats.markdown import content_to_html
+from lms_desktop.text.editable import normalise, read_html
+from lms_desktop.text.html_blocks import Block, Span
+from lms_desktop.text.html_to_markdown import write_blocks
+from lms_desktop.text.markdown import content_to_html
 from lms_desktop.views.editor.document import MARKS, read_blocks
 from lms_desktop.views.editor.editor import TABLE_COMMANDS, ContentEditor
 from lms_desktop.views.quizzes.items.body_editor import ItemTextEdit

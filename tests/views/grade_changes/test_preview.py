@@ -19,7 +19,7 @@ from lms_desktop.client.records import load_record
 from lms_desktop.school.courses.assignments import Assignment, GradingType, RequiredFile, list_assignments
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.quizzes.bank import QuizDraft
-from lms_desktop.views.courses.roster import ExemptionDialog
+from lms_desktop.views.courses.submission_list import ExemptionDialog
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.views.accessibility import find_label_problems

@@ -1,9 +1,9 @@
 """A student moves to a course that the school's founder teaches."""
 
 from lms_desktop.client.courses import course as courses
+from lms_desktop.client.gradebook.grade_transfers import list_offerable
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_manual_column
-from lms_desktop.client.gradebook.transfers import list_offerable
 from lms_desktop.client.quizzes.timing import load_extra_time, set_extra_time
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.views.screen.page import Route

@@ -16,8 +16,8 @@ from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.gradebook.book import GradebookLine
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import format_holidays, save_manual_column
-from lms_desktop.client.grading.grades import load_grading_roster, save_grade_draft
-from lms_desktop.client.home.inbox import InboxKind, load_inbox
+from lms_desktop.client.grading.grades import load_grading_list, save_grade_draft
+from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.demo.school import submit_file
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.views.screen.page import Route
@@ -150,7 +150,7 @@ def test_conflict_appears_before_release_and_the_inbox_leads_to_it(omar) -> None
         )
     )
     assignment = omar.page.table.rows.book.columns[select(omar, "Sorting by Hand")].id
-    (row,) = omar.run(load_grading_roster(session, assignment=assignment, students=[mia(omar).student])).rows
+    (row,) = omar.run(load_grading_list(session, assignment=assignment, students=[mia(omar).student])).rows
     for grader, points in ((colleague, 300), (session, 900)):
         omar.run(save_grade_draft(grader, assignment=assignment, row=row, points=points, feedback=""))
     omar.settle()

@@ -22,8 +22,8 @@ from lms_desktop.client.files import preflight
 from lms_desktop.client.gradebook.book import GradebookCell
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import bulk_download, grades, returned_files
+from lms_desktop.client.grading.grade_autosaves import save_grade_form
 from lms_desktop.client.grading.grade_history import load_grade_history
-from lms_desktop.client.grading.local_drafts import save_local_draft
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session, WriteResult
@@ -112,7 +112,7 @@ async def _load_current_rows(actor: Actor, scenario: GradingScenario) -> list[gr
 
 
 async def _load_rows(scenario: GradingScenario, assignment: int) -> list[grades.GradingRow]:
-    return list((await grades.load_grading_roster(scenario.classroom.instructor, assignment=assignment)).rows)
+    return list((await grades.load_grading_list(scenario.classroom.instructor, assignment=assignment)).rows)
 
 
 def points(students: list[grades.GradingRow]) -> list[int | None]:
@@ -202,29 +202,29 @@ def test_release_includes_a_draft_that_is_still_being_saved(grader: Actor) -> No
     assert grader.dialog("release").submit_button.text() == "&Release 1 grade"
 
 
-def test_stale_roster_response_does_not_clear_form(
+def test_stale_grading_list_response_does_not_clear_form(
     grader: Actor, scenario: GradingScenario, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The roster is requested before the points are typed and arrives after they are sent."""
+    """The grading list is requested before the points are typed and arrives after they are sent."""
     page, form = grader.page, grader.page.form
     select_student(grader, submitted_rows(grader)[0])
-    load, show = grades.load_grading_roster, page.show_roster
+    load, show = grades.load_grading_list, page.show_grading_list
     requested, seen = asyncio.Event(), []
 
-    async def delayed_load(*args: Any, **kwargs: Any) -> grades.GradingRoster:
-        roster = await load(*args, **kwargs)
+    async def delayed_load(*args: Any, **kwargs: Any) -> grades.GradingList:
+        grading_list = await load(*args, **kwargs)
         if not requested.is_set():
             requested.set()
             while not page.autosaver.completed_saves:  # noqa: ASYNC110, there is no event for it
                 await asyncio.sleep(0)
-        return roster
+        return grading_list
 
     def show_and_record(*args: Any, **kwargs: Any) -> None:
         show(*args, **kwargs)
         seen.append(form.points.text())
 
-    monkeypatch.setattr(grades, "load_grading_roster", delayed_load)
-    monkeypatch.setattr(page, "show_roster", show_and_record)
+    monkeypatch.setattr(grades, "load_grading_list", delayed_load)
+    monkeypatch.setattr(page, "show_grading_list", show_and_record)
     monkeypatch.setattr(page, "on_changes", lambda flags: None)  # A reload would discard the stale response.
     page.refresh()
     grader.run(requested.wait())
@@ -358,9 +358,9 @@ def test_release_includes_recovered_drafts_and_reports_pending_sync(
     selected, other = submitted_rows(grader)
     select_student(grader, selected)
     typed = {"content": GradeContent(900, ""), "base_grade": None}
-    grader.run(save_local_draft(page.session, assignment=page._assignment, student=other.student, **typed))
+    grader.run(save_grade_form(page.session, assignment=page._assignment, student=other.student, **typed))
     page.refresh()
-    grader.wait_until(lambda: any(row.has_local_draft for row in page.list.rows.rows))
+    grader.wait_until(lambda: any(row.has_autosave for row in page.list.rows.rows))
     page.list.setFocus()
     grader.press_keys("R")
     grader.dialog("release")
@@ -531,13 +531,13 @@ def test_student_can_view_feedback_file(
     student.wait_until(lambda: student.page.reader.pages == 1)
 
 
-def test_enter_in_roster_or_gradebook_opens_student(grader: Actor) -> None:
-    assignment, course = grader.page._assignment, grader.page._roster.row.course
+def test_enter_in_grading_list_or_gradebook_opens_student(grader: Actor) -> None:
+    assignment, course = grader.page._assignment, grader.page._grading_list.row.course
     last = submitted_rows(grader)[-1].student
     for route in (Route("coursework", assignment), Route("gradebook", course)):
         grader.window.shell.navigate(route)
         grader.settle()
-        table = (grader.page.roster if route.name == "coursework" else grader.page).table
+        table = (grader.page.submission_list if route.name == "coursework" else grader.page).table
         table.setFocus()
         table.selectRow([line.student for line in table.rows.rows].index(last))
         grader.press_keys("Return")

@@ -180,7 +180,7 @@ def test_student_sees_new_due_date_and_extension(omar: Actor, open_app) -> None:
 
     assert omar.page.work.content.due == card.content.due + 2 * DAY_MS
     switch_to(omar, Tab.SUBMISSIONS)
-    omar.press("roster.extend")
+    omar.press("submission_list.extend")
     students = omar.find("extension_dialog.list")
     omar.wait_until(students.count)
     omar.type("extension_dialog.search", "zofia")
@@ -297,7 +297,7 @@ def test_draft_grade_survives_app_crash(open_app) -> None:
     select_student(first, "Yusuf Demir")
     first.type("grading.points", "11")
     first.type("grading.feedback", "half a thought")
-    first.wait_until(lambda: first.page.session.drafts.is_flushed)
+    first.wait_until(lambda: first.page.session.local_autosaves.is_flushed)
     first.window.shell.shutdown()  # Simulate a crash by skipping the orderly save.
     restarted: Actor = open_app("C").sign_in("omar")
     restarted.window.shell.navigate(Route("grading", assignment))

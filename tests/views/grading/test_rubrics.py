@@ -9,7 +9,7 @@ import pytest
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.grading import rubrics
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.home.inbox import InboxKind, load_inbox
+from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.demo.school import submit_file
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import NO_DUE_DATE

@@ -10,7 +10,7 @@ import pytest
 from msgspec import structs
 from PySide6.QtTest import QTest
 
-from lms_desktop.client.home import dashboard
+from lms_desktop.client import dashboard
 from lms_desktop.client.machines import machines as machines_api
 from lms_desktop.client.machines.machines import create_provisioning_file
 from lms_desktop.client.people import people

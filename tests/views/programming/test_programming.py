@@ -11,11 +11,11 @@ from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, drafts
 from lms_desktop.client.courses.staff import save_group, set_staff
-from lms_desktop.client.drafts import TextDraft
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
-from lms_desktop.client.grading.grades import load_grading_roster, save_grade_draft
+from lms_desktop.client.grading.grades import load_grading_list, save_grade_draft
 from lms_desktop.client.grading.points import format_points_with_unit
 from lms_desktop.client.grading.rubrics import save_criterion_scores, save_rubric
+from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.programming.running import choose_script
 from lms_desktop.client.programming.suites import (
     CRITERION_IDS,
@@ -64,8 +64,8 @@ def autograde(grader: Actor, assignment: int) -> list[int | None]:
     open_page(grader, Route("grading", assignment))
     grader.choose_menu_item("grading.more", "grading.more.autograde")
     grader.wait_for_text("Submissions scored")
-    roster = grader.run(load_grading_roster(grader.page.session, assignment=assignment))
-    return [row.latest_grade and row.latest_grade.points for row in roster.rows if row.versions]
+    grading_list = grader.run(load_grading_list(grader.page.session, assignment=assignment))
+    return [row.latest_grade and row.latest_grade.points for row in grading_list.rows if row.versions]
 
 
 @pytest.mark.smoke
@@ -91,9 +91,9 @@ def test_tests_are_autosaved_validated_and_added_to_the_rubric(grader: Actor, tm
     grader.press("suite.ok")
     grader.wait_until_closed("suite")
     grader.wait_for_text("Visible tests")
-    roster = grader.run(load_grading_roster(grader.page.session, assignment=grader.page.assignment_id))
-    assert roster.rubric.points == roster.row.content.points
-    autograde(grader, roster.row.assignment)
+    grading_list = grader.run(load_grading_list(grader.page.session, assignment=grader.page.assignment_id))
+    assert grading_list.rubric.points == grading_list.row.content.points
+    autograde(grader, grading_list.row.assignment)
 
 
 def test_imported_tests_replace_the_blank_one_and_get_readable_names(grader: Actor, tmp_path) -> None:
@@ -159,14 +159,14 @@ def test_students_get_only_visible_tests_and_copies_get_all(scenario, assignment
 def test_autograding_fills_drafts_and_keeps_manual_scores(grader: Actor, assignment: int) -> None:
     session = grader.page.session
 
-    def roster():
+    def grading_list():
         grader.settle()
-        return grader.run(load_grading_roster(session, assignment=assignment))
+        return grader.run(load_grading_list(session, assignment=assignment))
 
     def points() -> list[int | None]:
-        return [row.latest_grade.points for row in roster().rows if row.versions]
+        return [row.latest_grade.points for row in grading_list().rows if row.versions]
 
-    before = roster()
+    before = grading_list()
     scores = dict.fromkeys(CRITERION_IDS.values(), (50, ""))
     grader.run(
         save_criterion_scores(
@@ -180,7 +180,7 @@ def test_autograding_fills_drafts_and_keeps_manual_scores(grader: Actor, assignm
     grader.press("autograde.replace")
     grader.wait_for_text("Submissions scored: 2 of 3")
     assert points() == [600, 1000, None]
-    assert not any(row.released for row in roster().rows)
+    assert not any(row.released for row in grading_list().rows)
 
 
 def test_a_tie_at_a_limit_is_left_to_staff_without_a_score(
@@ -206,14 +206,18 @@ def test_a_tie_at_a_limit_is_left_to_staff_without_a_score(
 
 def test_replacing_earlier_scores_keeps_those_edited_by_hand(grader: Actor, assignment: int) -> None:
     session = grader.page.session
-    roster = grader.run(load_grading_roster(session, assignment=assignment))
+    grading_list = grader.run(load_grading_list(session, assignment=assignment))
     scores = dict.fromkeys(CRITERION_IDS.values(), (50, ""))
     grader.run(
         save_criterion_scores(
-            session, assignment=assignment, row=roster.rows[0], rubric=roster.rubric, scores=scores
+            session,
+            assignment=assignment,
+            row=grading_list.rows[0],
+            rubric=grading_list.rubric,
+            scores=scores,
         )
     )
-    open_page(grader, Route("grading", assignment, "", roster.rows[0].student))
+    open_page(grader, Route("grading", assignment, "", grading_list.rows[0].student))
     grader.type("grading.criterion.1.points", "1.25")
     grader.choose_menu_item("grading.more", "grading.more.autograde")
     grader.wait_for_text("Submissions scored: 1 of 3")
@@ -221,16 +225,16 @@ def test_replacing_earlier_scores_keeps_those_edited_by_hand(grader: Actor, assi
     grader.press("autograde.replace")
     grader.wait_until(replace_button.isHidden)
     grader.settle()
-    assessment = grader.run(load_grading_roster(session, assignment=assignment)).rows[0].latest_grade.rubric
-    visible, hidden = map(assessment.score, roster.rubric.criteria)
+    assessment = grader.run(load_grading_list(session, assignment=assignment)).rows[0].latest_grade.rubric
+    visible, hidden = map(assessment.score, grading_list.rubric.criteria)
     assert visible == 125
     assert hidden != 50
 
 
 def test_autograding_keeps_a_score_that_two_graders_dispute(grader: Actor, scenario, assignment) -> None:
     session = grader.page.session
-    roster = grader.run(load_grading_roster(session, assignment=assignment))
-    where = {"assignment": assignment, "row": roster.rows[0], "rubric": roster.rubric}
+    grading_list = grader.run(load_grading_list(session, assignment=assignment))
+    where = {"assignment": assignment, "row": grading_list.rows[0], "rubric": grading_list.rubric}
     for staff, points in ((session, 50), (scenario.colleague, 75)):
         grader.run(save_criterion_scores(staff, scores={CRITERION_IDS[False]: (points, "")}, **where))
     assert autograde(grader, assignment) == [None, 1_000, None]
@@ -258,8 +262,8 @@ def test_run_takes_input_links_tracebacks_and_stops(grader: Actor, assignment: i
 
 
 def test_student_sees_a_diff_and_takes_it_to_the_tutor(open_app, scenario, assignment: int, run) -> None:
-    roster = run(load_grading_roster(scenario.classroom.instructor, assignment=assignment))
-    version = roster.rows[0].current_version
+    grading_list = run(load_grading_list(scenario.classroom.instructor, assignment=assignment))
+    version = grading_list.rows[0].current_version
     mia = open_app("A").sign_in("mia")
     open_page(mia, Route("version", version.submission, "", version))
     mia.press("code.test")
@@ -267,7 +271,7 @@ def test_student_sees_a_diff_and_takes_it_to_the_tutor(open_app, scenario, assig
     assert mia.find("tests.expected").toPlainText() == "  Searching 3 numbers\n≠ Index: 2\n"
     assert mia.find("tests.actual").toPlainText() == "  Searching 3 numbers\n≠ Index: -1\n"
     _question, draft = question_draft_names(scenario.classroom.course, assignment)
-    mia.run(mia.page.session.drafts.save(draft, TextDraft("My plan")))
+    mia.run(mia.page.session.local_autosaves.save(draft, SavedText("My plan")))
     mia.press("tests.ask")
     attached = mia.find("ask.attachment").toPlainText()
     assert attached.startswith("My plan")
@@ -312,10 +316,10 @@ def test_tests_share_the_points_that_other_criteria_leave(style: int, expected: 
 @pytest.mark.parametrize(("maxima", "partial"), [((300, 700), 550), ((100, 100), 600)])
 def test_an_edited_rubric_is_kept_if_it_adds_up(grader: Actor, assignment: int, maxima, partial) -> None:
     session = grader.page.session
-    roster = grader.run(load_grading_roster(session, assignment=assignment))
-    pairs = zip(roster.rubric.criteria, maxima, strict=True)
+    grading_list = grader.run(load_grading_list(session, assignment=assignment))
+    pairs = zip(grading_list.rubric.criteria, maxima, strict=True)
     rubric = Rubric(tuple(replace(criterion, points=points) for criterion, points in pairs))
-    grader.run(save_rubric(session, course=roster.row.course, assignment=assignment, rubric=rubric))
+    grader.run(save_rubric(session, course=grading_list.row.course, assignment=assignment, rubric=rubric))
     assert autograde(grader, assignment) == [partial, 1_000, None]
 
 
@@ -327,8 +331,8 @@ def test_an_assistant_autogrades_with_a_rubric_that_no_longer_adds_up(scenario, 
     run(save_group(omar, course=course, group=None, title="Monday", **members))
     rubric = fit_rubric(Rubric(), SAMPLE_SUITE, replace(TEN_POINTS, points=500))
     run(save_rubric(omar, course=course, assignment=assignment, rubric=rubric, keep_shares=False))
-    roster = run(load_grading_roster(assistant, assignment=assignment))
-    assert run(prepare_rubric(assistant, SAMPLE_SUITE, roster)) == rubric
+    grading_list = run(load_grading_list(assistant, assignment=assignment))
+    assert run(prepare_rubric(assistant, SAMPLE_SUITE, grading_list)) == rubric
 
 
 def test_an_overfull_rubric_is_reported_and_only_the_panes_scroll(grader, scenario, assignment) -> None:
@@ -349,14 +353,14 @@ def test_a_resubmission_replaces_only_an_automatic_grade(grader, scenario, assig
     session = grader.page.session
     autograde(grader, assignment)
     grader.press("autograde.ok")
-    row = grader.run(load_grading_roster(session, assignment=assignment)).rows[0]
+    row = grader.run(load_grading_list(session, assignment=assignment)).rows[0]
     grader.run(save_grade_draft(session, assignment=assignment, row=row, points=900, feedback=""))
     (tmp_path / "main.py").write_text(STARTER)
     for student in scenario.classroom.students[:2]:
         grader.run(submit_file(student, assignment, tmp_path / "main.py"))
     open_page(grader, Route("course", scenario.classroom.course, "Course"))
     assert autograde(grader, assignment) == [900, 400, None]
-    assert grader.run(load_grading_roster(session, assignment=assignment)).rows[0].is_outdated
+    assert grader.run(load_grading_list(session, assignment=assignment)).rows[0].is_outdated
 
 
 def test_editor_keeps_imports_intact_and_notices_a_colleagues_save(grader, scenario, tmp_path) -> None:
@@ -439,22 +443,24 @@ def test_a_query_gets_its_rows_from_the_model_solution(grader: Actor, scenario, 
     grader.type("suite.text", "select 2 * n from t")
     grader.press("suite.ok")
     grader.wait_until_closed("suite")
-    roster = grader.run(load_grading_roster(room.instructor, assignment=room.assignment))
-    assert autograde(grader, room.assignment)[0] == roster.row.content.points
+    grading_list = grader.run(load_grading_list(room.instructor, assignment=room.assignment))
+    assert autograde(grader, room.assignment)[0] == grading_list.row.content.points
 
 
 def test_an_unsupported_test_does_not_inherit_an_earlier_score(grader: Actor, assignment: int) -> None:
     session = grader.page.session
-    roster = grader.run(load_grading_roster(session, assignment=assignment))
-    row = [row for row in roster.rows if row.versions][2]
-    full = {criterion.id: (criterion.points, "") for criterion in roster.rubric.criteria}
+    grading_list = grader.run(load_grading_list(session, assignment=assignment))
+    row = [row for row in grading_list.rows if row.versions][2]
+    full = {criterion.id: (criterion.points, "") for criterion in grading_list.rubric.criteria}
     grader.run(
-        save_criterion_scores(session, assignment=assignment, row=row, rubric=roster.rubric, scores=full)
+        save_criterion_scores(
+            session, assignment=assignment, row=row, rubric=grading_list.rubric, scores=full
+        )
     )
     autograde(grader, assignment)
     grader.press("autograde.replace")
     grader.wait_for_text("has no grade yet")
     cells = [grader.find("autograde.students").rows.index(2, column).data() for column in (1, 2)]
     assert cells == ["0 of 5 passed, 5 for staff to check", "0\N{EN DASH}10"]
-    (row,) = grader.run(load_grading_roster(session, assignment=assignment, students=[row.student])).rows
+    (row,) = grader.run(load_grading_list(session, assignment=assignment, students=[row.student])).rows
     assert row.latest_grade.points is None

@@ -21,7 +21,7 @@ from lms_desktop.client.tutor.practice_results import load_own_history
 from lms_desktop.client.tutor.reviews import DueReview
 from lms_desktop.school.quizzes.quiz_records import PracticeKey
 from lms_desktop.school.quizzes.quizzes import QuizRow
-from lms_desktop.views.home import dashboard
+from lms_desktop.views import dashboard
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.screen.page import Route

@@ -7,7 +7,6 @@ import pytest
 from msgspec.structs import replace
 from PIL import Image
 
-from lms_desktop.assessment.interchange.reader import read_questions
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.types.base import FULL_CREDIT
@@ -21,6 +20,7 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_paper
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
+from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.quizzes.bank import BankBatch, QuizDraft
 from lms_desktop.views.coursework.tabs import Tab

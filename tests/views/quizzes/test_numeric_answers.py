@@ -14,14 +14,14 @@ from lms_desktop.assessment.types.numeric import NumericUnit
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.errors import FeatureUnavailableError
 from lms_desktop.client.grading.grades import preview_release, save_grade_draft
+from lms_desktop.client.import_export.importer import CourseImport, ImportOptions
+from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.publishing import load_student_paper
 from lms_desktop.client.session import Session
-from lms_desktop.client.transfer.importer import CourseImport, ImportOptions
-from lms_desktop.client.transfer.reading import read_course
 from lms_desktop.school.quizzes.quizzes import QuizRow
-from lms_desktop.views.quizzes.bank.transfer_dialogs import QuestionImportDialog
+from lms_desktop.views.quizzes.bank.import_export import QuestionImportDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.wire import required_version
 from tests.assessment.test_numeric import METRES, number

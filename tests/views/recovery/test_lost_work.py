@@ -16,7 +16,7 @@ import pytest
 
 from lms_desktop.client import signin
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError
-from lms_desktop.client.home.inbox import InboxKind
+from lms_desktop.client.inbox import InboxKind
 from lms_desktop.client.machines import disaster_recovery
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import claims, receipts
@@ -229,7 +229,7 @@ async def _is_confirmed(receipt_file: Path, machine: DemoNode) -> bool:
 async def _has_saved_receipt(student: Session) -> bool:
     """Run the receipt scan and return whether it has saved one."""
     assert await LostSubmissionMonitor(student).run() == ()
-    return bool(list(await student.drafts.names("receipt/")))
+    return bool(list(await student.local_autosaves.names("receipt/")))
 
 
 async def _receipt(session: Session, page: AssignmentDetails) -> receipts.ReceiptDetails:

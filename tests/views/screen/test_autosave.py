@@ -8,14 +8,14 @@ from typing import Any
 
 from PySide6.QtWidgets import QPlainTextEdit
 
-from lms_desktop.client.drafts import DraftStore, TextDraft
 from lms_desktop.client.errors import FileWriteError
+from lms_desktop.client.local_autosaves import LocalAutosaveStore, SavedText
 from lms_desktop.views.screen.autosave import TextAutosave
 from tests.support.fd_limit import no_descriptors
 from tests.views.runner import Runner
 
 
-class FlakyDrafts(DraftStore):
+class FlakyDrafts(LocalAutosaveStore):
     """A draft store whose first read fails."""
 
     first = True
@@ -30,7 +30,7 @@ class FlakyDrafts(DraftStore):
 
 def test_autosaved_text_survives_transient_read_error(run: Runner, tmp_path: Path) -> None:
     drafts = FlakyDrafts(tmp_path, bytes(32))
-    run(drafts.save("note", TextDraft("typed yesterday")))
+    run(drafts.save("note", SavedText("typed yesterday")))
 
     def run_in_background(work: Coroutine[Any, Any, None]) -> None:
         with contextlib.suppress(FileWriteError):  # The app would display this error.
@@ -46,4 +46,4 @@ def test_autosaved_text_survives_transient_read_error(run: Runner, tmp_path: Pat
         assert field.toPlainText() == expected
         field.setPlainText(f"{expected} typed today")
         run(drafts.flush())
-    assert run(drafts.load("note", TextDraft)) == TextDraft("typed yesterday typed today")
+    assert run(drafts.load("note", SavedText)) == SavedText("typed yesterday typed today")

@@ -39,7 +39,7 @@ OpenApp = Callable[[str], Actor]
 WITHOUT_AUTOSAVE = {
     **dict.fromkeys(("CommentBankDialog", "DiagnosticsDialog", "PaletteDialog"), "a search box"),
     "_CohortListDialog": "a search box",
-    "DraftQuestionsDialog": "chooses a material; the question editor autosaves",
+    "GenerateQuestionsDialog": "chooses a material; the question editor autosaves",
     "CourseImportDialog": "a resumed import takes its options from the course",
     "CrashDialog": "read-only",
     "LostChangesDialog": "read-only",

@@ -7,7 +7,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.home.inbox import InboxItem, InboxKind
+from lms_desktop.client.inbox import InboxItem, InboxKind
 from lms_desktop.client.session import Role
 from lms_desktop.views.shell import inbox as notifier_module
 from lms_desktop.views.shell.inbox import KIND_LABELS, DesktopNotifier, route_for_item

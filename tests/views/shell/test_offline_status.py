@@ -57,8 +57,8 @@ def test_grader_sees_when_a_time_rests_on_the_gateway(open_app: Callable[..., Ac
     assert shell is not None
     summaries = omar.run(session.query(list_grading_summaries, session.person.number))
     assignment = next(summary.assignment for summary in summaries if summary.to_grade)
-    roster = omar.run(grades.load_grading_roster(session, assignment=assignment))
-    row = next(row for row in roster.rows if row.current_version)
+    grading_list = omar.run(grades.load_grading_list(session, assignment=assignment))
+    row = next(row for row in grading_list.rows if row.current_version)
     shell.navigate(Route("grading", assignment))
     omar.settle()
     form = omar.freeze_page().form

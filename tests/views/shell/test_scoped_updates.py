@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.formatting import HOUR_MS, now_ms
-from lms_desktop.client.home.inbox import InboxKind, load_inbox
+from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.protocol.local import Changed
 from lms_desktop.school.courses.assignments import AssignmentPublish
 from lms_desktop.school.courses.materials import MaterialRead, list_unread_materials
@@ -121,7 +121,7 @@ def test_submission_does_not_requery_classmates(
         return rows
 
     def shown() -> list:
-        return list(omar.page.list.rows.rows if name == "grading" else omar.page.roster.statuses)
+        return list(omar.page.list.rows.rows if name == "grading" else omar.page.submission_list.statuses)
 
     monkeypatch.setattr(omar.window.session, "query", record)
     (tmp_path / "work.txt").write_text("My work")

@@ -265,7 +265,7 @@ def test_interrupted_submission_is_listed_and_resumes_at_next_sign_in(open_app) 
     session, client_session = actor.window.session, random_bytes(16)
     file, now = actor.run(inspect_file(SAMPLE)), time.time_ns() // 1_000_000
     unfinished = PendingUpload(assignment, title, "", (file,), client_session, now)
-    actor.run(session.drafts.save(f"submit/{client_session.hex()}", unfinished))  # as after a crash
+    actor.run(session.local_autosaves.save(f"submit/{client_session.hex()}", unfinished))  # as after a crash
     actor.window.shell.refresh_status()
     actor.wait_until(lambda: "1 item waiting" in actor.window.shell.status.text())
     actor.press("header.status", settle=False)

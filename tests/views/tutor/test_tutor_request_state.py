@@ -19,7 +19,7 @@ from lms_desktop.client.tutor.chat import (
 from lms_desktop.protocol.local import TutorState
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.trust.tutor_messages import AnswerStatus
-from lms_desktop.views.screen.tutor_chat import tutor_status_label
+from lms_desktop.views.screen.chat_state import tutor_status_label
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard
 from tests.views import sample_conversations
 

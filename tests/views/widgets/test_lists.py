@@ -10,16 +10,16 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QPushButton, QWidget
 
+from lms_desktop.client.dashboard import InstructorOverview, StudentOverview
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.home.dashboard import InstructorOverview, StudentOverview
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementRow
 from lms_desktop.school.courses.courses import Course, CourseRow
 from lms_desktop.school.courses.materials import Material, MaterialRow
 from lms_desktop.school.deadlines import DAY, DeadlineSource
 from lms_desktop.school.submissions.submission_status import GradingSummaryRow, SubmissionStatusRow
+from lms_desktop.views import dashboard
 from lms_desktop.views.courses.announcements import AnnouncementCard, AnnouncementList
-from lms_desktop.views.home import dashboard
-from lms_desktop.views.home.dashboard import TWO_COLUMN_MIN_WIDTH
+from lms_desktop.views.dashboard import TWO_COLUMN_MIN_WIDTH
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import RowButton, named
 from lms_desktop.views.widgets.focus import tab_order
@@ -116,7 +116,7 @@ def test_dashboard_is_not_rebuilt_for_unchanged_data(context, qtbot, run, monkey
     monkeypatch.setattr(dashboard, "load_due_reviews", AsyncMock(return_value=()))
     monkeypatch.setattr(dashboard, "send_results", Mock())
     context.run_in_background = Mock()
-    monkeypatch.setattr("lms_desktop.views.home.dashboard.now_ms", lambda: NOW)
+    monkeypatch.setattr("lms_desktop.views.dashboard.now_ms", lambda: NOW)
     page = dashboard.StudentDashboard(context, Route("student"))
     qtbot.addWidget(page)
     run(page.load())

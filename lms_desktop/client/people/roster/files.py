@@ -14,8 +14,8 @@ from typing import Any
 from lms_desktop.client.errors import InvalidFileError, file_read_error
 from lms_desktop.client.people.roster.columns import normalize_label, suggest_mapping
 from lms_desktop.documents.archives import is_file_entry, zip_entry_name
-from lms_desktop.formats.csv_table import CsvFormatError, read_rows
 from lms_desktop.i18n import _
+from lms_desktop.text.csv_table import CsvFormatError, read_rows
 
 MAX_ROWS = 10_000
 MAX_COLUMNS = 200

@@ -18,8 +18,8 @@ from lms_desktop.client.errors import ClientError, CommandRejectedError, Invalid
 from lms_desktop.client.files.csv_export import save_csv
 from lms_desktop.client.people import people
 from lms_desktop.client.people.roster.columns import suggest_mapping
+from lms_desktop.client.people.roster.comparison import Leaver, RosterOptions, RosterPlan, plan_import
 from lms_desktop.client.people.roster.files import RosterTable, read_tables
-from lms_desktop.client.people.roster.plan import Leaver, RosterOptions, RosterPlan, plan_import
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.cohorts import CohortRow, EnrolmentRow, list_cohorts

@@ -6,8 +6,8 @@ from msgspec.structs import replace
 from lms_desktop.assessment.items import QuizItem, item_image, used_images
 from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.session import Session
-from lms_desktop.formats.html_to_markdown import image_suffix
-from lms_desktop.formats.markdown import IMAGE_URL
+from lms_desktop.text.html_to_markdown import image_suffix
+from lms_desktop.text.markdown import IMAGE_URL
 
 
 async def embed_images(session: Session, item: QuizItem) -> QuizItem:

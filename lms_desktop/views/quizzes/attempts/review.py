@@ -22,8 +22,8 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.quizzes.items.item_view import ItemView
+from lms_desktop.views.screen.chat_state import TutorChat
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.screen.tutor_chat import TutorChat
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_view import FileView
 from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, button, clear_layout, hbox, label, vbox

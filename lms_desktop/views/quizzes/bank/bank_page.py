@@ -11,9 +11,10 @@ from lms_desktop.assessment.items import normalise_category
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.course_formats.oatutor.files import is_oatutor_archive
 from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.oatutor.files import is_oatutor_archive
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.import_export.dialogs import CourseImportDialog
 from lms_desktop.views.quizzes.bank.browser import (
     QuestionBrowser,
     edit_question,
@@ -21,11 +22,10 @@ from lms_desktop.views.quizzes.bank.browser import (
     new_question_button,
     notify_saved,
 )
-from lms_desktop.views.quizzes.bank.draft_questions import DraftQuestionsDialog
-from lms_desktop.views.quizzes.bank.transfer_dialogs import QuestionExportDialog, QuestionImportDialog
+from lms_desktop.views.quizzes.bank.import_export import QuestionExportDialog, QuestionImportDialog
+from lms_desktop.views.quizzes.bank.question_generation import GenerateQuestionsDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.transfer.dialogs import CourseImportDialog
 from lms_desktop.views.widgets.common import (
     Card,
     EmptyState,
@@ -125,7 +125,7 @@ class ItemBankPage(Page):
                 _("Draft with AI ..."),
                 "bank.draft",
                 icon_name="tutor",
-                on_click=lambda: DraftQuestionsDialog(self, self.context, self.bank).open(),
+                on_click=lambda: GenerateQuestionsDialog(self, self.context, self.bank).open(),
             ),
             button(_("Import ..."), "bank.import", icon_name="upload", on_click=self._import),
             self._export_button,

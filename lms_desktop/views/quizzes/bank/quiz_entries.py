@@ -98,7 +98,7 @@ class RandomDrawDialog(Dialog):
 
 
 class QuizEntriesField(QWidget):
-    draft_changed = Signal()
+    input_changed = Signal()
 
     def __init__(self, context: PageContext, bank: ItemBank, entries: Sequence[QuizEntry]) -> None:
         super().__init__()
@@ -158,10 +158,10 @@ class QuizEntriesField(QWidget):
         ]
         self._refresh()
 
-    def draft_text(self) -> str:
+    def input_text(self) -> str:
         return msgspec.json.encode(self.entries).decode()
 
-    def restore_draft(self, text: str) -> None:
+    def restore_input(self, text: str) -> None:
         self.entries = msgspec.json.decode(text, type=list[QuizEntry])
         self._refresh()
 
@@ -179,7 +179,7 @@ class QuizEntriesField(QWidget):
         self._problem.set_message(problem, "warning")
         self._summary.setText(plan_summary(plan, items))
         self._update_buttons()
-        self.draft_changed.emit()
+        self.input_changed.emit()
 
     def _describe(self, entry: QuizEntry) -> tuple[str, str, int]:
         if isinstance(entry, RandomDraw):

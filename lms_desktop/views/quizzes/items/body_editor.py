@@ -11,8 +11,8 @@ from lms_desktop.assessment.prompts import MAX_PARTS
 from lms_desktop.assessment.text import item_html
 from lms_desktop.assessment.types.base import FULL_CREDIT, STANDARD_CREDITS
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.formats.html_blocks import Block, leaves
 from lms_desktop.i18n import _
+from lms_desktop.text.html_blocks import Block, leaves
 from lms_desktop.views.editor.text_edit import RichTextEdit
 from lms_desktop.views.quizzes.items.answer_widget import ClosedWheelDropDown
 from lms_desktop.views.widgets.common import (

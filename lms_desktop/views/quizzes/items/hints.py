@@ -6,8 +6,8 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.assessment.items import ItemReview
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.walkthrough import HintProgress, Walkthrough
-from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
+from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.quizzes.items.item_view import ItemView, Verdict
 from lms_desktop.views.widgets.common import (
     Card,

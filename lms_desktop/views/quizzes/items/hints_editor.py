@@ -13,8 +13,8 @@ from PySide6.QtWidgets import QListWidget, QMenu, QWidget
 from lms_desktop.assessment.items import MARKED_TYPES, AnyBody, PracticeHint
 from lms_desktop.assessment.prompts import MAX_PARTS
 from lms_desktop.assessment.text import item_plain_text
-from lms_desktop.formats.tex_text import replace_tex
 from lms_desktop.i18n import _
+from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.quizzes.items.body_editor import BodyEditor, ItemTextEdit
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
 from lms_desktop.views.widgets.common import button, clear_layout, label, named, vbox, wrap_layout
@@ -55,7 +55,7 @@ class _HintForm(QWidget):
 class HintsEditor(QWidget):
     """Lists a question's hints in order, above the form of the selected one. It autosaves as one value."""
 
-    draft_changed = Signal()
+    input_changed = Signal()
 
     def __init__(self, hints: Sequence[PracticeHint], supports: Callable[[object], bool]) -> None:
         super().__init__()
@@ -92,10 +92,10 @@ class HintsEditor(QWidget):
         """Return the hints as entered, which need not be valid."""
         return tuple(self._hints)
 
-    def draft_text(self) -> str:
+    def input_text(self) -> str:
         return msgspec.json.encode(self._hints).decode()
 
-    def restore_draft(self, text: str) -> None:
+    def restore_input(self, text: str) -> None:
         with suppress(msgspec.ValidationError):
             self._hints = msgspec.json.decode(text, type=list[PracticeHint])
             self._fill(0)
@@ -106,7 +106,7 @@ class HintsEditor(QWidget):
             self.list.addItems([_summary(number, hint) for number, hint in enumerate(self._hints, 1)])
             self.list.setCurrentRow(min(selected, len(self._hints) - 1))
         self._show_selected()
-        self.draft_changed.emit()
+        self.input_changed.emit()
 
     def _show_selected(self) -> None:
         row = self.list.currentRow()
@@ -128,7 +128,7 @@ class HintsEditor(QWidget):
     def _on_edit(self, row: int, form: _HintForm) -> None:
         self._hints[row] = form.value()
         self.list.item(row).setText(_summary(row + 1, self._hints[row]))
-        self.draft_changed.emit()
+        self.input_changed.emit()
 
     def _add(self, body: AnyBody | None) -> None:
         self._hints.append(PracticeHint("", body=body))

@@ -46,7 +46,7 @@ FEEDBACK_TITLES = {
 class _KeyField(QWidget):
     """Holds the editor of a question's type, and autosaves it as one value."""
 
-    draft_changed = Signal()
+    input_changed = Signal()
 
     def __init__(
         self, body: AnyBody, text: ItemTextEdit, supports: Callable[[object], bool], *, is_correction: bool
@@ -64,13 +64,13 @@ class _KeyField(QWidget):
         self.editor = TYPE_WIDGETS[body.kind()].editor("item_dialog", body, self._text, self._supports)
         if self._is_correction:
             self.editor.lock_prompt()
-        self.editor.changed.connect(self.draft_changed)
+        self.editor.changed.connect(self.input_changed)
         self.layout().addWidget(self.editor)
 
-    def draft_text(self) -> str:
+    def input_text(self) -> str:
         return msgspec.json.encode(self.editor.value()).decode()
 
-    def restore_draft(self, text: str) -> None:
+    def restore_input(self, text: str) -> None:
         with suppress(msgspec.ValidationError):
             self._set_body(msgspec.json.decode(text, type=type(self.editor.original)))
 
@@ -167,7 +167,7 @@ class ItemDialog(Dialog):
         """Return the question as entered. Raises `InvalidInputError` if it is not valid."""
         text, feedback = self.text.value(), {name: field.value() for name, field in self.feedback.items()}
         attribution = self.attribution.value()
-        texts = (text, self.key.draft_text(), *feedback.values(), self.hints.draft_text(), attribution)
+        texts = (text, self.key.input_text(), *feedback.values(), self.hints.input_text(), attribution)
         skills = filter(None, map(str.strip, self.skills.toPlainText().splitlines()))
         item = replace(
             self._original,

@@ -151,8 +151,8 @@ class ItemAnalysisTab(QWidget):
         rows.sort(key=lambda row: not row.statistics.responses)
         self.table.set_rows(rows)
         can_correct = not key.settings.practice or self._page.session.supports(PracticeKey)
-        self._correct.setVisible(results.roster.course.is_staff and can_correct)
-        self._withdraw.setVisible(results.roster.course.is_staff)
+        self._correct.setVisible(results.grading_list.course.is_staff and can_correct)
+        self._withdraw.setVisible(results.grading_list.course.is_staff)
         if rows and self.table.selected_row() is None:
             self.table.select(rows[0].index)
         self._show_question(self.table.selected_row())

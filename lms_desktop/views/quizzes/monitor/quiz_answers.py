@@ -86,7 +86,9 @@ class BackgroundScoring:
             text = _("Some attempts have no recorded start. The quiz's Attempts tab shows which.")
             release.add(Banner(text, "warning"))
         rows = [
-            row for row in results.roster.rows if not (row.exempt or row.availability.has_closed(now_ms()))
+            row
+            for row in results.grading_list.rows
+            if not (row.exempt or row.availability.has_closed(now_ms()))
         ]
         if settings.show_answers and any(
             len(histories.get(row.student, ())) < settings.attempts for row in rows

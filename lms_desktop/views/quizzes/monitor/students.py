@@ -216,7 +216,7 @@ class StudentMonitor(QWidget):
         machines = tuple({live.presence.machine for live in attempts.values() if live.presence} - {0})
         names = {row.machine: row.name for row in await session.query(list_machine_identities, machines)}
         has_quorum = (await session.status()).quorum
-        rows = [self._row(row, attempts.get(row.student), names) for row in self._results.roster.rows]
+        rows = [self._row(row, attempts.get(row.student), names) for row in self._results.grading_list.rows]
         self.table.set_rows(rows)
         for number, column in enumerate(self.table.rows.columns):  # leaves room for the notes
             self.table.setColumnHidden(number, column.right and not any(map(column.text, rows)))
@@ -285,7 +285,7 @@ class StudentMonitor(QWidget):
         return row.is_running or row.is_reopened or row.grading.student in self._results.quiz.sitting
 
     def _update_actions(self) -> None:
-        settings, is_instructor = self._results.quiz.settings, self._results.roster.course.is_staff
+        settings, is_instructor = self._results.quiz.settings, self._results.grading_list.course.is_staff
         selected = self.table.selected_rows()
         is_timed = any(row.remaining_ms is not None for row in self.table.rows.rows)
         for action, is_offered, students in (

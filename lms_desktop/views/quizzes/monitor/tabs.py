@@ -67,7 +67,7 @@ class QuizResultTabs:
             self._timer.start()
 
     def _show_summary(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
-        rows, points = results.roster.rows, [total for total in totals.values() if total is not None]
+        rows, points = results.grading_list.rows, [total for total in totals.values() if total is not None]
         drafts = sum(row.has_unreleased_changes and totals.get(row.student, 0) is not None for row in rows)
         text = _("{submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} to release")
         self.counts.setText(
@@ -79,7 +79,7 @@ class QuizResultTabs:
             )
         )
         self.release.setEnabled(drafts > 0)
-        possible = results.roster.row.content.points or results.key.points
+        possible = results.grading_list.row.content.points or results.key.points
         self._scores.set_bars(percent_histogram(100 * total / max(possible, 1) for total in points))
         self._summary.setText(
             _("Mean {mean} and median {median}, out of {possible} points").format(
@@ -140,10 +140,10 @@ def _totals(results: QuizResults) -> dict[int, int | None]:
         return {student: attempt.graded_total for student, attempt in counted.items()}
     grades = {
         row.student: row.saved_grade.points
-        for row in results.roster.rows
+        for row in results.grading_list.rows
         if row.saved_grade and not row.is_outdated
     }
-    scale = results.roster.row.content.scale
+    scale = results.grading_list.row.content.scale
     return {
         student: grades.get(student, attempt.total and scale.apply(attempt.total))
         for student, attempt in counted.items()

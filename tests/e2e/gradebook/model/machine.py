@@ -49,7 +49,7 @@ from lms_desktop.client.courses.audience import assign_to, load_audience
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.gradebook import changes, editing, settings, transfers
+from lms_desktop.client.gradebook import changes, editing, grade_transfers, settings
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
 from lms_desktop.client.grading import grades, rubrics
@@ -639,15 +639,15 @@ class SchoolYear(RuleBasedStateMachine):
         for source in (other for other in self.courses if other is not course):
             if not (offered := source.model.transferable(student, course.model, zeros=zeros)):
                 continue
-            await transfers.offer_grades(
+            await grade_transfers.offer_grades(
                 self.staff, course=source.id, student=self.ids[student], target=course.id, extra_time=False
             )
             self._touched.add(source.id)
-            (offer,) = await transfers.list_offers(self.staff)
-            transfer = await transfers.open_offer(self.staff, offer)
+            (offer,) = await grade_transfers.list_offers(self.staff)
+            transfer = await grade_transfers.open_offer(self.staff, offer)
             mapping = {source.items[title]: course.items[title] for title in offered}
-            async with self._previewed(course, *transfers.transfer_edits(transfer, mapping)):
-                await transfers.accept_offer(self.staff, transfer, mapping)
+            async with self._previewed(course, *grade_transfers.transfer_edits(transfer, mapping)):
+                await grade_transfers.accept_offer(self.staff, transfer, mapping)
                 for title, share in offered.items():
                     course.model.items[title].accept(student, share)
 
@@ -661,9 +661,11 @@ class SchoolYear(RuleBasedStateMachine):
         await timing.set_extra_time(self.staff, old.id, {number: percent})
         await self._move(student, new)
         await timing.set_extra_time(self.staff, new.id, {number: 0})
-        await transfers.offer_grades(self.staff, course=old.id, student=number, target=new.id, items=())
-        (offer,) = await transfers.list_offers(self.staff)
-        await transfers.accept_offer(self.staff, await transfers.open_offer(self.staff, offer), {})
+        await grade_transfers.offer_grades(self.staff, course=old.id, student=number, target=new.id, items=())
+        (offer,) = await grade_transfers.list_offers(self.staff)
+        await grade_transfers.accept_offer(
+            self.staff, await grade_transfers.open_offer(self.staff, offer), {}
+        )
         assert await timing.load_own_extra_time(self.students[student], new.id) == percent
         await timing.set_extra_time(self.staff, new.id, {number: 0})
 
@@ -686,10 +688,10 @@ class SchoolYear(RuleBasedStateMachine):
         return course, course.model.items[title]
 
     async def _row(self, course: Course, title: str, student: str) -> grades.GradingRow:
-        roster = await grades.load_grading_roster(
+        grading_list = await grades.load_grading_list(
             self.staff, assignment=course.items[title], students=[self.ids[student]]
         )
-        return roster.rows[0]
+        return grading_list.rows[0]
 
     @asynccontextmanager
     async def _previewed(self, course: Course, *edits: changes.Edit) -> AsyncIterator[None]:

@@ -10,7 +10,7 @@ import pytest
 from hypothesis.stateful import run_state_machine_as_test
 
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.gradebook import transfers
+from lms_desktop.client.gradebook import grade_transfers
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
@@ -239,11 +239,13 @@ def test_grade_cannot_be_transferred_into_a_quiz_with_attempts(state: SchoolYear
     state.wait(1)
     state.take_quiz("mia", "ab")
     old, new = state.courses
-    state.run(transfers.offer_grades(state.staff, course=old.id, student=state.ids["mia"], target=new.id))
-    (offer,) = state.run(transfers.list_offers(state.staff))
-    transfer = state.run(transfers.open_offer(state.staff, offer))
+    state.run(
+        grade_transfers.offer_grades(state.staff, course=old.id, student=state.ids["mia"], target=new.id)
+    )
+    (offer,) = state.run(grade_transfers.list_offers(state.staff))
+    transfer = state.run(grade_transfers.open_offer(state.staff, offer))
     with pytest.raises(InvalidInputError, match="attempts decide"):
-        state.run(transfers.accept_offer(state.staff, transfer, {old.items["quiz"]: new.items["quiz"]}))
+        state.run(grade_transfers.accept_offer(state.staff, transfer, {old.items["quiz"]: new.items["quiz"]}))
     state.check()
 
 

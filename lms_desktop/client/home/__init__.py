@@ -1,1 +1,0 @@
-"""Client API for the dashboard, the inbox and global search."""

@@ -1,0 +1,119 @@
+"""Add and remove a student's devices, sign in with one, and keep their pinned staff keys current."""
+
+import asyncio
+from pathlib import Path
+from typing import Final
+
+from lms_desktop.client.courses.overrides import load_overrides
+from lms_desktop.client.errors import InvalidInputError, SignInError
+from lms_desktop.client.link import Link
+from lms_desktop.client.session import Person, Session, WriteResult
+from lms_desktop.client.signin import load_school
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.courses import list_courses, list_staff_keys
+from lms_desktop.school.home_access.devices import (
+    MAX_DEVICES,
+    DeviceGrant,
+    DeviceKind,
+    DeviceRenew,
+    DeviceRevoke,
+    DeviceRow,
+    GrantRow,
+    get_device_pins,
+    list_devices,
+    list_staff_signers,
+)
+from lms_desktop.school.home_access.settings import get_access_settings
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.people import Role, get_person_keys
+from lms_desktop.trust.devices import MAX_PINS, DeviceKey, PinnedKey, StaffPins
+from lms_desktop.wire import InvalidDataError
+
+GRANT_DAYS: Final = 180
+
+
+async def load_devices(session: Session, person: int) -> list[DeviceRow]:
+    """Return a person's valid devices, newest first."""
+    return await session.query(list_devices, person, await session.now_ms())
+
+
+async def build_grant(session: Session, device: DeviceKey, kind: DeviceKind, label: str) -> DeviceGrant:
+    """Wrap the user's keys for a device.
+
+    Raises:
+        InvalidInputError: The rules would reject it. A rejected grant would still put the keys in the log.
+    """
+    person = session.person
+    (settings,) = await session.query(get_access_settings)
+    if person.role is not Role.STUDENT or not settings.allows(kind):
+        raise InvalidInputError(Outcome.DEVICE_NOT_ALLOWED.message)
+    if len(await load_devices(session, person.number)) >= MAX_DEVICES:
+        raise InvalidInputError(Outcome.TOO_MANY_DEVICES.message)
+    pins = await _sign_pins(session, device.public) if kind is DeviceKind.BROWSER else b""
+    wrapped = device.wrap(session.keys, session.cluster_id, person.number)
+    return DeviceGrant(device.public, kind, " ".join(label.split()), GRANT_DAYS, wrapped, pins)
+
+
+async def grant_device(session: Session, device: DeviceKey, kind: DeviceKind, label: str) -> WriteResult:
+    """Let a device unlock the user's keys. Raises like `build_grant` and `Session.send`."""
+    return await session.send(await build_grant(session, device, kind, label), label=_("Add device"))
+
+
+async def revoke_device(session: Session, public: bytes) -> WriteResult:
+    """End a device's grant. Keys that it has already unwrapped stay valid until a key reset."""
+    return await session.send(DeviceRevoke(public), label=_("Remove device"))
+
+
+async def open_device_session(link: Link, device: DeviceKey, grant: GrantRow, user_data: Path) -> Session:
+    """Sign in through a gateway. The session encrypts only to staff keys that the device's pins allow.
+
+    Raises:
+        SignInError: The grant does not unlock the student's current keys.
+    """
+    session = await unlock_grant(link, device, grant, user_data)
+    session.pinned_device = device.public
+    await load_overrides(session)  # Until then, the gateway hides work for selected students.
+    return session
+
+
+async def unlock_grant(link: Link, device: DeviceKey, grant: GrantRow, user_data: Path) -> Session:
+    """Like `open_device_session`, but without pinning, for a link to the local node."""
+    school, rows = await asyncio.gather(load_school(link), link.query(get_person_keys, grant.person))
+    try:
+        keys = device.unwrap(grant.wrapped, school.cluster_id, grant.person)
+    except InvalidDataError:
+        keys = None
+    for row in rows:
+        if keys and (keys.signing.public, keys.encryption.public) == (row.signing, row.encryption):
+            person = Person(grant.person, row.username, row.name, Role.STUDENT, row.key)
+            return Session(link, school, person, keys, user_data)
+    raise SignInError(
+        _("This device can no longer open your account."), hint=_("Sign in at school with your passphrase.")
+    )
+
+
+async def refresh_pins(session: Session) -> None:
+    """Update the pins of the user's browsers, if there is a quorum. Call it only in the lab."""
+    await session.wait_for_keys()
+    for device in await load_devices(session, session.person.number):
+        if device.kind is DeviceKind.BROWSER and (await session.status()).quorum:
+            pins = await _sign_pins(session, device.public)
+            stored = await session.query(get_device_pins, device.person, device.public)
+            if any(row.pins != pins for row in stored):  # Ed25519 signatures are deterministic.
+                await session.send(DeviceRenew(device.public, pins=pins), label=_("Update device"))
+
+
+async def _sign_pins(session: Session, device: bytes) -> bytes:
+    student = session.person.number
+    keys = {
+        (row.group or course.course, row.generation, row.public)
+        for course in await session.query(list_courses, student)
+        if not course.archived
+        for row in await session.query(list_staff_keys, course.course, (0, student))
+    }
+    signers = await session.query(list_staff_signers, student)
+    pins = StaffPins(
+        tuple(PinnedKey(*key) for key in sorted(keys)[:MAX_PINS]),
+        tuple(row.public for row in signers[:MAX_PINS]),
+    )
+    return pins.sign(session.cluster_id + device, session.keys.signing).raw

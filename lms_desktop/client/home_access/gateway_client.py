@@ -1,0 +1,324 @@
+"""A device's client for the gateway (see `protocol.gateway`), natively and in a web browser.
+
+It runs on the caller's event loop. Requests are idempotent, so it resends them after reconnecting, and an
+upload continues with the chunk that was interrupted. Chunks have a connection of their own, since on a slow
+line they would delay other calls beyond their timeouts.
+"""
+
+import asyncio
+import contextlib
+import logging
+import random
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable
+from itertools import count
+from typing import Any, Final, Protocol, cast
+
+from msgspec.structs import replace
+
+from lms_desktop.client.concurrency import sleep_unless
+from lms_desktop.client.errors import (
+    ClientError,
+    IncompatibleNodeError,
+    NodeRequestError,
+    NodeUnreachableError,
+)
+from lms_desktop.client.home_access.pairing import claim_pairing
+from lms_desktop.client.link import (
+    MAX_CALLS_IN_FLIGHT,
+    ConnectionChanged,
+    Link,
+    busy_error,
+    decode_reply,
+    versions_overlap,
+)
+from lms_desktop.client.timeouts import REMOTE, ClientTimeouts
+from lms_desktop.i18n import _
+from lms_desktop.protocol.gateway import MAX_PERMITS, PROTOCOLS, Challenge, PresentPermits, Refusal, SignIn
+from lms_desktop.protocol.local import ALL_CHANGE_FLAGS, Changed, FetchChunk, NodeStatus, PutChunk, Subscribe
+from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, Reply, Request, ResponseT, encode_call
+from lms_desktop.school.home_access.devices import GrantRow
+from lms_desktop.trust.devices import DeviceKey, DeviceProof
+from lms_desktop.wire import WireError, decode
+
+MIN_RECONNECT_S: Final = 0.25
+MAX_RECONNECT_S: Final = 20.0
+SLOWEST_BYTES_PER_S: Final = 8_000
+"""A call's timeout is extended by the time that sending it takes at this rate."""
+_HANDSHAKE_ID, _SUBSCRIBE_ID, _PERMITS_ID, _FIRST_CALL_ID = 1, 2, 3, 4
+
+log = logging.getLogger(__name__)
+
+
+class Socket(Protocol):
+    """A WebSocket for binary messages. `send` and `receive` raise `ConnectionError` once it has closed."""
+
+    async def send(self, message: bytes, /) -> None: ...
+    async def receive(self) -> bytes: ...
+    async def close(self) -> None: ...
+
+
+OpenSocket = Callable[[], Awaitable[Socket]]
+"""Connects to the gateway, or raises `OSError`."""
+
+
+@contextlib.asynccontextmanager
+async def open_connection(
+    open_socket: OpenSocket, timeout_s: float
+) -> AsyncIterator[tuple[Socket, Challenge]]:
+    """Yield a new socket with the gateway's challenge, and close it afterwards.
+
+    Raises:
+        NodeUnreachableError: The connection failed, timed out or carried a malformed message, at any time.
+        IncompatibleNodeError: The gateway's protocol version is not supported.
+    """
+    try:
+        async with asyncio.timeout(timeout_s):
+            socket = await open_socket()
+        try:
+            async with asyncio.timeout(timeout_s):
+                challenge = decode(Challenge, await socket.receive())
+            if not versions_overlap(PROTOCOLS, (challenge.lowest, challenge.highest)):
+                raise IncompatibleNodeError(
+                    _("This page is out of date."), hint=_("Reload it. If that fails, contact IT support.")
+                )
+            yield socket, challenge
+        finally:
+            await socket.close()
+    except (OSError, WireError) as error:
+        log.info("gateway connection failed: %r", error)
+        raise _offline_error() from error
+
+
+async def answer_challenge(socket: Socket, request: Request[ResponseT], timeout_s: float) -> ResponseT:
+    """Make the first call inside `open_connection`. Raises `NodeRequestError` if it is refused."""
+    async with asyncio.timeout(timeout_s):
+        await socket.send(encode_call(_HANDSHAKE_ID, request))
+        return _unwrap(request, await _receive(socket))
+
+
+async def pair_device(open_socket: OpenSocket, code: str, timeout_s: float = REMOTE.call_s) -> DeviceKey:
+    """Exchange a one-time code for a device key. Raises like `claim_pairing` and `open_connection`."""
+
+    async def call(claim: Request[bytes], retries: int = 3) -> bytes:
+        try:
+            async with open_connection(open_socket, timeout_s) as (socket, _challenge):
+                return await answer_challenge(socket, claim, timeout_s)
+        except NodeUnreachableError:
+            if not retries:
+                raise
+        await asyncio.sleep(1)
+        return await call(claim, retries - 1)  # if only the reply was lost, no other claim would succeed
+
+    async with open_connection(open_socket, timeout_s) as (_socket, challenge):
+        cluster_id = challenge.cluster_id
+    return await claim_pairing(code, cluster_id, call)
+
+
+class _Channel:
+    """The calls of one connection, which outlive its sockets."""
+
+    def __init__(self) -> None:
+        self.socket: Socket | None = None
+        self.calls: dict[int, tuple[bytes, asyncio.Future[Reply | ClientError]]] = {}
+        self.received = 0
+        self.wake = asyncio.Event()
+
+    def resolve(self, number: int, outcome: Reply | ClientError) -> None:
+        if number in self.calls and not (future := self.calls[number][1]).done():
+            future.set_result(outcome)
+
+    def fail_all(self, error: ClientError) -> None:
+        for number in self.calls:
+            self.resolve(number, error)
+
+    async def disconnect(self) -> None:
+        if self.socket is not None:
+            await self.socket.close()
+
+
+class GatewayClient(Link):
+    """A paired device's connection to the gateway at `origin`. Reconnects from `connect` until `close`.
+
+    Attributes:
+        problem: Why it is not connected. None while connected and during the first attempt.
+    """
+
+    def __init__(
+        self, open_socket: OpenSocket, origin: str, device: DeviceKey, timeouts: ClientTimeouts = REMOTE
+    ) -> None:
+        super().__init__(timeouts)
+        self.problem: ClientError | None = None
+        self._open_socket = open_socket
+        self._origin = origin
+        self._device = device
+        self._grant: GrantRow | None = None
+        self._permits = PresentPermits(())
+        self._ahead_ms = 0
+        self._control, self._files = _Channel(), _Channel()
+        self._chunk_lock = asyncio.Lock()  # so that a chunk's timeout excludes the wait for earlier ones
+        self._call_ids = count(_FIRST_CALL_ID)
+        self._attempted = asyncio.Event()
+        self._tasks: list[asyncio.Task[None]] = []
+
+    @property
+    def connected(self) -> bool:
+        return self._control.socket is not None
+
+    async def connect(self) -> GrantRow:
+        """Return the device's grant, first making an attempt to connect if necessary.
+
+        Raises:
+            NodeRequestError: The gateway refused the device. The code is a `Refusal`.
+            NodeUnreachableError: The gateway cannot be reached.
+            IncompatibleNodeError: Its protocol version is not supported.
+        """
+        if not self._tasks:
+            self._tasks = [asyncio.create_task(self._maintain(each)) for each in (self._control, self._files)]
+        if not self.connected:
+            self._attempted.clear()
+            self._control.wake.set()
+            await self._attempted.wait()
+        if self.problem is not None:
+            raise self.problem
+        assert self._grant is not None
+        return self._grant
+
+    async def close(self) -> None:
+        """Disconnect, and fail in-flight requests with `NodeUnreachableError`. Idempotent."""
+        tasks, self._tasks = self._tasks, []
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+        self.problem = _offline_error()
+        self._attempted.set()
+        for channel in (self._control, self._files):
+            channel.fail_all(self.problem)
+
+    async def call(self, request: Request[ResponseT], *, timeout_s: float | None = None) -> ResponseT:
+        timeout_s = self.timeouts.call_s if timeout_s is None else timeout_s
+        if type(request) not in (PutChunk, FetchChunk):
+            response = _unwrap(request, await self._exchange(self._control, request, timeout_s))
+            if isinstance(response, NodeStatus):  # the clock to correct is this device's, not the node's
+                return cast(ResponseT, replace(response, ahead_ms=self._ahead_ms))
+            return response
+        async with self._chunk_lock:
+            return _unwrap(request, await self._exchange(self._files, request, timeout_s))
+
+    async def present_permits(self, permits: tuple[tuple[int, int, bytes], ...]) -> None:
+        if (request := PresentPermits(permits[-MAX_PERMITS:])) != self._permits:
+            await self.call(request)
+            self._permits = request
+
+    async def _exchange(
+        self, channel: _Channel, request: Request[Any], timeout_s: float
+    ) -> Reply | ClientError:
+        if not self._tasks:
+            return _offline_error()
+        if len(channel.calls) >= MAX_CALLS_IN_FLIGHT:
+            return busy_error()
+        number = next(self._call_ids)
+        frame = encode_call(number, request)
+        outcome: asyncio.Future[Reply | ClientError] = asyncio.get_running_loop().create_future()
+        channel.calls[number] = frame, outcome
+        received = channel.received
+        try:
+            async with asyncio.timeout(timeout_s + len(frame) / SLOWEST_BYTES_PER_S):
+                if channel.socket is None:
+                    channel.wake.set()
+                else:
+                    with contextlib.suppress(OSError):  # it is resent on the next connection
+                        await channel.socket.send(frame)
+                return await outcome
+        except TimeoutError:
+            if channel.received == received:  # a phone that changes networks leaves its sockets half open
+                await channel.disconnect()
+            return _offline_error()
+        finally:
+            del channel.calls[number]
+
+    async def _maintain(self, channel: _Channel) -> None:
+        """Reconnect with exponential backoff and jitter. The files channel connects only when it is used."""
+        delay_s = MIN_RECONNECT_S
+        while True:
+            while channel is self._files and not channel.calls:
+                channel.wake.clear()
+                await channel.wake.wait()
+            received = channel.received
+            try:
+                await self._serve(channel)
+            except ClientError as error:
+                if channel is self._control:
+                    await self._files.disconnect()
+                    self.problem = error
+                    self._attempted.set()
+                    self._emit(ConnectionChanged(connected=False))
+                if not is_outage(error):
+                    channel.fail_all(error)
+            channel.wake.clear()
+            delay_s = MIN_RECONNECT_S if channel.received > received else min(2 * delay_s, MAX_RECONNECT_S)
+            await asyncio.sleep(MIN_RECONNECT_S)
+            await sleep_unless(channel.wake, random.uniform(0, delay_s))
+
+    async def _serve(self, channel: _Channel) -> None:
+        """Sign in, resend pending calls and deliver replies. Ends only by raising."""
+        async with open_connection(self._open_socket, self.timeouts.handshake_s) as (socket, challenge):
+            self._ahead_ms = round((challenge.time_ms / 1000 - time.time()) / 60) * 60_000
+            proof = DeviceProof(self._device.public, challenge.nonce, self._origin)
+            signed = proof.sign(challenge.cluster_id, self._device.signing)
+            request = SignIn(min(PROTOCOLS[1], challenge.highest), signed.raw)
+            self._grant = decode(GrantRow, await answer_challenge(socket, request, self.timeouts.handshake_s))
+            if channel is self._control:
+                await socket.send(encode_call(_SUBSCRIBE_ID, Subscribe()))
+            if self._permits.permits:
+                await socket.send(encode_call(_PERMITS_ID, self._permits))
+            unanswered = [frame for frame, _outcome in channel.calls.values()]
+            channel.socket = socket
+            try:
+                if channel is self._control:
+                    self._announce_connection()
+                for frame in unanswered:
+                    await socket.send(frame)
+                while True:
+                    self._deliver(channel, await _receive(socket))
+            finally:
+                channel.socket = None
+
+    def _announce_connection(self) -> None:
+        is_reconnection, self.problem = self.problem is not None, None
+        self._attempted.set()
+        self._files.wake.set()
+        self._emit(ConnectionChanged(connected=True))
+        if is_reconnection:
+            self._emit(Changed(ALL_CHANGE_FLAGS, 0))
+
+    def _deliver(self, channel: _Channel, reply: Reply) -> None:
+        channel.received += 1
+        if reply.number:
+            channel.resolve(reply.number, reply)
+        elif reply.error is None:
+            self._dispatch_event(reply.response)
+        else:
+            raise NodeRequestError(reply.error.code, str(reply.error.message))
+
+
+def is_outage(error: ClientError) -> bool:
+    """Return whether the gateway is unreachable or overloaded, as opposed to refusing the device."""
+    return isinstance(error, NodeUnreachableError) or getattr(error, "code", None) == Refusal.BUSY
+
+
+async def _receive(socket: Socket) -> Reply:
+    return decode(Reply, await socket.receive(), limit=MAX_MESSAGE_BYTES)
+
+
+def _unwrap(request: Request[ResponseT], reply: Reply | ClientError) -> ResponseT:
+    outcome = decode_reply(request, reply) if isinstance(reply, Reply) else reply
+    if isinstance(outcome, Exception):
+        raise outcome
+    return cast(ResponseT, outcome)
+
+
+def _offline_error() -> NodeUnreachableError:
+    return NodeUnreachableError(
+        _("Your school cannot be reached."), hint=_("Check your internet connection, or try again later.")
+    )

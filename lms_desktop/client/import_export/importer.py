@@ -1,0 +1,414 @@
+"""Writes a course model into a course.
+
+There is no journal. Items have the same plan IDs in every import and questions are compared by content, so
+each step looks at the course and writes only what it lacks. Any instructor can resume on any computer.
+"""
+
+import asyncio
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import timedelta
+from itertools import groupby
+from pathlib import Path
+from statistics import mode
+from typing import Final
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.grading_scheme import MAX_CATEGORIES, GradingScheme, LatePolicy
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.quiz import QuizPlan, RandomDraw, in_category
+from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses.dates import shift_dates
+from lms_desktop.client.courses.images import store_image
+from lms_desktop.client.courses.placement import Placement, move
+from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.courses.scheme import load_default_scheme, load_scheme, store_scheme
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    ClientError,
+    CommandRejectedError,
+    InvalidFileError,
+    InvalidInputError,
+)
+from lms_desktop.client.files.blobs import Progress
+from lms_desktop.client.files.preflight import read_limited
+from lms_desktop.client.import_export.plan_ids import load_stable_ids
+from lms_desktop.client.import_export.reading import CheckedCourse
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
+from lms_desktop.client.records import decrypt_records, load_records, save_record
+from lms_desktop.client.session import Session, WriteResult, rejection_error
+from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.model import CourseItem, CourseModel, Kind, about, renumber_questions
+from lms_desktop.import_export.questions.conversion import content_key, fit_to_school
+from lms_desktop.import_export.report import ImportRow, ImportStatus
+from lms_desktop.protocol.local import ItemState, OutboxItem
+from lms_desktop.school.courses.announcements import Announcement, list_announcements
+from lms_desktop.school.courses.materials import Material, Solutions
+from lms_desktop.school.courses.plan import list_plan_entries
+from lms_desktop.school.courses.sections import Section
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
+from lms_desktop.school.grading.rubrics import AssignmentRubric
+from lms_desktop.school.limits import MAX_UPLOAD_BYTES
+from lms_desktop.school.quizzes.bank import BankBatch, QuizDraft
+from lms_desktop.school.records import RecordContent, RecordRow, list_records
+from lms_desktop.text.markdown import IMAGE_URL
+from lms_desktop.wire import encode
+
+COMMIT_TIMEOUT_S: Final = 300.0
+"""For one item, including the replication of its files."""
+_DAY_MS: Final = 86_400_000
+_ITEM_ERRORS: Final = (InvalidFileError, InvalidInputError, CommandRejectedError)
+
+
+class ImportInterruptedError(ClientError):
+    """The school cannot take more writes for now. Importing again continues."""
+
+
+@dataclass(frozen=True, slots=True)
+class ImportOptions:
+    """`days` shifts all dates, keeping their time of day. With `as_drafts`, nothing is published."""
+
+    days: int = 0
+    as_drafts: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class TransferReport:
+    """The rows of items and questions, with (title, kind) cells, and notes on the course as a whole."""
+
+    rows: tuple[ImportRow, ...]
+    notes: tuple[str, ...]
+
+
+class CourseImport:
+    """One export and the course that it goes into."""
+
+    def __init__(self, session: Session, course: int, source: CheckedCourse) -> None:
+        self._session, self._course, self._files = session, course, source.files
+        self._model = _fit_questions(source.model, session.rules_version)
+        self._bank = ItemBank(session, course)
+        self._present: set[int] = set()  # plan IDs
+        self._question_ids: dict[int, int] = {}  # bank IDs by index in the model
+        self._image_urls: dict[str, str] = {}
+
+    async def preview(self) -> TransferReport:
+        """Return what `run` would do, without writing anything."""
+        await self._find_existing()
+        rows = [(item.report_row, item.plan_id in self._present) for item in self._model.items]
+        rows += [
+            (question.report_row, index in self._question_ids)
+            for index, question in enumerate(self._model.questions)
+        ]
+        notes = self._model.notes
+        has_draft_rubrics = any(item.rubric and item.draft_reason for item in self._model.items)
+        if has_draft_rubrics and self._session.rules_version < 2:
+            notes += (_("Rubrics are not encrypted, even for drafts. Check that they contain no answers."),)
+        default = await load_default_scheme(self._session, self._course)
+        if not self._session.supports(self._model.scheme):
+            notes += (_("The settings for late days are left out until every computer has been updated."),)
+        elif self._source_settings(default) not in (default, _settings(await self._merged_scheme())):
+            notes += (_("This course keeps its own grading scheme. Check the categories in the gradebook."),)
+        return TransferReport(
+            tuple(ImportRow(row.cells, ImportStatus.UNCHANGED) if exists else row for row, exists in rows),
+            notes,
+        )
+
+    async def require_room(self) -> None:
+        """After `preview`, raise `InvalidInputError` unless the bank can take all new questions."""
+        new = list(self._new_questions().values())
+        size = await asyncio.to_thread(lambda: sum(len(encode(item)) for item in new))
+        self._bank.require_room(len(new), size)
+
+    async def previous_options(self) -> ImportOptions:
+        """Infer the options of an earlier import from the items that it wrote, or return the defaults."""
+        plan = await load_plan(self._session, self._course)
+        pairs = [(item, written) for item in self._model.items if (written := plan.find(item.plan_id))]
+        shifts = [
+            round((written.due - item.due) / _DAY_MS)
+            for item, written in pairs
+            if item.due and written.due != NO_DUE_DATE
+        ]
+        are_drafts = [not written.record for item, written in pairs if not (item.draft_reason or item.quiz)]
+        return ImportOptions(mode(shifts or [0]), any(are_drafts))
+
+    async def run(
+        self, options: ImportOptions, on_progress: Progress = lambda done, total: None
+    ) -> TransferReport:
+        """Import what the course lacks. It can be cancelled at any point.
+
+        Returns:
+            The problems that `preview` did not foresee.
+
+        Raises:
+            ImportInterruptedError: There is no quorum, or a write did not commit in time.
+            ClientError: The user is not an instructor, the plan or the disk is full, or the node has stopped.
+        """
+        if not (await self._session.status()).quorum:
+            raise _interrupted()
+        for queued in await self._session.pending():  # possibly of an interrupted import
+            await self._settle(queued)
+        await self._find_existing()
+        items = [item for item in self._model.items if not item.is_skipped]
+        await self._reserve([item.plan_id for item in items if item.kind is not Kind.ANNOUNCEMENT])
+        rows, notes = [], []
+        try:
+            await self._add_questions()
+        except InvalidInputError as error:
+            notes.append(about(_("Question bank"), str(error)))
+        for done, item in enumerate(sorted(items, key=lambda item: item.solves is not None)):
+            on_progress(done, len(items))
+            if item.plan_id not in self._present:
+                try:
+                    item = await self._store_images(self._with_supported_dates(replace(item, notes=())))
+                    await self._add_item(item, options)
+                except _ITEM_ERRORS as error:
+                    item = item.skipped(str(error))
+                if item.notes:
+                    rows.append(item.report_row)
+        await self._add_grading()
+        return TransferReport(tuple(rows), tuple(notes))
+
+    async def _records(self, kind: type[RecordContent]) -> list[RecordRow]:
+        return await self._session.query(list_records, kind.TYPE, self._session.person.number, self._course)
+
+    async def _stable_ids(self) -> dict[int, int]:
+        return await load_stable_ids(self._session, await load_plan(self._session, self._course))
+
+    async def _find_existing(self) -> None:
+        session, course = self._session, self._course
+        for batch in await decrypt_records(session, await self._records(BankBatch), BankBatch):
+            if self._model.questions and isinstance(batch, CannotDecryptError):
+                raise batch  # as after a passphrase reset: its questions would be added twice
+        self._present = {
+            entry.plan_id for entry in await session.query(list_plan_entries, course) if entry.record
+        }
+        self._present |= {row.slot for row in await self._records(QuizDraft)}
+        contents = [draft.content for draft in await drafts.list_drafts(session, course=course)]
+        contents += [
+            row.content for row in await session.query(list_announcements, session.person.number, course)
+        ]
+        titles = [content.title for content in contents if isinstance(content, Announcement)]
+        for item in self._model.items:
+            if item.kind is Kind.ANNOUNCEMENT and not item.is_skipped and item.title in titles:
+                titles.remove(item.title)
+                self._present.add(item.plan_id)
+        await self._bank.load()
+        self._question_ids = await asyncio.to_thread(_match_questions, self._model, self._bank)
+        await self._protect_answers()
+
+    async def _protect_answers(self) -> None:
+        """Make drafts of practice quizzes that could show the questions of the course's other quizzes."""
+        bank, secret = self._bank.items, set[int]()
+        for record in await load_records(self._session, QuizDraft, course=self._course):
+            if not (record.content.plan.settings.practice and record.content.published_as):
+                secret |= _pool(record.content.plan, bank)
+
+        def protect(item: CourseItem) -> CourseItem:
+            if item.draft_reason or not item.quiz:
+                return item
+            # A category can hold other questions than it did when the quiz was published.
+            if any(isinstance(entry, RandomDraw) and not entry.items for entry in item.quiz.plan.entries):
+                return replace(item, draft_reason=_("Draft: check this quiz, then publish it."))
+            if secret.isdisjoint(map(self._question_ids.get, _pool(item.quiz.plan, {}))):
+                return item
+            return replace(item, draft_reason=_("Draft: it would reveal answers to a graded or hidden quiz."))
+
+        self._model = replace(self._model, items=tuple(map(protect, self._model.items)))
+
+    async def _settle(self, queued: OutboxItem) -> OutboxItem:
+        if not queued.state.is_settled and (await self._session.status()).quorum:
+            queued = await self._session.wait_for_state(
+                queued, until=ItemState.ACCEPTED, timeout_s=COMMIT_TIMEOUT_S
+            )
+        if not queued.state.is_settled:
+            raise _interrupted()
+        return queued
+
+    async def _commit(self, sent: WriteResult) -> None:
+        if (settled := await self._settle(sent.item)).state is ItemState.REJECTED:
+            raise rejection_error(settled, settled.label)
+
+    async def _reserve(self, order: list[int]) -> None:
+        """Give each run of new items its place, before the item that follows it in the export."""
+        known = {entry.plan_id for entry in await self._session.query(list_plan_entries, self._course)}
+        runs = [list(run) for _is_known, run in groupby(order, known.__contains__)]
+        for index, run in enumerate(runs, 1):
+            if run[0] not in known:
+                before = runs[index][0] if index < len(runs) else None
+                await self._commit(await move(self._session, course=self._course, items=run, before=before))
+
+    def _new_questions(self) -> dict[int, QuizItem]:
+        return {
+            index: question.item
+            for index, question in enumerate(self._model.questions)
+            if question.item and index not in self._question_ids
+        }
+
+    async def _add_questions(self) -> None:
+        if new := self._new_questions():
+            ids, sent = await self._bank.add(list(new.values()))
+            await self._commit(sent)
+            self._question_ids.update(zip(new, ids, strict=True))
+
+    async def _store_images(self, item: CourseItem) -> CourseItem:
+        text = item.text
+        for placeholder in set(IMAGE_URL.findall(text)) & self._model.images.keys():
+            try:
+                if placeholder not in self._image_urls:
+                    data = await asyncio.to_thread(
+                        read_limited, Path(self._model.images[placeholder]), MAX_UPLOAD_BYTES
+                    )
+                    self._image_urls[placeholder] = await store_image(self._session, self._course, data)
+                text = text.replace(placeholder, self._image_urls[placeholder])
+            except (InvalidFileError, InvalidInputError) as error:
+                text = re.sub(rf"!\[([^]]*)\]\({placeholder}\)(?:\{{width=\d+\}})?", r"\1", text)
+                item = item.with_notes(error.message)
+        return replace(item, text=text)
+
+    def _with_supported_dates(self, item: CourseItem) -> CourseItem:
+        """Leave out and report the opening and closing dates if the school cannot use them yet."""
+        if not item.has_availability_dates or self._session.supports((item.assignment, item.quiz)):
+            return item
+        assignment = item.assignment and replace(item.assignment, opens=None, closes=None)
+        quiz = item.quiz and replace(item.quiz, opens=None, closes=None)
+        note = _("Its opening and closing dates were left out. They need every computer to be updated.")
+        return replace(item, assignment=assignment, quiz=quiz).with_notes(note)
+
+    async def _add_item(self, item: CourseItem, options: ImportOptions) -> None:
+        is_draft = options.as_drafts or bool(item.draft_reason)
+        offset = timedelta(days=options.days)
+        zone = self._session.zone
+        content: drafts.Content
+        if item.quiz:
+            quiz = replace(item.quiz, title=item.title, text=item.text, due=item.due or NO_DUE_DATE)
+            await self._add_quiz(item.plan_id, shift_dates(quiz, offset, zone), is_draft)
+            return
+        if work := item.assignment:
+            work = replace(work, title=item.title, text=item.text, files=None, zone=zone)
+            content = shift_dates(work, offset, zone)
+        elif item.kind in (Kind.SECTION, Kind.LABEL):
+            content = Section(item.title, item.text, is_subheading=item.kind is Kind.LABEL)
+        elif item.kind is Kind.ANNOUNCEMENT:
+            content = Announcement(item.title, item.text)
+        else:
+            solved = item.solves and (await self._stable_ids()).get(item.solves, item.solves)
+            content = Material(item.title, None, item.text, item.link, Solutions(solved) if solved else None)
+        write = drafts.save_draft if is_draft else drafts.publish
+        files = self._files.get(item.plan_id, ())
+        await self._commit(
+            await write(
+                self._session,
+                course=self._course,
+                content=content,
+                files=files,
+                place=Placement(item.plan_id),
+            )
+        )
+
+    async def _add_quiz(self, slot: int, quiz: QuizDraft, is_draft: bool) -> None:
+        originals = {
+            index: question.item for index, question in enumerate(self._model.questions) if question.item
+        }
+        await self._bank.load()
+        plan = renumber_questions(quiz.plan, self._question_ids, originals, self._bank.items)
+        if len(plan.entries) < len(quiz.plan.entries):
+            raise InvalidInputError(_("Its questions could not be added to the bank."))
+        quiz = replace(quiz, plan=plan, published_as=0)
+        if is_draft or not plan.settings.practice:
+            await self._commit(await save_quiz_draft(self._bank, slot, quiz))
+        else:  # Cancelling between its two steps would leave a draft.
+            await asyncio.shield(publish_quiz_draft(self._bank, slot, quiz))
+
+    async def _add_grading(self) -> None:
+        session, course, ids = self._session, self._course, await self._stable_ids()
+        for item in self._model.items:
+            if item.rubric and item.assignment and (key := ids.get(item.plan_id)):
+                address = (session.person.number, course, key)
+                if not await session.query(list_records, AssignmentRubric.TYPE, *address):
+                    rubric = AssignmentRubric(item.rubric, item.assignment.scale)
+                    await self._commit(await save_record(session, rubric, course=course, assignment=key))
+        replaces = next((row.item for row in await self._records(CourseScheme)), None)
+        if (scheme := await self._merged_scheme()) != await load_scheme(session, course):
+            await store_scheme(session, course, scheme, replaces)
+
+    def _source_settings(self, default: GradingScheme) -> GradingScheme:
+        """Return the source's settings. A new course keeps its own clock and its rule for granted time."""
+        source = _settings(self._model.scheme)
+        return replace(source, late=source.late.counting_like(default.late)) if default.late.zone else source
+
+    async def _merged_scheme(self) -> GradingScheme:
+        """Adopt the source's scheme in a new course. Otherwise only add to it, so that no total changes."""
+        source, scheme, ids = (
+            self._model.scheme,
+            await load_scheme(self._session, self._course),
+            await self._stable_ids(),
+        )
+        has_other_work = ids.keys() - {item.plan_id for item in self._model.items} or await self._records(
+            ManualColumn
+        )
+        default = await load_default_scheme(self._session, self._course)
+        is_new = scheme == default and not has_other_work
+        if is_new:
+            scheme = self._source_settings(default)
+        if not self._session.supports(scheme):
+            scheme = replace(scheme, late=LatePolicy(scheme.late.per_day, scheme.late.limit))
+        ruled = {rule.item for rule in scheme.rules}
+        for rule in source.rules:
+            if rule.item not in ids or ids[rule.item] in ruled:
+                continue
+            if rule.category is not None and not is_new:
+                category, names = source.categories[rule.category], [own.name for own in scheme.categories]
+                if category.name and category.name not in names and len(names) < MAX_CATEGORIES:
+                    names.append(category.name)
+                    scheme = replace(scheme, categories=(*scheme.categories, replace(category, weight=0)))
+                rule = replace(rule, category=names.index(category.name) if category.name in names else 0)
+            scheme = scheme.with_rule(replace(rule, item=ids[rule.item]))
+        return scheme
+
+
+def _settings(scheme: GradingScheme) -> GradingScheme:
+    return replace(scheme, rules=())
+
+
+def _fit_questions(model: CourseModel, rules_version: int) -> CourseModel:
+    """Replace the settings that the school cannot store yet."""
+    questions = []
+    for question in model.questions:
+        item, lost = fit_to_school(question.item, rules_version)
+        questions.append(replace(question, item=item, notes=question.notes + lost))
+    return replace(model, questions=tuple(questions))
+
+
+def _match_questions(model: CourseModel, bank: ItemBank) -> dict[int, int]:
+    """Return the bank IDs of the model's questions. Each question of the bank matches at most one."""
+    unmatched: dict[bytes, list[int]] = {}
+    for index, question in enumerate(model.questions):
+        if question.item:
+            unmatched.setdefault(content_key(question.item), []).append(index)
+    matches: dict[int, int] = {}
+    for key, item in (*bank.items.items(), *bank.earlier_versions):
+        if key not in matches and (indexes := unmatched.get(content_key(item))):
+            matches[key] = indexes.pop(0)
+    return {index: key for key, index in matches.items()}
+
+
+def _pool(plan: QuizPlan, bank: Mapping[int, QuizItem]) -> set[int]:
+    """Return the questions that a plan can show, even if it is incomplete."""
+    pool: set[int] = set()
+    for entry in plan.entries:
+        if isinstance(entry, RandomDraw):
+            pool.update(entry.items or (key for key in bank if in_category(bank[key], entry.category)))
+        else:
+            pool.add(entry.item)
+    return pool
+
+
+def _interrupted() -> ImportInterruptedError:
+    return ImportInterruptedError(
+        _("The school network is unavailable or cannot take more changes for now."),
+        hint=_("Import the same file again later to continue."),
+    )

@@ -1,0 +1,153 @@
+"""Reads a course export in a limited subprocess and checks its files. This needs no school."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass
+from os.path import realpath
+from pathlib import Path
+from typing import Final
+
+from msgspec import DecodeError, msgpack
+from msgspec.structs import replace
+
+from lms_desktop.client.errors import InvalidFileError
+from lms_desktop.client.files.blobs import Progress
+from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.client.files.preflight import (
+    CandidateFile,
+    CheckedFile,
+    inspect_candidates,
+    with_document_warning,
+)
+from lms_desktop.i18n import _, current_language
+from lms_desktop.import_export.courses.model import (
+    CourseItem,
+    CourseModel,
+    Kind,
+    LessonChoice,
+    ReadRequest,
+    ReadResponse,
+    about,
+)
+from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
+from lms_desktop.text.markdown import ITEM_URL
+
+READ_LIMITS: Final = ResourceLimits(seconds=600.0, memory=2 << 30)
+_CHECK_STEP: Final = 50  # items between progress reports and chances to cancel
+_MAX_BUFFERED_BYTES: Final = 8 << 20
+
+LessonChooser = Callable[[Sequence[LessonChoice]], Awaitable[Sequence[int]]]
+"""Returns the indexes of the lessons to read."""
+
+
+@dataclass(frozen=True, slots=True)
+class CheckedCourse:
+    """A course that is ready to import. `files` has each item's usable attachments, by plan ID."""
+
+    model: CourseModel
+    files: Mapping[int, tuple[CheckedFile, ...]]
+
+
+async def _choose_all(lessons: Sequence[LessonChoice]) -> Sequence[int]:
+    return range(len(lessons))
+
+
+async def read_course(
+    source: Path,
+    scratch: Path,
+    on_progress: Progress = lambda done, total: None,
+    limits: ResourceLimits = READ_LIMITS,
+    choose_lessons: LessonChooser = _choose_all,
+) -> CheckedCourse:
+    """Read a course export, a folder or lessons of OATutor. Cancelling stops the subprocess.
+
+    Args:
+        scratch: An empty folder for unpacked files. Keep it until the import has finished.
+        on_progress: Counts the lessons that have been read, or the items whose files have been checked.
+        choose_lessons: Called only for OATutor's collection.
+
+    Raises:
+        InvalidFileError: Nothing can be read from it, or it exceeds a limit.
+    """
+    model = await _read_model(source, scratch, limits, choose_lessons, on_progress)
+    items, files = {item.plan_id: item for item in model.items}, {}
+    pending = [item for item in model.items if item.files]
+    for start in range(0, len(pending), _CHECK_STEP):
+        step = pending[start : start + _CHECK_STEP]
+        on_progress(start, len(pending))
+        candidates = [
+            CandidateFile(name, Path(file.path))
+            for item in step
+            for name, file in zip(portable_paths([file.name for file in item.files]), item.files, strict=True)
+        ]
+        results = iter(
+            await asyncio.to_thread(inspect_candidates, candidates, max_buffered=_MAX_BUFFERED_BYTES)
+        )
+        for item in step:
+            checked = [next(results) for _file in item.files]
+            if model.is_folder:  # Unlike an export's files, students have never had these.
+                checked = [
+                    await with_document_warning(file) if isinstance(file, CheckedFile) else file
+                    for file in checked
+                ]
+            items[item.plan_id], files[item.plan_id] = _apply_checks(item, checked)
+    for item in items.values():
+        targets = (items.get(int(key)) for key in ITEM_URL.findall(item.text))
+        note = _("It links to “{title}”, which is skipped.")
+        items[item.plan_id] = item.with_notes(
+            *(note.format(title=target.title) for target in targets if target and target.is_skipped)
+        )
+    return CheckedCourse(replace(model, items=tuple(items.values())), files)
+
+
+async def _read_model(
+    source: Path, scratch: Path, limits: ResourceLimits, choose_lessons: LessonChooser, on_progress: Progress
+) -> CourseModel:
+    roots = await asyncio.to_thread(lambda: [Path(realpath(path)) for path in (source, scratch)])
+    process = await asyncio.to_thread(LimitedProcess, "readcourse", limits, *map(str, roots))
+    language = current_language()
+
+    def call(request: ReadRequest) -> ReadResponse:
+        result: ReadResponse = msgpack.decode(process.call(msgpack.encode(request)), type=ReadResponse)
+        if isinstance(result, str):
+            raise InvalidFileError(result)
+        paths = result.paths if isinstance(result, CourseModel) else ()
+        if not all(any(map(Path(path).resolve().is_relative_to, roots)) for path in paths):
+            raise DecodeError("the subprocess named a file outside the export")
+        return result
+
+    try:
+        result = await asyncio.to_thread(call, ReadRequest(language, "open"))
+        if isinstance(result, tuple):
+            chosen = await choose_lessons(result)
+            for done, lesson in enumerate(chosen):
+                on_progress(done, len(chosen))
+                await asyncio.to_thread(call, ReadRequest(language, "add", lesson))
+            result = await asyncio.to_thread(call, ReadRequest(language, "build"))
+        if not isinstance(result, CourseModel):
+            raise DecodeError("the subprocess sent no course")
+        return result
+    except (ResourceLimitError, DecodeError) as error:
+        raise InvalidFileError(
+            _("The course is damaged, or takes too much time or memory to read."),
+            location=source.name,
+            hint=_("Export it again, in parts if it is large."),
+        ) from error
+    finally:
+        process.close()
+        await asyncio.to_thread(process.wait)  # before the caller removes `scratch`
+
+
+def _apply_checks(
+    item: CourseItem, results: list[CheckedFile | InvalidFileError]
+) -> tuple[CourseItem, tuple[CheckedFile, ...]]:
+    usable, notes = [], []
+    for source, result in zip(item.files, results, strict=True):
+        if isinstance(result, CheckedFile):
+            usable.append(replace(result, file=replace(result.file, executable=source.executable)))
+        if problem := result.warning if isinstance(result, CheckedFile) else result.message:
+            notes.append(about(source.name, problem))
+    if not any(entry.file.size for entry in usable):
+        notes += [about(entry.file.name, _("The file is empty.")) for entry in usable]
+        return (item.skipped if item.kind is Kind.FILE else item.with_notes)(*notes), ()
+    return item.with_notes(*notes), tuple(usable)

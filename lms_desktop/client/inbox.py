@@ -1,0 +1,568 @@
+"""Collect the signed-in user's notifications from every part of the app.
+
+Items never contain grades, feedback or question text, so they are safe to show as desktop notifications.
+"""
+
+import time
+from collections.abc import Callable, Collection, Hashable, Sequence
+from dataclasses import dataclass, replace
+from enum import StrEnum
+
+from lms_desktop.client.cohorts.year_end import is_awaiting_roster
+from lms_desktop.client.courses.announcements import list_recent_announcements
+from lms_desktop.client.courses.extensions import list_override_conflicts
+from lms_desktop.client.courses.granted_time import excuse_granted_time
+from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.dashboard import StudentOverview, load_student_overview
+from lms_desktop.client.discussions.discussions import list_unanswered_threads
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.grading.grade_history import load_grade_conflicts
+from lms_desktop.client.machines import backup as backup_api
+from lms_desktop.client.machines.machines import DAY_MS, load_overview
+from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions.decryption import find_conflicting_version
+from lms_desktop.client.submissions.student_assignment import load_unseen_assignments
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.protocol.local import ItemState, OutboxItem
+from lms_desktop.school.courses.announcements import AnnouncementRow
+from lms_desktop.school.courses.overrides import Accommodations
+from lms_desktop.school.courses.year_end import list_copy_invitations
+from lms_desktop.school.gradebook.grade_transfers import list_open_offers
+from lms_desktop.school.gradebook.gradebook import list_manual_conflicts
+from lms_desktop.school.grading.regrade_requests import list_open_regrade_requests, list_regrade_replies
+from lms_desktop.school.outcomes import Changes, outcome_message
+from lms_desktop.school.revisions import list_edit_conflicts
+from lms_desktop.school.submissions.receipts import list_pending_claims
+from lms_desktop.school.submissions.submission_status import (
+    SubmissionStatusRow,
+    list_held_statuses,
+    list_late_assignment_submissions,
+    list_late_submissions,
+)
+from lms_desktop.school.submissions.submissions import (
+    SubmissionRow,
+    list_student_submissions,
+    list_submissions_by_id,
+)
+
+INBOX_CHANGES = (
+    Changes.COURSES
+    | Changes.ASSIGNMENTS
+    | Changes.GRADES
+    | Changes.PEOPLE
+    | Changes.DISCUSSIONS
+    | Changes.ANNOUNCEMENTS
+    | Changes.MATERIALS
+    | Changes.SUBMISSIONS
+    | Changes.PROGRESS
+)
+"""The kinds of ledger change after which the inbox must be reloaded."""
+MAX_QUESTIONS = 20
+MAX_UNGROUPED = 5  # More new materials or assignments in one course become a single item.
+SYNC_NOTICE_DELAY_MS = 60_000  # Commands that sync within this time are not reported.
+OFFLINE_NOTICE_DELAY_MS = 7 * DAY_MS
+COPY_NOTICE_TTL_MS = 120 * DAY_MS  # Outlasts the summer holidays.
+REPLY_NOTICE_TTL_MS = 7 * DAY_MS
+CONFLICT_NOTICE_TTL_MS = 7 * DAY_MS  # Unresolved conflicts stop being reported after this.
+
+
+class InboxKind(StrEnum):
+    """The subject of an inbox item, which determines its label and the page it opens."""
+
+    FEEDBACK = "feedback"
+    REPLY = "reply"
+    CLASS_ANSWER = "class_answer"
+    ANNOUNCEMENT = "announcement"
+    MATERIAL = "material"
+    ASSIGNMENT = "assignment"
+    REJECTED = "rejected"
+    UNSYNCED = "unsynced"
+    PENDING_REWRAP = "pending_rewrap"
+    CONFLICT = "conflict"
+    GRADE_CONFLICT = "grade_conflict"
+    QUESTION = "question"
+    LATE = "late"
+    HELD = "held"
+    REGRADE = "regrade"
+    CLAIM = "claim"
+    TRANSFER = "transfer"
+    COPY_COURSE = "copy_course"
+    YEAR_END = "year_end"
+    BACKUP = "backup"
+    MACHINE = "machine"
+    ALARM = "alarm"
+
+
+@dataclass(frozen=True, slots=True)
+class InboxItem:
+    """One notification.
+
+    Attributes:
+        key: Identifies the item across reloads.
+        timestamp_ms: Time of the event in ms UTC, or 0 if it has none.
+        number: Id of the record to open. Its type depends on `kind`. A group has none.
+        course: Id of the related course, or 0.
+    """
+
+    kind: InboxKind
+    key: Hashable
+    title: str
+    subtitle: str
+    timestamp_ms: int = 0
+    number: int = 0
+    course: int = 0
+    student: int | None = None
+
+
+async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
+    """Return the user's notifications: those without a timestamp first, then newest first."""
+    role = session.person.role
+    if role == Role.STUDENT:
+        overview = await load_student_overview(session)
+        items, announcements = (
+            [
+                *_student_items(overview),
+                *await _assignment_items(session, overview.due),
+                *await _submission_conflict_items(session),
+            ],
+            overview.announcements,
+        )
+    else:
+        accommodations = await load_accommodations(session)
+        items = [
+            *await _question_items(session),
+            *await _transfer_items(session),
+            *await _copy_course_items(session),
+            *await _late_submission_items(
+                session, await session.query(list_late_submissions, session.person.number, accommodations)
+            ),
+            *await _claim_items(session, accommodations),
+            *await _held_items(session, accommodations),
+        ]
+        items += await _edit_conflict_items(session)
+        items += await _grade_conflict_items(session)
+        announcements = await list_recent_announcements(session)
+    if role == Role.ADMINISTRATOR:
+        items += await _administrator_items(session)
+    items += await _regrade_items(session)
+    items += _announcement_items(session, announcements)
+    items += _outbox_items(await session.outbox())
+    return _sort_items(items)
+
+
+async def reload_submission_items(
+    session: Session, inbox: Sequence[InboxItem], assignments: Collection[int]
+) -> tuple[InboxItem, ...]:
+    """Update a staff member's inbox after students have submitted to these assignments."""
+    accommodations = await load_accommodations(session)
+    items = [
+        item
+        for item in inbox
+        if item.kind not in (InboxKind.CLAIM, InboxKind.HELD)
+        and not (item.kind == InboxKind.LATE and item.number in assignments)
+    ]
+    for assignment in assignments:
+        items += await _late_submission_items(
+            session,
+            await session.query(
+                list_late_assignment_submissions, assignment, session.person.number, accommodations
+            ),
+        )
+    items += await _claim_items(session, accommodations)
+    items += await _held_items(session, accommodations)
+    return _sort_items(items)
+
+
+def _sort_items(items: Sequence[InboxItem]) -> tuple[InboxItem, ...]:
+    return tuple(sorted(items, key=lambda item: (item.timestamp_ms != 0, -item.timestamp_ms)))
+
+
+def _group_by_course(items: Sequence[InboxItem], title: Callable[[int], str]) -> list[InboxItem]:
+    """Replace each course's items with one if there are many. `title` gives its template for a count."""
+    courses: dict[int, list[InboxItem]] = {}
+    for item in _sort_items(items):
+        courses.setdefault(item.course, []).append(item)
+    for course, group in courses.items():
+        if (n := len(group)) > MAX_UNGROUPED:
+            courses[course] = [replace(group[0], title=title(n).format(n=n), number=0)]
+    return [item for group in courses.values() for item in group]
+
+
+def _student_items(overview: StudentOverview) -> list[InboxItem]:
+    items = [
+        InboxItem(
+            InboxKind.FEEDBACK,
+            (InboxKind.FEEDBACK, row.assignment, row.released_at),
+            _("Feedback on “{title}”").format(title=row.title),
+            row.course_title,
+            row.released_at or 0,
+            row.assignment,
+            row.course,
+        )
+        for row in overview.feedback
+        if row.has_unread_grade
+    ]
+    for reply in overview.replies:
+        subtitle = reply.assignment_title or reply.course_title
+        if reply.to_class or reply.question is None:
+            kind, number = InboxKind.CLASS_ANSWER, reply.item
+            title = _("Answer shared with the class: “{title}”").format(title=reply.title)
+        else:
+            kind, number = InboxKind.REPLY, reply.question
+            title = _("{name} replied to your question").format(name=reply.name)
+        key = (kind, reply.item)
+        items.append(InboxItem(kind, key, title, subtitle, reply.timestamp, number, reply.course))
+    materials = [
+        InboxItem(
+            InboxKind.MATERIAL,
+            (InboxKind.MATERIAL, row.material, row.timestamp),
+            (_("New material: “{title}”") if row.read is None else _("Updated material: “{title}”")).format(
+                title=row.content.title
+            ),
+            row.course_title,
+            row.timestamp,
+            row.material,
+            row.course,
+        )
+        for row in overview.materials
+    ]
+    items += _group_by_course(
+        materials, lambda n: ngettext("{n} new or updated material", "{n} new or updated materials", n)
+    )
+    items += [
+        InboxItem(
+            InboxKind.PENDING_REWRAP,
+            (InboxKind.PENDING_REWRAP, row.course),
+            ngettext(
+                "{n} earlier item will be available after an instructor signs in",
+                "{n} earlier items will be available after an instructor signs in",
+                row.items,
+            ).format(n=row.items),
+            row.title,
+            course=row.course,
+            number=row.course,
+        )
+        for row in overview.pending_rewraps
+    ]
+    return items
+
+
+async def _assignment_items(session: Session, outstanding: Sequence[SubmissionStatusRow]) -> list[InboxItem]:
+    """Return an item per assignment that the student has not opened yet, or must resubmit."""
+    unseen = await load_unseen_assignments(session, outstanding)
+    returned: list[InboxItem] = []
+    new: list[InboxItem] = []
+    for row in outstanding:
+        if row.needs_resubmission:
+            title, timestamp = _("Resubmission requested: “{title}”"), row.released_at or 0
+        elif row.assignment in unseen:
+            title, timestamp = _("New assignment: “{title}”"), unseen[row.assignment]
+        else:
+            continue
+        kind, title = InboxKind.ASSIGNMENT, title.format(title=row.title)
+        key = (kind, row.assignment, row.submission)
+        items = returned if row.needs_resubmission else new
+        items.append(InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course))
+    return returned + _group_by_course(
+        new, lambda n: ngettext("{n} new assignment", "{n} new assignments", n)
+    )
+
+
+async def _submission_conflict_items(session: Session) -> list[InboxItem]:
+    """Return an item per assignment where the student's latest submission is not the current one."""
+    since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS
+    versions: dict[int, list[SubmissionRow]] = {}
+    for row in await session.query(list_student_submissions, session.person.number, ()):
+        versions.setdefault(row.assignment, []).append(row)
+    items = []
+    for assignment, rows in versions.items():
+        last = rows[0] if rows[0].held else find_conflicting_version(rows)
+        if last is not None and last.timestamp >= since:
+            template = (
+                _("Your submission arrived after closing: “{title}”")
+                if last.held
+                else _("Your latest submission will not be graded: “{title}”")
+            )
+            title = template.format(title=last.title)
+            key, subtitle = (InboxKind.CONFLICT, last.submission), rows[0].course_title
+            items.append(
+                InboxItem(
+                    InboxKind.CONFLICT, key, title, subtitle, last.timestamp, assignment, rows[0].course
+                )
+            )
+    return items
+
+
+async def _regrade_items(session: Session) -> list[InboxItem]:
+    """Return a grader's unanswered regrade requests, or a student's recent replies."""
+    person = session.person.number
+    if session.person.role is Role.STUDENT:
+        rows = await session.query(list_regrade_replies, person, await session.now_ms() - REPLY_NOTICE_TTL_MS)
+        kind, title = InboxKind.FEEDBACK, _("Your regrade request was answered: “{title}”")
+    else:
+        rows = await session.query(list_open_regrade_requests, person)
+        kind, title = InboxKind.REGRADE, _("Regrade request: “{title}”")
+    return [
+        InboxItem(
+            kind,
+            (kind, row.item),
+            title.format(title=row.title),
+            row.course_title,
+            row.timestamp,
+            row.assignment,
+            row.course,
+            row.student,
+        )
+        for row in rows
+    ]
+
+
+async def _transfer_items(session: Session) -> list[InboxItem]:
+    return [
+        InboxItem(
+            InboxKind.TRANSFER,
+            (InboxKind.TRANSFER, row.offer),
+            _("Grades offered for {name}").format(name=row.name),
+            row.course_title,
+            row.timestamp,
+            course=row.course,
+        )
+        for row in await session.query(list_open_offers, session.person.number)
+    ]
+
+
+async def _copy_course_items(session: Session) -> list[InboxItem]:
+    since = await session.now_ms() - COPY_NOTICE_TTL_MS
+    return [
+        InboxItem(
+            InboxKind.COPY_COURSE,
+            (InboxKind.COPY_COURSE, row.course),
+            _("Copy your archived course for the new school year"),
+            row.title,
+            row.archived_at,
+            course=row.course,
+        )
+        for row in await session.query(list_copy_invitations, session.person.number, since)
+    ]
+
+
+async def _question_items(session: Session) -> list[InboxItem]:
+    return [
+        InboxItem(
+            InboxKind.QUESTION,
+            (InboxKind.QUESTION, thread.question, thread.last_timestamp),
+            _("{name} is waiting for a reply").format(name=thread.name),
+            thread.assignment_title or thread.course_title,
+            thread.last_timestamp,
+            thread.question,
+            thread.course,
+        )
+        for thread in await list_unanswered_threads(session, limit=MAX_QUESTIONS)
+    ]
+
+
+async def _late_submission_items(
+    session: Session, statuses: Sequence[SubmissionStatusRow]
+) -> list[InboxItem]:
+    """Return an item per assignment that has ungraded late submissions."""
+    late: dict[int, list[SubmissionStatusRow]] = {}
+    for row in await excuse_granted_time(session, statuses):
+        if row.is_late:
+            late.setdefault(row.assignment, []).append(row)
+    items = []
+    for assignment, rows in late.items():
+        n, newest = len(rows), max(row.submitted or 0 for row in rows)
+        title = ngettext(
+            "{n} late submission to review: “{title}”", "{n} late submissions to review: “{title}”", n
+        ).format(n=n, title=rows[0].title)
+        key = (InboxKind.LATE, assignment, newest)
+        subtitle, course = rows[0].course_title, rows[0].course
+        items.append(InboxItem(InboxKind.LATE, key, title, subtitle, newest, assignment, course))
+    return items
+
+
+async def _held_items(session: Session, accommodations: Accommodations) -> list[InboxItem]:
+    """Return an item per student whose work arrived after closing, until it is accepted or graded."""
+    statuses = await session.query(list_held_statuses, session.person.number, accommodations)
+    by_version = {status.held: status for status in statuses if status.held}
+    items = []
+    for version in await session.query(list_submissions_by_id, tuple(by_version)) if by_version else ():
+        status = by_version[version.submission]
+        if (status.released_at or 0) > version.timestamp:
+            continue
+        title = _("Work by {name} arrived after closing: “{title}”").format(
+            name=status.name, title=status.title
+        )
+        key = (InboxKind.HELD, version.submission)
+        items.append(
+            InboxItem(
+                InboxKind.HELD,
+                key,
+                title,
+                status.course_title,
+                version.timestamp,
+                status.assignment,
+                status.course,
+                status.student,
+            )
+        )
+    return items
+
+
+async def _claim_items(session: Session, accommodations: Accommodations) -> list[InboxItem]:
+    """Return an item per assignment with claims for submissions lost in disaster recovery."""
+    return [
+        InboxItem(
+            InboxKind.CLAIM,
+            (InboxKind.CLAIM, row.assignment, row.newest),
+            ngettext(
+                "{n} lost submission claim to review: “{title}”",
+                "{n} lost submission claims to review: “{title}”",
+                row.claims,
+            ).format(n=row.claims, title=row.title),
+            row.course_title,
+            row.newest,
+            row.assignment,
+            row.course,
+        )
+        for row in await session.query(list_pending_claims, session.person.number, accommodations)
+    ]
+
+
+async def _edit_conflict_items(session: Session) -> list[InboxItem]:
+    """Return an item per record where the user's edit lost to a concurrent one.
+
+    A queued edit may commit long after its dialog has closed, so the conflict is reported here.
+    """
+    since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS
+    items = {}
+    rows = await session.query(list_edit_conflicts, session.person.number, since)
+    for row in (*rows, *await list_override_conflicts(session, since)):
+        title = (
+            _("Your change for {name} was not applied: “{title}”")
+            if row.student
+            else _("Your change was not applied: “{title}”")
+        )
+        items[row.item, row.student] = InboxItem(
+            InboxKind.CONFLICT,
+            (InboxKind.CONFLICT, row.losing_revision),
+            title.format(title=row.title, name=row.name),
+            row.course_title or session.school,
+            row.timestamp,
+            row.item if row.student else 0,
+            row.course,
+        )
+    return list(items.values())
+
+
+async def _grade_conflict_items(session: Session) -> list[InboxItem]:
+    """Tell a grader whose grade was not applied until they resolve it, and their colleague for a week."""
+    person, kind = session.person.number, InboxKind.GRADE_CONFLICT
+    since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS
+    items = [
+        InboxItem(
+            kind,
+            (kind, row.item),
+            _("You and a colleague edited the same gradebook cell"),
+            row.course_title,
+            row.timestamp,
+            course=row.course,
+        )
+        for row in await session.query(list_manual_conflicts, person)
+    ]
+    for row, _conflict in await load_grade_conflicts(session):
+        if row.author == person:
+            title = _("Your grade was not applied: “{title}”").format(title=row.title)
+        elif row.current_author == person and row.timestamp >= since:
+            title = _("{name} entered a different grade: “{title}”").format(
+                name=row.author_name, title=row.title
+            )
+        else:
+            continue
+        where = row.assignment, row.course, row.student
+        items.append(InboxItem(kind, (kind, row.grade), title, row.course_title, row.timestamp, *where))
+    return items
+
+
+async def _administrator_items(session: Session) -> list[InboxItem]:
+    items = []
+    if await is_awaiting_roster(session):
+        title = _("Import the new roster to finish the year end.")
+        items.append(InboxItem(InboxKind.YEAR_END, InboxKind.YEAR_END, title, _("People")))
+    cluster = await load_overview(session, include_tutors=False)
+    if cluster.status.alarm_text:
+        subtitle = _("Update needed") if cluster.status.is_outdated else _("Data mismatch")
+        items.append(
+            InboxItem(
+                InboxKind.ALARM,
+                (InboxKind.ALARM, cluster.status.alarm_text),
+                cluster.status.alarm_text,
+                subtitle,
+            )
+        )
+    now = time.time_ns() // 1_000_000
+    for machine in cluster.machines:
+        seen = machine.last_seen_ms
+        if machine.online or machine.guest or not machine.active or seen is None:
+            continue
+        if now - seen > OFFLINE_NOTICE_DELAY_MS:
+            title = _("{name} has been offline for more than a week").format(name=machine.name)
+            key = (InboxKind.MACHINE, machine.machine, seen)
+            items.append(InboxItem(InboxKind.MACHINE, key, title, _("Computers"), seen, machine.machine))
+    try:
+        state = await backup_api.get_backup_state(session)
+    except NodeRequestError:  # The node runs another version, which the Computers page reports.
+        return items
+    if state.overdue:
+        title = (
+            _("The school has not been backed up yet")
+            if state.last is None
+            else _("No recent backup has succeeded")
+        )
+        since = state.last.created_ms if state.last else 0
+        items.append(InboxItem(InboxKind.BACKUP, (InboxKind.BACKUP, since), title, _("Backups")))
+    return items
+
+
+def _announcement_items(session: Session, announcements: Sequence[AnnouncementRow]) -> list[InboxItem]:
+    return [
+        InboxItem(
+            InboxKind.ANNOUNCEMENT,
+            (InboxKind.ANNOUNCEMENT, row.announcement, row.revision),
+            _("Announcement: “{title}”").format(title=row.content.title),
+            row.course_title or session.school,
+            row.edited or row.timestamp,
+            row.announcement,
+            row.course,
+        )
+        for row in announcements
+        if row.new
+    ]
+
+
+def _outbox_items(outbox: tuple[OutboxItem, ...]) -> list[InboxItem]:
+    """Return items for rejected commands and for those that are slow to sync."""
+    items = [
+        InboxItem(
+            InboxKind.REJECTED,
+            (InboxKind.REJECTED, item.key),
+            _("Rejected: {label}").format(label=item.label),
+            outcome_message(item.code) if item.code is not None else "",
+            item.queued_ms,
+        )
+        for item in outbox
+        if item.state is ItemState.REJECTED
+    ]
+    cutoff = time.time_ns() // 1_000_000 - SYNC_NOTICE_DELAY_MS
+    unsynced = [
+        item
+        for item in outbox
+        if item.state in (ItemState.SAVED, ItemState.SENDING) and item.queued_ms < cutoff
+    ]
+    if unsynced:
+        title = ngettext("{n} item is waiting to sync", "{n} items are waiting to sync", len(unsynced))
+        subtitle = _("Syncing will continue automatically. Leave this computer on.")
+        oldest = min(item.queued_ms for item in unsynced)
+        key = (InboxKind.UNSYNCED, len(unsynced))
+        items.append(InboxItem(InboxKind.UNSYNCED, key, title.format(n=len(unsynced)), subtitle, oldest))
+    return items

@@ -1,0 +1,286 @@
+"""Encrypted local autosave, with one file per form or field.
+
+The key is derived from the user's private encryption key and file names are keyed hashes, so a copy of the
+folder reveals neither names nor contents. Each name starts with an ID of the key, so autosaves from before
+a key reset are recognised and never overwritten.
+"""
+
+import asyncio
+import contextlib
+import logging
+import secrets
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Annotated, TypeVar, cast
+
+import msgspec
+from msgspec import Meta
+
+from lms_desktop import wire
+from lms_desktop.client.errors import CannotDecryptError, ClientError, FileWriteError, InvalidInputError
+from lms_desktop.i18n import _
+from lms_desktop.system import filesystem
+from lms_desktop.trust.item_encryption import pad, unpad
+from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
+from lms_desktop.wire import InvalidDataError, Number, Record, WireError, decode, encode, required_version
+
+_KEY_TAG = domain_tag("draft-key")
+_NAME_TAG = domain_tag("draft-name")
+MAX_AUTOSAVE_BYTES = 4 << 20
+"""Maximum ciphertext size. Fits the file list of the largest submission, including local paths."""
+MAX_AUTOSAVES = 10_000
+MAX_DISCARDED = 20
+SAVE_DELAY_S = 0.25
+"""Counted from the first unsaved change, so that continuous typing is saved too."""
+
+D = TypeVar("D", bound=Record)
+T = TypeVar("T")
+
+_worker = ThreadPoolExecutor(1, "autosaves")
+log = logging.getLogger(__name__)
+
+
+class SavedText(Record):
+    """The autosaved contents of a single text field."""
+
+    text: str
+
+
+class SavedForm(Record):
+    """The autosaved contents of a form.
+
+    Attributes:
+        fields: (field name, current value) pairs.
+        bases: (field name, value before editing) pairs for the text fields.
+    """
+
+    fields: Annotated[tuple[tuple[str, str], ...], Meta(max_length=1000)]
+    bases: Annotated[tuple[tuple[str, str], ...], Meta(max_length=1000)] = ()
+
+
+class _AutosaveFile(Record):
+    """The plaintext of an autosave file. `version` is the rules version that its content requires."""
+
+    name: str
+    content: msgspec.Raw
+    version: Number
+
+
+def log_autosave_error(error: ClientError) -> None:
+    """Report an error where there is no window to show it."""
+    log.warning("%s", error.message)
+
+
+class LocalAutosaveStore:
+    """One user's autosaves. Reads see every earlier write, including those that `save_soon` has delayed.
+
+    Args:
+        on_error: Is told of unreadable autosaves and of delayed writes that failed.
+    """
+
+    def __init__(
+        self, folder: Path, secret: bytes, on_error: Callable[[ClientError], object] = log_autosave_error
+    ) -> None:
+        self._files = _AutosaveFiles(folder, secret)
+        self._on_error = on_error
+        self._pending: dict[str, Record | None] = {}
+        self._discarded: dict[str, Record] = {}
+        self._timer: asyncio.TimerHandle | None = None
+        self._flushing: asyncio.Task[None] | None = None
+
+    @property
+    def is_flushed(self) -> bool:
+        """Whether everything that was passed to `save_soon` is on disk."""
+        return not self._pending
+
+    def save_soon(self, name: str, autosave: Record | None) -> None:
+        """Write the content, or delete it if it is None, after `SAVE_DELAY_S`. Call it on each keystroke."""
+        self._pending[name] = autosave
+        if self._timer is None:
+            self._timer = asyncio.get_event_loop().call_later(SAVE_DELAY_S, self._start_flush)
+
+    async def flush(self) -> None:
+        """Do the delayed writes now. One that fails is reported, and stays in memory for the next time."""
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+        for name in filter(self._pending.__contains__, list(self._pending)):
+            autosave = self._pending[name]
+            try:
+                await self._call(self._files.write, name, autosave)
+            except ClientError as error:
+                self._on_error(error)
+            else:
+                if self._pending.get(name) is autosave:
+                    self._pending.pop(name, None)
+
+    async def save(self, name: str, autosave: Record) -> None:
+        """Write an autosave atomically and fsync it, replacing any autosave with the same name.
+
+        Raises:
+            InvalidInputError: The autosave exceeds `MAX_AUTOSAVE_BYTES`.
+            FileWriteError: The file cannot be written, or the one that it replaces cannot be read.
+        """
+        self._pending.pop(name, None)
+        await self._call(self._files.write, name, autosave)
+
+    async def delete(self, name: str) -> None:
+        """Delete an autosave, ignoring errors."""
+        self._pending.pop(name, None)
+        with contextlib.suppress(FileWriteError):
+            await self._call(self._files.write, name, None)
+
+    def discard(self, name: str, autosave: Record) -> None:
+        """Delete an autosave at the user's request, and keep its content in memory for `undo_discard`."""
+        self.save_soon(name, None)
+        self._discarded[name] = autosave
+        if len(self._discarded) > MAX_DISCARDED:
+            del self._discarded[next(iter(self._discarded))]
+
+    def can_undo_discard(self, name: str) -> bool:
+        """Return whether an autosave was discarded recently."""
+        return name in self._discarded
+
+    def undo_discard(self, name: str) -> None:
+        """Bring a discarded autosave back, if `can_undo_discard`."""
+        if name in self._discarded:
+            self.save_soon(name, self._discarded.pop(name))
+
+    async def load(self, name: str, record_type: type[D]) -> D | None:
+        """Return the named autosave or None. A damaged one is reported and set aside, so that work can go on.
+
+        Raises:
+            FileWriteError: An I/O error occurred, or the autosave needs a newer version. It is kept.
+        """
+        if name in self._pending:
+            return cast(D | None, self._pending[name])
+        return await self._call(self._files.load, name, record_type)
+
+    async def load_all(self, prefix: str, record_type: type[D]) -> dict[str, D]:
+        """Return the autosaves that `names` lists, by name. Raises as `load`."""
+        autosaves = {name: await self.load(name, record_type) for name in await self.names(prefix)}
+        return {name: autosave for name, autosave in autosaves.items() if autosave is not None}
+
+    async def names(self, prefix: str) -> list[str]:
+        """Return the sorted names that start with `prefix`. Unreadable files are reported and skipped."""
+        pending = {name: autosave is not None for name, autosave in self._pending.items()}
+        exists = dict.fromkeys(await self._call(self._files.names), True) | pending
+        return sorted(name for name in exists if exists[name] and name.startswith(prefix))
+
+    async def report_earlier_keys(self) -> None:
+        """Report, once per key reset, that this computer has autosaves from before it."""
+        await self._call(self._files.find_earlier_keys)
+
+    def _start_flush(self) -> None:
+        self._flushing = asyncio.create_task(self.flush())
+
+    async def _call(self, function: Callable[..., T], *arguments: object) -> T:
+        """Do I/O in one thread, in call order, so that a slow write never overtakes a later one."""
+        try:
+            return await asyncio.get_running_loop().run_in_executor(_worker, function, *arguments)
+        finally:
+            while self._files.problems:
+                self._on_error(self._files.problems.pop())
+
+
+class _AutosaveFiles:
+    """The blocking part of `LocalAutosaveStore`. `problems` collects what the user has yet to be told."""
+
+    def __init__(self, folder: Path, secret: bytes) -> None:
+        self._folder = folder
+        self._key = keyed_hash(secret, _KEY_TAG)
+        self._key_id = keyed_hash(self._key, _KEY_TAG).hex()[:8]
+        self._skipped: set[Path] = set()
+        self.problems: list[ClientError] = []
+
+    def write(self, name: str, autosave: Record | None) -> None:
+        ciphertext = encrypt(self._key, pad(encode((name, autosave, required_version(autosave)))), b"")
+        if len(ciphertext) > MAX_AUTOSAVE_BYTES:
+            raise InvalidInputError(
+                _("This draft is too long to save."),
+                hint=_("Shorten it or copy it into a file."),
+            )
+        path = self._path(name)
+        try:
+            self._read_supported(path)  # never overwrite what cannot be read
+            if autosave is None:
+                filesystem.remove(path, missing_ok=True)
+            else:
+                self._folder.mkdir(parents=True, exist_ok=True)
+                filesystem.write_atomically(path, ciphertext)
+        except OSError as error:
+            raise FileWriteError(
+                _("Your draft could not be saved: {strerror}.").format(strerror=error.strerror or error),
+                location=str(self._folder),
+                hint=_("Free up disk space, then continue typing to save it again."),
+            ) from error
+
+    def load(self, name: str, record_type: type[D]) -> D | None:
+        path = self._path(name)
+        try:
+            if (autosave := self._read_supported(path)) is not None:
+                with contextlib.suppress(WireError):
+                    return decode(record_type, bytes(autosave.content), limit=MAX_AUTOSAVE_BYTES)
+                self._set_aside(path)
+        except OSError as error:
+            raise self._read_error(error) from error
+        return None
+
+    def names(self) -> list[str]:
+        names = []
+        for path in sorted(self._folder.glob(f"{self._key_id}-*.draft"))[:MAX_AUTOSAVES]:
+            try:
+                if (autosave := self._read(path)) is not None:
+                    names.append(autosave.name)
+            except OSError as error:
+                if path not in self._skipped:
+                    self._skipped.add(path)
+                    self.problems.append(self._read_error(error))
+        return names
+
+    def find_earlier_keys(self) -> None:
+        key_ids = {path.name.partition("-")[0] for path in self._folder.glob("*.draft")} - {self._key_id}
+        for marker in (self._folder / f"{key_id}.reported" for key_id in key_ids):
+            if not marker.exists():
+                text = _("Drafts left on this computer before your passphrase was reset cannot be opened.")
+                hint = _("Submitted and synced work is not affected. Type any other drafts again.")
+                self.problems.append(CannotDecryptError(text, hint=hint))
+                with contextlib.suppress(OSError):  # at worst, it is reported again
+                    marker.touch()
+
+    def _path(self, name: str) -> Path:
+        digest = keyed_hash(self._key, _NAME_TAG, name.encode()).hex()[:32]
+        return self._folder / f"{self._key_id}-{digest}.draft"
+
+    def _read_supported(self, path: Path) -> _AutosaveFile | None:
+        autosave = self._read(path)
+        if autosave is not None and autosave.version > wire.RULES_VERSION:
+            hint = _("A newer version saved a draft here. It has been kept.")
+            raise FileWriteError(_("Update LMS Desktop to open this."), hint=hint)
+        return autosave
+
+    def _read(self, path: Path) -> _AutosaveFile | None:
+        if not path.exists():
+            return None
+        with contextlib.suppress(InvalidDataError):
+            if path.stat().st_size <= MAX_AUTOSAVE_BYTES:
+                plaintext = unpad(decrypt(self._key, filesystem.read(path), b""))
+                autosave = decode(_AutosaveFile, plaintext, limit=MAX_AUTOSAVE_BYTES)
+                if self._path(autosave.name) == path:
+                    return autosave
+        self._set_aside(path)
+        return None
+
+    def _set_aside(self, path: Path) -> None:
+        filesystem.replace(path, path.with_suffix(f".{secrets.token_hex(4)}.damaged"))
+        text = _("A draft on this computer is damaged and cannot be opened.")
+        hint = _("Its file has been kept. Check your unsent work, and ask IT support to check the disk.")
+        self.problems.append(CannotDecryptError(text, location=str(self._folder), hint=hint))
+
+    def _read_error(self, error: OSError) -> FileWriteError:
+        return FileWriteError(
+            _("Your draft could not be loaded: {strerror}.").format(strerror=error.strerror or error),
+            location=str(self._folder),
+            hint=_("It has not been deleted. Close this page and try again in a moment."),
+        )

@@ -1,0 +1,170 @@
+"""What a row of the plan says about its item."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from urllib.parse import urlsplit
+
+from lms_desktop.client.courses.course import format_assignment_status
+from lms_desktop.client.courses.drafts import Draft
+from lms_desktop.client.courses.plan import Plan, PlanItem, count_progress
+from lms_desktop.client.formatting import (
+    format_availability,
+    format_due,
+    format_last_deadline,
+    format_schedule,
+    format_size,
+    now_ms,
+)
+from lms_desktop.client.grading.points import format_grading
+from lms_desktop.file_types import FileType, file_type
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.protocol.tutor import DocumentStatus, IndexState
+from lms_desktop.school.courses.plan_items import ItemKind, ItemSummary
+from lms_desktop.school.deadlines import DeadlineSource, has_passed
+
+KINDS = {
+    ItemKind.PAGE: (N_("Page"), "page"),
+    ItemKind.FILE: (N_("File"), "paperclip"),
+    ItemKind.LINK: (N_("Link"), "globe"),
+    ItemKind.ASSIGNMENT: (N_("Assignment"), "assignment"),
+    ItemKind.QUIZ: (N_("Quiz"), "quiz"),
+    ItemKind.SUBHEADING: (N_("Subheading"), "text"),
+    ItemKind.SECTION: (N_("Section"), "book"),
+}
+"""Each kind's name and icon, in the order of the Add menu."""
+_INDEX_STATES = {
+    IndexState.PENDING: N_("Tutor: waiting"),
+    IndexState.INDEXED: N_("Tutor: indexed"),
+    IndexState.PARTIAL: N_("Tutor: partly indexed"),
+    IndexState.SKIPPED: N_("Tutor: not indexed"),
+}
+
+
+def item_icon(item: PlanItem) -> str:
+    """Return the name of an item's icon."""
+    is_recording = item.kind is ItemKind.FILE and file_type(item.summary.text) is FileType.MEDIA
+    return "video" if is_recording else KINDS[item.kind][1]
+
+
+@dataclass
+class PlanLabels:
+    """Describes the items of a plan.
+
+    Attributes:
+        completions: For instructors, how many students have done each record.
+        index_statuses: For instructors, whether the tutor has read each material.
+        solved: By stable ID, the title and last deadline (Unix ms) of assignments with unreleased solutions.
+    """
+
+    plan: Plan
+    zone: str
+    shows_progress: bool
+    next_item: PlanItem | None = None
+    completions: dict[int, int] = field(default_factory=dict)
+    index_statuses: dict[int, DocumentStatus] = field(default_factory=dict)
+    solved: dict[int, tuple[str, int | None]] = field(default_factory=dict)
+
+    def details(self, item: PlanItem) -> list[str]:
+        """Return the phrases that go with an item's title."""
+        if item.is_erased:
+            return [_("This was erased by an administrator.")]
+        if item.is_heading:
+            return self._section_details(item) if item.kind is ItemKind.SECTION else []
+        if not item.record and item.draft is None:
+            return [_("Try again when syncing has finished.")]
+        if item.solves:
+            title, deadline = self.solved.get(item.solves, ("", None))
+            kind = _("Solutions for “{title}”").format(title=title) if title else _("Solutions")
+            parts = [kind, format_last_deadline(deadline, self.zone)]
+        else:
+            parts = self._work_details(item) if item.is_coursework else [_describe_material(item.summary)]
+        course, count = self.plan.course, self.completions.get(item.record, 0)
+        if course.teaches and item.summary.selected_only:
+            parts.append(_("assigned to nobody") if item.needs_selection else _("for selected students"))
+        if course.is_staff and course.students and item.record and not item.archived:
+            parts.append(
+                ngettext("{n} submission", "{n} submissions", count).format(n=count)
+                if item.is_coursework
+                else _("Read by {read} of {students}").format(read=count, students=course.students)
+            )
+        if item.kind in (ItemKind.PAGE, ItemKind.FILE) and (status := self.index_statuses.get(item.record)):
+            parts += [_(_INDEX_STATES[status.state]), str(status.note)]
+        if isinstance(item.draft, Draft) and item.draft.row.conflicting:
+            parts.append(_("conflicts with another edit"))
+        return list(filter(None, parts))
+
+    def _work_details(self, item: PlanItem) -> list[str]:
+        due = format_due(item.due, self.zone, now_ms())
+        if item.status and item.status.reason is DeadlineSource.EXTENSION:
+            due += " " + _("(extended)")
+        has_points = item.record or item.summary.points  # those of a quiz draft depend on the bank
+        return [_(KINDS[item.kind][0]), due, format_grading(item.summary) if has_points else ""]
+
+    def _section_details(self, section: PlanItem) -> list[str]:
+        contents = self.plan.contents[section.plan_id]
+        done, total = count_progress(contents)
+        if self.shows_progress:
+            return [format_progress(done, total)] if total else []
+        parts = [ngettext("{n} item", "{n} items", total).format(n=total)]
+        if drafts := sum(not item.record for item in contents):
+            parts.append(ngettext("{n} draft", "{n} drafts", drafts).format(n=drafts))
+        if not section.record and any(item.record and not item.archived for item in contents):
+            parts.append(_("students see its published items"))
+        return parts
+
+    def badges(self, item: PlanItem) -> list[tuple[str, str]]:
+        """Return the (text, tone) of an item's status labels."""
+        if item.archived:
+            return [(_("Archived"), "")]
+        if item.scheduled_at is not None:
+            return [(format_schedule(item.scheduled_at, self.zone), "accent")]
+        if not item.record:
+            return [(_("Draft"), "warning")] if self.plan.course.is_staff else []
+        badges = [(_("Up next"), "accent")] if item is self.next_item else []
+        if item.row.is_updated:
+            badges.append((_("Updated"), "warning"))
+        if (status := item.status) is not None:
+            if status.exempt:
+                return [(_("Exempt"), "")]
+            state = format_assignment_status(status, now_ms(), self.zone)
+            tone = (
+                "success" if item.is_done else "danger" if has_passed(status.enforced_due, now_ms()) else ""
+            )
+            badges.append((state[:1].upper() + state[1:], "warning" if status.needs_resubmission else tone))
+        availability = format_availability(item.availability, now_ms(), self.zone)
+        return [*badges, (availability, "warning")] if availability else badges
+
+    def is_done(self, item: PlanItem) -> bool | None:
+        """Return whether the student has finished an item or a section, or None if that does not apply."""
+        done, total = count_progress(self.plan.contents.get(item.plan_id, [item]))
+        return done == total if self.shows_progress and total else None
+
+    def can_release(self, item: PlanItem) -> bool:
+        """Return whether these are solutions whose assignment is over for every student."""
+        _title, deadline = self.solved.get(item.solves or 0, ("", None))
+        return deadline is not None and has_passed(deadline, now_ms())
+
+
+def format_progress(done: int, total: int) -> str:
+    """Say how many items a student has done."""
+    return _("{done} of {total} done").format(done=done, total=total)
+
+
+def _describe_material(summary: ItemSummary) -> str:
+    if summary.kind is ItemKind.LINK:
+        return _("Link to {host}").format(host=link_host(summary.text))
+    if summary.kind is ItemKind.PAGE:
+        return _("Page")
+    count, size = summary.files, format_size(summary.size)
+    if count == 1 or file_type(summary.text) is FileType.MEDIA:
+        return f"{summary.text}, {size}"
+    return ngettext("{n} file, {size}", "{n} files, {size}", count).format(n=count, size=size)
+
+
+def link_host(url: str) -> str:
+    """Return the host that a link leads to, or "" if the link is malformed."""
+    try:
+        return urlsplit(url.replace("\\", "/")).hostname or ""  # browsers read a backslash as a slash
+    except ValueError:
+        return ""

@@ -1,0 +1,75 @@
+"""Imports and exports question files off the event loop."""
+
+import asyncio
+from collections.abc import Callable, Iterable, Sequence
+from itertools import islice
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.quiz import MAX_BANK_ITEMS
+from lms_desktop.client.errors import InvalidInputError, as_input_error
+from lms_desktop.client.files.preflight import read_limited
+from lms_desktop.client.files.printouts import write_file
+from lms_desktop.i18n import _, format_integer
+from lms_desktop.import_export.questions.conversion import ConvertedItem, content_key, fit_to_school
+from lms_desktop.import_export.questions.moodle_export import MoodleExport
+from lms_desktop.import_export.questions.reader import MAX_IMPORT_BYTES, read_questions
+from lms_desktop.wire import RULES_VERSION
+
+_STEP: Final = 50  # questions between progress reports and chances to cancel
+
+
+async def read_question_file(
+    path: Path,
+    existing: Iterable[QuizItem],
+    on_progress: Callable[[int], None] = lambda _count: None,
+    rules_version: int = RULES_VERSION,
+) -> list[ConvertedItem]:
+    """Convert a file for a school with this rules version, without storing anything.
+
+    Questions without a category get the file's name. Those that are in `existing` are listed as skipped, so
+    that a corrected file can be imported again.
+
+    Raises:
+        InvalidFileError: The file is unreadable or too large.
+        InvalidInputError: It has no questions, or too many.
+    """
+    reader = read_questions(await asyncio.to_thread(read_limited, path, MAX_IMPORT_BYTES))
+    known = await asyncio.to_thread(frozenset, map(content_key, list(existing)))
+    results: list[ConvertedItem] = []
+    with as_input_error():
+        while step := await asyncio.to_thread(lambda: list(islice(reader, _STEP))):
+            for result in step:
+                item, lost = fit_to_school(result.item, rules_version)
+                result = result._replace(item=item, notes=result.notes + lost)
+                if item and content_key(item) in known:
+                    result = result._replace(item=None, notes=(_("It is already in the bank."),))
+                elif item and not item.category:
+                    result = result._replace(item=replace(item, category=path.stem.strip()))
+                results.append(result)
+            if len(results) > MAX_BANK_ITEMS:
+                message = _("The file has more than {count} questions.").format(
+                    count=format_integer(MAX_BANK_ITEMS)
+                )
+                raise InvalidInputError(message, hint=_("Export fewer questions at a time."))
+            on_progress(len(results))
+    return results
+
+
+async def export_questions(
+    path: Path, items: Sequence[QuizItem], on_progress: Callable[[int], None] = lambda _count: None
+) -> list[ConvertedItem]:
+    """Write Moodle XML and return the questions that differ in it. Cancelling writes nothing.
+
+    Raises:
+        FileWriteError: The file cannot be written.
+    """
+    export = MoodleExport()
+    for start in range(0, len(items), _STEP):
+        on_progress(start)
+        await asyncio.to_thread(export.add, items[start : start + _STEP])
+    await asyncio.to_thread(lambda: write_file(path, export.to_bytes()))
+    return export.report

@@ -1,0 +1,204 @@
+"""Reads the settings that Canvas adds to a cartridge. See https://canvas.instructure.com/xsd/cccv1p0.xsd."""
+
+import json
+import re
+from datetime import UTC, datetime
+from math import ceil
+
+from lms_desktop.assessment.grading_scheme import (
+    HUNDRED_PERCENT,
+    MAX_LABEL_LENGTH,
+    GradeCategory,
+    GradingScheme,
+    LatePolicy,
+    ScaleStep,
+)
+from lms_desktop.assessment.quiz import QuizPlan, QuizSettings
+from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.entries import (
+    SourceCourse,
+    SourceCriterion,
+    SourceItem,
+    dropped_settings,
+    reporting_errors,
+)
+from lms_desktop.import_export.courses.parsing import (
+    child,
+    clean_title,
+    hundredths,
+    integer,
+    is_set,
+    plain_text,
+)
+from lms_desktop.import_export.questions.xml_tree import Element, child_text
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.quizzes.bank import QuizDraft
+
+_PAGES_TAB = 2
+_RESTRICTIONS = (
+    "unlock_at",
+    "delayed_post_at",
+    "module_locked",
+    "only_visible_to_overrides",
+    "require_sequential_progress",
+    "access_code",
+    "ip_filter",
+)
+
+
+def read_visibility(entry: SourceItem, settings: Element) -> None:
+    """Read the settings of a module, a module item, a page, a topic, an assignment or a quiz."""
+    if (
+        child_text(settings, "workflow_state", "active") not in ("active", "published")
+        or child_text(settings, "available") == "false"
+        or is_set(settings, "hide_from_students")
+    ):
+        entry.hide()
+    elif any(is_set(settings, tag) for tag in _RESTRICTIONS) or settings.xpath("prerequisites/*"):
+        entry.restrict()
+
+
+def hides_pages(settings: Element) -> bool:
+    """Return whether the course's navigation hides the list of pages, or is unreadable."""
+    try:
+        tabs = json.loads(child_text(settings, "tab_configuration") or "[]")
+        return any(str(tab["id"]) == str(_PAGES_TAB) and tab.get("hidden") for tab in tabs)
+    except (ValueError, LookupError, TypeError, RecursionError):
+        return True
+
+
+def _date(settings: Element, tag: str) -> int:
+    """Return ms UTC, or 0. Canvas writes UTC without a suffix."""
+    if not (text := child_text(settings, tag)):
+        return 0
+    time = datetime.fromisoformat(text.removesuffix(" UTC"))
+    return int(time.replace(tzinfo=time.tzinfo or UTC).timestamp()) * 1000
+
+
+def _read_coursework(entry: SourceItem, settings: Element, dropped: dict[str, object]) -> None:
+    read_visibility(entry, settings)
+    entry.set_dates(_date(settings, "unlock_at"), _date(settings, "lock_at"))
+    is_counted = not is_set(settings, ".//omit_from_final_grade")
+    entry.category = child_text(settings, ".//assignment_group_identifierref") if is_counted else None
+    entry.note_dropped(
+        {
+            _("dates for particular students"): settings.xpath("assignment_overrides/*"),
+            **dropped,
+        }
+    )
+
+
+def read_assignment(entry: SourceItem, settings: Element, rubrics: Element) -> None:
+    types, grading = (
+        set(child_text(settings, "submission_types").split(",")),
+        child_text(settings, "grading_type"),
+    )
+    has_text = bool(types & {"online_text_entry", "online_url"})
+    entry.set_assignment(
+        0 if grading == "not_graded" else hundredths(settings, "points_possible"),
+        _date(settings, "due_at"),
+        is_typed=has_text and not types & {"online_upload", "media_recording"},
+        is_pass_fail=grading == "pass_fail",
+        suffixes=[] if has_text else re.findall(r"\w[\w.]*", child_text(settings, "allowed_extensions")),
+    )
+    key = child_text(settings, "rubric_identifierref")
+    criteria = rubrics.xpath("rubric[@identifier = $key]/criteria/criterion", key=key)
+    dropped: dict[str, object] = {
+        _("group work"): is_set(settings, "has_group_category"),
+        _("peer review"): is_set(settings, "peer_reviews"),
+        _("anonymous grading"): is_set(settings, "anonymous_grading"),
+        _("number of attempts"): integer(settings, "allowed_attempts") > 0,
+        _("grading scale"): grading in ("letter_grade", "gpa_scale"),
+        _("file types"): has_text and child_text(settings, "allowed_extensions"),
+        _("submission type"): not has_text and "online_upload" not in types,
+        _("rubric"): not criteria and (key or is_set(settings, "rubric_external_identifier")),
+    }
+    _read_coursework(entry, settings, dropped)
+    with reporting_errors(entry.notes.append):
+        entry.set_rubric(map(_read_criterion, criteria))
+    if "external_tool" in types:
+        entry.skip_unsupported("LTI")
+
+
+def _read_criterion(criterion: Element) -> SourceCriterion:
+    def describe(element: Element) -> str:
+        return ": ".join(
+            filter(
+                None, (plain_text(child_text(element, tag)) for tag in ("description", "long_description"))
+            )
+        )
+
+    factor = not is_set(criterion, "ignore_for_scoring")
+    levels = [
+        (describe(rating), factor * hundredths(rating, "points")) for rating in criterion.iter("rating")
+    ]
+    return SourceCriterion(describe(criterion), factor * hundredths(criterion, "points"), levels)
+
+
+def read_quiz(entry: SourceItem, meta: Element) -> None:
+    kind, policy = child_text(meta, "quiz_type"), child_text(meta, "scoring_policy", "keep_highest")
+    settings = QuizSettings(
+        practice=kind == "practice_quiz",
+        attempts=integer(meta, "allowed_attempts", 1),
+        minutes=ceil(hundredths(meta, "time_limit") / 100),
+        shuffle_questions=is_set(meta, "shuffle_questions"),
+        shuffle_options=is_set(meta, "shuffle_answers"),
+        counted_attempt="latest" if policy == "keep_latest" else "highest",
+        show_answers=child_text(meta, "show_correct_answers") != "false"
+        and child_text(meta, "hide_results") != "always",
+    )
+    assignment = child(meta, "assignment")
+    due = _date(meta, "due_at") or _date(assignment, "due_at")
+    points = hundredths(meta, "points_possible")
+    entry.quiz = QuizDraft(
+        clean_title(entry.title), "", due or NO_DUE_DATE, QuizPlan((), settings), points=points
+    )
+    dropped = {
+        _("password"): child_text(meta, "access_code"),
+        _("network restriction"): child_text(meta, "ip_filter"),
+        _("secure browser"): is_set(meta, "require_lockdown_browser"),
+        _("no going back"): is_set(meta, "cant_go_back"),
+        _("grading method for several attempts"): policy not in ("keep_highest", "keep_latest"),
+    }
+    _read_coursework(entry, meta, dropped)
+    read_visibility(entry, assignment)
+    if settings.practice and is_set(meta, "show_correct_answers_at"):
+        entry.restrict()
+    if kind.endswith("survey"):
+        entry.category = None
+        entry.notes.append(_("The survey becomes a quiz that does not count and is not anonymous."))
+
+
+def read_scheme(
+    course: SourceCourse, settings: Element, groups: Element, late: Element, standards: Element
+) -> None:
+    is_weighted = child_text(settings, "group_weighting_scheme") == "percent"
+    for group in sorted(groups, key=lambda group: integer(group, "position")):
+        course.categories[group.get("identifier")] = GradeCategory(
+            clean_title(child_text(group, "title"), MAX_LABEL_LENGTH),
+            hundredths(group, "group_weight") if is_weighted else HUNDRED_PERCENT,
+            integer(group, "rules/rule[drop_type='drop_lowest']/drop_count"),
+        )
+
+    def percent(name: str) -> int:
+        return hundredths(late, name) if is_set(late, f"{name}_enabled") else 0
+
+    deduction, missing = percent("late_submission_deduction"), percent("missing_submission_deduction")
+    is_hourly = child_text(late, "late_submission_interval") == "hour"
+    key = child_text(settings, "grading_standard_identifier_ref")
+    steps = json.loads(standards.xpath("string(*[@identifier = $key]/data)", key=key) or "[]")
+    course.scheme = GradingScheme(
+        weighted=is_weighted,
+        late=LatePolicy(0 if is_hourly else deduction),
+        missing_as_zero=missing == HUNDRED_PERCENT,
+        scale=tuple(ScaleStep(label, round(minimum * HUNDRED_PERCENT)) for label, minimum in steps),
+    )
+    course.notes += dropped_settings(
+        {
+            _("rules for dropping grades"): groups.xpath("*/rules/rule[drop_type != 'drop_lowest']"),
+            _("late penalty per hour"): deduction and is_hourly,
+            _("minimum grade for late or missing work"): 0 < missing < HUNDRED_PERCENT
+            or percent("late_submission_minimum_percent"),
+            _("grading scale"): is_set(settings, "grading_standard_enabled") and not steps,
+        }
+    )

@@ -1,0 +1,205 @@
+"""Writes IMS Common Cartridge 1.3 with its assignment extension.
+
+The standard has no due dates, rubrics or grade categories, so the cartridge also holds the `CourseModel`,
+from which this app restores them. That file, the questions (Moodle XML) and drafts are marked for instructors
+only.
+"""
+
+import re
+from collections.abc import Iterator
+from html import escape
+from typing import Final
+from urllib.parse import quote
+
+from lxml import etree
+from lxml.builder import ElementMaker
+from msgspec import json
+from msgspec.structs import replace
+
+from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.model import MODEL_FILE, CourseItem, CourseModel, CourseQuestion, Kind
+from lms_desktop.import_export.courses.parsing import clean_text
+from lms_desktop.import_export.questions.moodle_export import MoodleExport
+from lms_desktop.import_export.questions.xml_tree import Element
+from lms_desktop.import_export.report import ImportRow
+from lms_desktop.school.courses.assignments import GradingType, SubmissionType
+from lms_desktop.text.markdown import IMAGE_URL, ITEM_URL, content_to_html
+
+QUESTIONS_FILE: Final = "questions-moodle.xml"
+
+
+def _maker(namespace: str) -> ElementMaker:
+    return ElementMaker(namespace=namespace, nsmap={None: namespace})
+
+
+_CC: Final = _maker("http://www.imsglobal.org/xsd/imsccv1p3/imscp_v1p1")
+_LINK: Final = _maker("http://www.imsglobal.org/xsd/imsccv1p3/imswl_v1p3")
+_ASSIGNMENT: Final = _maker("http://www.imsglobal.org/xsd/imscc_extensions/assignment")
+_COURSE_LOM: Final = _maker("http://ltsc.ieee.org/xsd/imsccv1p3/LOM/manifest")
+_LOM: Final = _maker("http://ltsc.ieee.org/xsd/imsccv1p3/LOM/resource")
+
+
+class CartridgeWriter:
+    """Produces a cartridge's documents. The caller adds the files and images at the paths in the model.
+
+    Attributes:
+        report: What other systems get of each item, and the questions that differ in Moodle XML.
+    """
+
+    def __init__(self, model: CourseModel) -> None:
+        self.report: list[ImportRow] = []
+        self._model = model
+        self._resources = _CC.resources()
+        self._documents: list[tuple[str, bytes]] = []
+        self._targets = {item.plan_id: _main_path(item) for item in model.items}
+
+    def documents(self) -> Iterator[tuple[str, bytes]]:
+        """Yield (path, content) pairs, and fill in `report`."""
+        model = self._model
+        root, section = _CC.item(identifier="root"), None
+        for item in model.items:
+            self.report.append(replace(item, draft_reason="").with_notes(*self._limitations(item)).report_row)
+            if item.kind is Kind.SECTION or section is None:
+                is_section = item.kind is Kind.SECTION
+                section = (
+                    _heading(item) if is_section else _CC.item(_CC.title(_("General")), identifier="general")
+                )
+                root.append(section)
+            section.extend(self._add_item(item))
+        public = {url for item in model.items if item.published for url in IMAGE_URL.findall(item.text)}
+        for url, path in model.images.items():
+            self._add_resource(path, is_published=url in public)
+        if model.questions:
+            export = MoodleExport()
+            export.add(question.item for question in model.questions if question.item)
+            self.report += [
+                CourseQuestion(row.source, row.item, row.notes).report_row for row in export.report
+            ]
+            self._add_resource(QUESTIONS_FILE, export.to_bytes(), is_published=False)
+        self._add_resource(MODEL_FILE, json.encode(model), is_published=False)
+        title = _COURSE_LOM.lom(
+            _COURSE_LOM.general(_COURSE_LOM.title(_COURSE_LOM.string(clean_text(model.title))))
+        )
+        manifest = _CC.manifest(
+            _CC.metadata(_CC.schema("IMS Common Cartridge"), _CC.schemaversion("1.3.0"), title),
+            _CC.organizations(_CC.organization(root, identifier="outline", structure="rooted-hierarchy")),
+            self._resources,
+            identifier=f"course{min(self._targets, default=0)}",
+        )
+        yield "imsmanifest.xml", _serialise(manifest)
+        yield from self._documents
+
+    def _limitations(self, item: CourseItem) -> list[str]:
+        if item.kind in (Kind.QUIZ, Kind.ANNOUNCEMENT):
+            return [_("Only LMS Desktop can import this item.")]
+        lost = {
+            _("visibility"): item.kind in (Kind.SECTION, Kind.LABEL) and not item.published,
+            _("due date"): item.due,
+            _("opening and closing dates"): item.has_availability_dates,
+            _("rubric"): item.rubric,
+            _("file types"): item.assignment and item.assignment.required_files,
+            _("grading scale"): item.assignment and item.assignment.grading is GradingType.COMPLETION,
+            _("links to other items"): not all(
+                self._targets.get(int(key)) for key in ITEM_URL.findall(item.text)
+            ),
+        }
+        names = ", ".join(name for name, value in lost.items() if value)
+        return [_("Other systems will not import: {names}.").format(names=names)] if names else []
+
+    def _add_resource(
+        self, path: str, content: bytes | None = None, kind: str = "webcontent", *, is_published: bool
+    ) -> str:
+        identifier = f"resource{len(self._resources)}"
+        resource = _CC.resource(
+            *_audience(is_published), _CC.file(href=quote(path)), identifier=identifier, type=kind
+        )
+        if not kind.startswith("imswl"):
+            resource.set("href", quote(path))
+        self._resources.append(resource)
+        if content is not None:
+            self._documents.append((path, content))
+        return identifier
+
+    def _add_item(self, item: CourseItem) -> Iterator[Element]:
+        """Add an item's resources, and yield its entries in the outline."""
+        title = clean_text(item.title)
+
+        def listed(name: str, path: str, content: bytes | None = None, kind: str = "webcontent") -> Element:
+            resource = self._add_resource(path, content, kind, is_published=item.published)
+            return _CC.item(_CC.title(name), identifier=f"item-{resource}", identifierref=resource)
+
+        if item.kind is Kind.LABEL:
+            yield _heading(item)
+        if item.assignment:
+            yield listed(title, f"items/{item.plan_id}.xml", self._assignment(item), "assignment_xmlv1p0")
+            for file in item.files:
+                self._add_resource(file.path, is_published=item.published)
+        elif item.kind not in (Kind.QUIZ, Kind.ANNOUNCEMENT):
+            if item.text:
+                head = f'<head><meta charset="utf-8"><title>{escape(title)}</title></head>'
+                page = f"<!DOCTYPE html>\n<html>{head}<body>\n{self._html(item, '')}</body></html>\n"
+                yield listed(title, _main_path(item), page.encode())
+            if item.link:
+                link = _LINK.webLink(_LINK.title(title), _LINK.url(href=clean_text(item.link)))
+                yield listed(title, f"items/{item.plan_id}.xml", _serialise(link), "imswl_xmlv1p3")
+            for file in item.files:
+                yield listed(
+                    title if len(item.files) == 1 and not item.text else clean_text(file.name), file.path
+                )
+
+    def _assignment(self, item: CourseItem) -> bytes:
+        assert item.assignment is not None
+        make, points = _ASSIGNMENT, item.assignment.points
+        is_typed = item.assignment.submission_type is SubmissionType.TEXT
+        files = [make.attachment(href=f"../{quote(file.path)}", role="Learner") for file in item.files]
+        return _serialise(
+            make.assignment(
+                make.title(clean_text(item.title)),
+                make.text(self._html(item, "$IMS-CC-FILEBASE$"), texttype="text/html"),
+                *([make.attachments(*files)] if files else []),
+                make.gradable("true" if points else "false", points_possible=f"{points / 100:.2f}"),
+                make.submission_formats(make.format(type="text" if is_typed else "file")),
+                identifier=f"assignment{item.plan_id}",
+            )
+        )
+
+    def _html(self, item: CourseItem, base: str) -> str:
+        """Render a text with relative URLs, and with the TeX delimiters that MathJax expects."""
+
+        def url(path: str | None) -> str:
+            return f"{base}../{quote(path)}" if path else "#"
+
+        html = content_to_html(item.text)
+        html = re.sub(
+            f'(?<=src="){IMAGE_URL.pattern}', lambda match: url(self._model.images.get(match[0])), html
+        )
+        html = re.sub(
+            f'(?<=href="){ITEM_URL.pattern}', lambda match: url(self._targets.get(int(match[1]))), html
+        )
+        return clean_text(
+            re.sub(
+                r'<span class="math"[^>]*>(\$\$?)([^<]*?)\1</span>',
+                lambda match: rf"\({match[2]}\)" if match[1] == "$" else rf"\[{match[2]}\]",
+                html,
+            )
+        )
+
+
+def _main_path(item: CourseItem) -> str:
+    """Return the file that links to an item lead to, or "" since a cartridge can link only to web content."""
+    if item.kind in (Kind.ASSIGNMENT, Kind.QUIZ, Kind.ANNOUNCEMENT):
+        return ""
+    return f"items/{item.plan_id}.html" if item.text else next((file.path for file in item.files), "")
+
+
+def _heading(item: CourseItem) -> Element:
+    return _CC.item(_CC.title(clean_text(item.title)), identifier=f"item{item.plan_id}")
+
+
+def _audience(is_published: bool) -> list[Element]:
+    role = _LOM.intendedEndUserRole(_LOM.source("IMSGLC_CC_Rolesv1p2"), _LOM.value("Instructor"))
+    return [] if is_published else [_CC.metadata(_LOM.lom(_LOM.educational(role)))]
+
+
+def _serialise(root: Element) -> bytes:
+    return bytes(etree.tostring(root, encoding="UTF-8", xml_declaration=True, pretty_print=True))

@@ -1,0 +1,254 @@
+"""What a reader finds in an export, before `builder` converts it to the course model."""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from msgspec import MsgspecError
+from msgspec.structs import replace
+
+from lms_desktop.assessment.grading_scheme import GradeCategory, GradingScheme
+from lms_desktop.assessment.rubrics import (
+    MAX_RUBRIC_BYTES,
+    MAX_TEXT_LENGTH,
+    Criterion,
+    CriterionKind,
+    Rubric,
+    RubricItem,
+)
+from lms_desktop.assessment.scaling import UNSCALED
+from lms_desktop.errors import UserFacingError
+from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.model import Kind, about
+from lms_desktop.import_export.courses.parsing import clean_title
+from lms_desktop.import_export.questions.conversion import ConvertedItem
+from lms_desktop.import_export.questions.reader import QuizGroup
+from lms_desktop.school.courses.assignments import Assignment, GradingType, RequiredFile, SubmissionType
+from lms_desktop.school.deadlines import NO_DUE_DATE, dates_are_ordered
+from lms_desktop.school.limits import DEFAULT_SUBMISSION_BYTES, MAX_FILE_PATTERNS, MAX_SUBMISSION_BYTES
+from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.wire import WireError, decode, encode
+
+_MALFORMED: Final = (
+    ValueError,
+    LookupError,
+    ArithmeticError,
+    TypeError,
+    AttributeError,
+    RecursionError,
+    MsgspecError,
+    WireError,
+)
+
+
+class SourceFile(NamedTuple):
+    """A file that an export lists.
+
+    Attributes:
+        member: Its name in the package, from which it may be missing.
+        area: Tells apart the copies that different items own.
+        is_hidden: Students could not browse to it.
+        is_locked: They could not open it from a link or see it in a page either.
+    """
+
+    name: str
+    member: str
+    area: str = ""
+    is_hidden: bool = False
+    is_locked: bool = False
+
+
+Resolver = Callable[[str], SourceFile | str | None]
+"""Returns the file, or the key of the entry, that a URL refers to."""
+
+
+class SourceCriterion(NamedTuple):
+    """A rubric's criterion. `levels` are (description, hundredths); without any, graders enter points."""
+
+    title: str
+    points: int
+    levels: Sequence[tuple[str, int]] = ()
+
+
+@dataclass(eq=False, slots=True)
+class SourceItem:
+    """An item as the source has it. See `CourseItem` for the fields that both have.
+
+    Attributes:
+        key: Identifies it in every export of its course.
+        html: The parts of its text, each with the resolver of its URLs.
+        groups: A quiz's questions.
+        category: The key of its grade category, or None if it does not count.
+        is_untitled: Students saw only its text.
+        is_link_only: Students could open it, but it was not listed.
+        needs_link: It becomes a draft unless links lead to it from a published item.
+    """
+
+    key: str
+    kind: Kind
+    title: str
+    published: bool = True
+    draft_reason: str = ""
+    is_skipped: bool = False
+    notes: list[str] = field(default_factory=list)
+    html: list[tuple[str, Resolver]] = field(default_factory=list)
+    text: str = ""
+    files: list[SourceFile] = field(default_factory=list)
+    link: str = ""
+    assignment: Assignment | None = None
+    rubric: Rubric | None = None
+    quiz: QuizDraft | None = None
+    groups: Sequence[QuizGroup] = ()
+    category: str | None = ""
+    extra_credit: bool = False
+    is_untitled: bool = False
+    is_link_only: bool = False
+    needs_link: bool = False
+
+    def hide(self) -> None:
+        self.published, self.draft_reason = False, _("Draft: it was hidden from students.")
+
+    def restrict(self) -> None:
+        self.keep_as_draft(_("Draft: access to it was restricted, and restrictions are not imported."))
+
+    def distrust(self) -> None:
+        """Keep it from students because the file that says whether it was hidden is unreadable."""
+        self.keep_as_draft(_("Draft: the export is damaged, so it may have been hidden."))
+
+    def keep_as_draft(self, reason: str) -> None:
+        self.draft_reason = self.draft_reason or reason
+
+    def inherit(self, parent: "SourceItem") -> None:
+        """Be at most as visible as `parent`."""
+        self.published &= parent.published
+        self.keep_as_draft(parent.draft_reason)
+
+    def skip(self, *reasons: str) -> None:
+        self.is_skipped, self.notes = True, list(reasons)
+
+    def skip_unsupported(self, activity: str) -> None:
+        self.kind = Kind.OTHER
+        self.skip(_("This type of activity ({type}) is not supported.").format(type=activity))
+
+    def note_dropped(self, settings: dict[str, object]) -> None:
+        """Report the names of the settings whose value is true."""
+        self.notes += dropped_settings(settings)
+
+    def set_assignment(
+        self,
+        points: int,
+        due: int,
+        *,
+        is_typed: bool,
+        is_pass_fail: bool = False,
+        suffixes: Sequence[str] = (),
+        max_bytes: int = 0,
+    ) -> None:
+        """Make it an assignment. `due` is in ms UTC or 0, and `suffixes` are the accepted file types."""
+        grading = GradingType.POINTS if points else GradingType.UNGRADED
+        patterns = tuple(f"*.{suffix}" for suffix in suffixes)
+        is_limited = not is_typed and 0 < len(patterns) <= MAX_FILE_PATTERNS
+        self.kind = Kind.ASSIGNMENT
+        self.assignment = Assignment(
+            clean_title(self.title),
+            "",
+            None,
+            due or NO_DUE_DATE,
+            "UTC",
+            points,
+            required_files=(RequiredFile(patterns),) if is_limited else (),
+            required_files_only=is_limited,
+            max_bytes=min(max(max_bytes, DEFAULT_SUBMISSION_BYTES), MAX_SUBMISSION_BYTES),
+            grading=GradingType.COMPLETION if is_pass_fail else grading,
+            submission_type=SubmissionType.TEXT if is_typed else SubmissionType.FILES,
+        )
+
+    def set_dates(self, opens: int, closes: int) -> None:
+        """Give an assignment or quiz its opening and closing dates, in ms UTC or 0.
+
+        A date that contradicts the others is reported and left out.
+        """
+        work = self.assignment or self.quiz
+        assert work is not None
+        keeps_closing = dates_are_ordered(None, work.due, closes)
+        closes = closes if keeps_closing else 0
+        keeps_opening = dates_are_ordered(opens, work.due, closes)
+        opens = opens if keeps_opening else 0
+        self.note_dropped({_("opening date"): not keeps_opening, _("closing date"): not keeps_closing})
+        if self.assignment:
+            self.assignment = replace(self.assignment, opens=opens or None, closes=closes or None)
+        elif self.quiz:
+            self.quiz = replace(self.quiz, opens=opens or None, closes=closes or None)
+
+    def set_rubric(self, criteria: Iterable[SourceCriterion]) -> None:
+        """Give an assignment a rubric, scaled to its points."""
+
+        def shorten(text: str) -> str:
+            if len(text) > MAX_TEXT_LENGTH:
+                self.notes.append(_("Long descriptions in the rubric were shortened."))
+            return clean_title(text, MAX_TEXT_LENGTH)
+
+        def convert(number: int, source: SourceCriterion) -> Criterion:
+            levels = tuple(
+                RubricItem(100 * number + index, shorten(text), points)
+                for index, (text, points) in enumerate(source.levels, 1)
+            )
+            kind = CriterionKind.LEVELS if levels else CriterionKind.POINTS
+            return Criterion(number, shorten(source.title), kind, source.points, levels)
+
+        rubric = Rubric(tuple(convert(*numbered) for numbered in enumerate(criteria, 1)))
+        if not rubric.criteria or self.assignment is None:
+            return
+        if self.assignment.grading is not GradingType.POINTS:
+            self.note_dropped({_("rubric"): True})
+            return
+        rubric = replace(rubric, factor=UNSCALED.rescaled(rubric.points, self.assignment.points))
+        try:
+            self.rubric = decode(Rubric, encode(rubric), limit=MAX_RUBRIC_BYTES)
+        except WireError:
+            self.notes.append(_("The rubric is too large and was left out."))
+
+
+@dataclass(slots=True)
+class SourceCourse:
+    """A reader's result.
+
+    Attributes:
+        identity: With the title, tells it from other courses whose entries have the same keys.
+        unlisted: Entries that are in no section.
+        files: Those that no entry attaches or embeds become items of their own.
+        scheme: Without categories and rules.
+        categories: By `SourceItem.category`.
+    """
+
+    title: str
+    identity: str = ""
+    entries: list[SourceItem] = field(default_factory=list)
+    unlisted: list[SourceItem] = field(default_factory=list)
+    files: list[SourceFile] = field(default_factory=list)
+    questions: list[ConvertedItem] = field(default_factory=list)
+    scheme: GradingScheme = field(default_factory=GradingScheme)
+    categories: dict[str, GradeCategory] = field(default_factory=dict)
+    notes: list[str] = field(default_factory=list)
+
+    def reporter(self, subject: str) -> Callable[[str], None]:
+        """Return a function that records a problem with a part of the course that is not an item."""
+        return lambda problem: self.notes.append(about(subject, problem))
+
+
+def dropped_settings(settings: dict[str, object]) -> list[str]:
+    """Return a note that names the settings whose value is true, if there are any."""
+    names = ", ".join(name for name, value in settings.items() if value)
+    return [_("Settings left out: {names}.").format(names=names)] if names else []
+
+
+@contextmanager
+def reporting_errors(report: Callable[[str], object]) -> Iterator[None]:
+    """Report malformed input instead of raising, so that one item cannot stop an import."""
+    try:
+        yield
+    except UserFacingError as error:
+        report(str(error))
+    except _MALFORMED:
+        report(_("It is incomplete or malformed. Correct it and export the course again."))

@@ -1,0 +1,216 @@
+"""The course model, which every reader produces and the cartridge writer consumes."""
+
+from collections.abc import Mapping
+from enum import StrEnum
+from typing import Annotated, Final, Literal
+
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from lms_desktop.assessment.grading_scheme import GradingScheme
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, RandomDraw
+from lms_desktop.assessment.rubrics import Rubric
+from lms_desktop.errors import UserFacingError
+from lms_desktop.i18n import N_, _
+from lms_desktop.import_export.report import ImportRow, ImportStatus
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.materials import Link, PageText
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.school.schema import Title
+from lms_desktop.wire import Number
+
+MAX_ITEMS: Final = 5_000
+MODEL_FILE: Final = "lms-desktop/course.json"
+"""Where our own cartridges keep their `CourseModel`."""
+
+
+class CourseFileError(UserFacingError):
+    """An export, or one item in it, cannot be read."""
+
+
+class Kind(StrEnum):
+    """What an item becomes. `OTHER` has no equivalent and is always skipped."""
+
+    SECTION = "section"
+    LABEL = "label"
+    PAGE = "page"
+    FILE = "file"
+    LINK = "link"
+    ASSIGNMENT = "assignment"
+    QUIZ = "quiz"
+    ANNOUNCEMENT = "announcement"
+    OTHER = "other"
+
+
+_KIND_LABELS: Final = {
+    Kind.SECTION: N_("Section"),
+    Kind.LABEL: N_("Subheading"),
+    Kind.PAGE: N_("Page"),
+    Kind.FILE: N_("File"),
+    Kind.LINK: N_("Link"),
+    Kind.ASSIGNMENT: N_("Assignment"),
+    Kind.QUIZ: N_("Quiz"),
+    Kind.ANNOUNCEMENT: N_("Announcement"),
+    Kind.OTHER: N_("Other"),
+}
+
+
+class ItemFile(Struct, frozen=True, omit_defaults=True):
+    """An attachment. `path` is on this computer or, in `MODEL_FILE`, within the cartridge."""
+
+    name: str
+    path: str
+    executable: bool = False
+
+
+class CourseItem(Struct, frozen=True, omit_defaults=True):
+    """One row of a course's plan, or an announcement.
+
+    Attributes:
+        plan_id: Derived from the source's identifiers, so every import of a course gives the same one.
+        text: Markdown. Its images are in `CourseModel.images`.
+        published: Whether students could see it in the source.
+        draft_reason: Why it arrives as a draft, or "" if it is published.
+        notes: Why it is skipped, or how it differs from the original.
+        assignment: Its settings. The title, text and files are the item's.
+        quiz: Likewise. Question IDs are indexes into `CourseModel.questions`.
+        solves: The plan ID of the assignment whose solutions it holds.
+    """
+
+    plan_id: Number
+    kind: Kind
+    title: Title
+    text: PageText = ""
+    files: tuple[ItemFile, ...] = ()
+    link: Link = ""
+    published: bool = True
+    draft_reason: str = ""
+    is_skipped: bool = False
+    notes: tuple[str, ...] = ()
+    assignment: Assignment | None = None
+    rubric: Rubric | None = None
+    quiz: QuizDraft | None = None
+    solves: Number | None = None
+
+    @property
+    def due(self) -> int | None:
+        """The due date in ms UTC, if it has one."""
+        work = self.assignment or self.quiz
+        return work.due if work and 0 < work.due < NO_DUE_DATE else None
+
+    @property
+    def has_availability_dates(self) -> bool:
+        """Whether it has an opening or a closing date."""
+        work = self.assignment or self.quiz
+        return work is not None and (work.opens is not None or work.closes is not None)
+
+    @property
+    def report_row(self) -> ImportRow:
+        """Its title and kind, with what becomes of it."""
+        status = _status(self.is_skipped, self.notes)
+        reasons = (self.draft_reason,) if self.draft_reason and not self.is_skipped else ()
+        return ImportRow((self.title, _(_KIND_LABELS[self.kind])), status, self.notes + reasons)
+
+    def with_notes(self, *notes: str) -> "CourseItem":
+        return replace(self, notes=tuple(dict.fromkeys((*self.notes, *notes))))
+
+    def skipped(self, *reasons: str) -> "CourseItem":
+        return replace(self, is_skipped=True, notes=reasons, text="", files=())
+
+
+class CourseQuestion(Struct, frozen=True, omit_defaults=True):
+    """A question for the bank. `item` is None if it is skipped."""
+
+    title: str
+    item: QuizItem | None
+    notes: tuple[str, ...] = ()
+
+    @property
+    def report_row(self) -> ImportRow:
+        return ImportRow((self.title, _("Question")), _status(self.item is None, self.notes), self.notes)
+
+
+class CourseModel(Struct, frozen=True, omit_defaults=True):
+    """A course without its people.
+
+    Attributes:
+        items: In order. A section extends to the next one.
+        images: The path of each image, by the URL that stands for it in texts.
+        scheme: Its rules name items by plan ID.
+        notes: Problems and changes that concern no single item.
+        is_folder: It was made from plain files instead of an export.
+    """
+
+    title: Title
+    items: Annotated[tuple[CourseItem, ...], Meta(max_length=MAX_ITEMS)]
+    questions: tuple[CourseQuestion, ...]
+    images: dict[str, str]
+    scheme: GradingScheme
+    notes: tuple[str, ...] = ()
+    is_folder: bool = False
+
+    @property
+    def question_count(self) -> int:
+        """The number of distinct questions that can be imported."""
+        return sum(question.item is not None for question in self.questions)
+
+    @property
+    def paths(self) -> set[str]:
+        """Of all attachments and images."""
+        return {*self.images.values(), *(file.path for item in self.items for file in item.files)}
+
+
+class LessonChoice(Struct, frozen=True):
+    """A lesson in a collection that is too large to import whole. `problems` is their number."""
+
+    course: str
+    title: str
+    problems: int
+
+    def matches(self, search: str) -> bool:
+        """Return whether its course and title have each word of `search`."""
+        text = f"{self.course} {self.title}".casefold()
+        return all(word in text for word in search.casefold().split())
+
+
+class ReadRequest(Struct, frozen=True):
+    """A request to the `readcourse` subprocess. The response to any step may be an error message.
+
+    Attributes:
+        step: "open" returns a `CourseModel`, or the `LessonChoice`s of a collection. In that case, "add"
+            converts the lesson at the index `lesson` and returns None, and "build" returns the model.
+    """
+
+    language: str
+    step: Literal["open", "add", "build"]
+    lesson: int = 0
+
+
+ReadResponse = CourseModel | tuple[LessonChoice, ...] | str | None
+
+
+def about(name: str, problem: str) -> str:
+    """Prefix a note with the file or part that it concerns."""
+    return _("{name}: {problem}").format(name=name, problem=problem)
+
+
+def renumber_questions(
+    plan: QuizPlan, ids: Mapping[int, int], source: Mapping[int, QuizItem], target: Mapping[int, QuizItem]
+) -> QuizPlan:
+    """Move a plan from one bank to another, keeping its points. Questions that `ids` lacks are left out."""
+    entries: list[FixedQuestion | RandomDraw] = []
+    for entry in plan.entries:
+        if isinstance(entry, RandomDraw):
+            pool = tuple(ids[key] for key in entry.items if key in ids)
+            if pool or not entry.items:
+                entries.append(replace(entry, items=pool))
+        elif entry.item in ids:
+            key, points = ids[entry.item], source[entry.item].points if entry.points is None else entry.points
+            entries.append(FixedQuestion(key, None if points == target[key].points else points))
+    return replace(plan, entries=tuple(entries))
+
+
+def _status(is_skipped: bool, notes: tuple[str, ...]) -> ImportStatus:
+    return ImportStatus.SKIPPED if is_skipped else ImportStatus.CHANGED if notes else ImportStatus.READY

@@ -1,0 +1,284 @@
+"""Reads the settings of Moodle's assignments, rubrics, quizzes and gradebook."""
+
+import json
+import re
+from itertools import groupby
+from math import ceil
+from typing import Final
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.grading_scheme import (
+    HUNDRED_PERCENT,
+    MAX_LABEL_LENGTH,
+    GradeCategory,
+    GradingScheme,
+    ScaleStep,
+)
+from lms_desktop.assessment.quiz import QuizPlan, QuizSettings, in_category
+from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.entries import (
+    SourceCourse,
+    SourceCriterion,
+    SourceItem,
+    dropped_settings,
+)
+from lms_desktop.import_export.courses.parsing import (
+    EMPTY,
+    child,
+    clean_title,
+    hundredths,
+    integer,
+    is_set,
+    plain_text,
+)
+from lms_desktop.import_export.questions.moodle_backup import BackupQuestions
+from lms_desktop.import_export.questions.reader import QuizGroup
+from lms_desktop.import_export.questions.xml_tree import Element, child_text
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.quizzes.bank import QuizDraft
+
+# From lib/grade/constants.php and mod/quiz/lib.php.
+_MEAN, _WEIGHTED_MEAN, _BY_POINTS = 0, 10, (11, 13)
+_HIGHEST_ATTEMPT, _LAST_ATTEMPT = 1, 4
+_REVIEW_WHILE_OPEN: Final = 0x1100
+_REVIEW_AFTER_CLOSE: Final = 0x10
+
+
+class QuestionIndex:
+    """Finds the questions of a quiz's slots."""
+
+    def __init__(self, bank: BackupQuestions | None = None) -> None:
+        self._bank = bank or BackupQuestions([], {}, {}, {}, set())
+        self._indexes = {
+            key: index for index, question in enumerate(self._bank.questions) for key in question.ids
+        }
+
+    def group(self, slot: Element) -> QuizGroup:
+        """Return a slot's questions. A missing one becomes a draw from nothing."""
+        points = hundredths(slot, "maxmark") or hundredths(slot, "grade")
+        key = child_text(slot, "questionid") or child_text(slot, "question")
+        if condition := child_text(slot, "question_set_reference/filtercondition"):
+            return self._draw(points, *_read_filter(condition))
+        if key in self._bank.random:
+            tags = set(slot.xpath("tags/*/tagname/text()"))
+            is_recursive = child_text(slot, "includingsubcategories") != "0"
+            return self._draw(points, self._bank.random[key], is_recursive, tags)
+        index = self._indexes.get(key or f"entry:{child_text(slot, '*/questionbankentryid')}")
+        return QuizGroup((), 1, points, "") if index is None else QuizGroup((index,), None, points, "")
+
+    def _draw(self, points: int, category: str, is_recursive: bool, tags: set[str]) -> QuizGroup:
+        path = self._bank.categories.get(category)
+        pool = tuple(
+            index
+            for index, question in enumerate(self._bank.questions)
+            if question.item
+            and path is not None
+            and self._bank.withheld.isdisjoint(question.ids)
+            and (in_category(question.item, path) if is_recursive else question.item.category == path)
+            and tags <= {tag for key in question.ids for tag in self._bank.tags.get(key, ())}
+        )
+        return QuizGroup(pool, 1, points, path or "")
+
+
+def _read_filter(text: str) -> tuple[str, bool, set[str]]:
+    """Return a random slot's category, whether subcategories count, and its tags."""
+    condition = json.loads(text)
+    if "filter" not in condition:  # before Moodle 4.3
+        tags = {tag.partition(",")[2] for tag in condition.get("tags", ())}
+        return (
+            str(condition["questioncategoryid"]),
+            bool(int(condition.get("includingsubcategories") or 0)),
+            tags,
+        )
+    category = condition["filter"]["category"]
+    is_recursive = (category.get("filteroptions") or {}).get("includesubcategories") in (True, "1")
+    tags = set(map(str, condition["filter"].get("qtagids", {}).get("values", ())))
+    return str(category["values"][0]), is_recursive, tags
+
+
+def read_quiz(entry: SourceItem, quiz: Element, questions: QuestionIndex) -> None:
+    layout = {key: position for position, key in enumerate(child_text(quiz, "questions").split(","))}
+    slots = sorted(  # Before Moodle 2.7, the quiz listed its questions' order.
+        quiz.iterfind("question_instances/*"),
+        key=lambda slot: integer(slot, "slot", layout.get(child_text(slot, "question"), 0)),
+    )
+    entry.groups = [  # Consecutive random slots from one pool are one draw.
+        replace(group, count=group.count and len(list(run)))
+        for group, run in groupby(map(questions.group, slots))
+    ]
+    points, method = hundredths(quiz, "grade"), integer(quiz, "grademethod", _HIGHEST_ATTEMPT)
+    review = _REVIEW_WHILE_OPEN | (_REVIEW_AFTER_CLOSE if points else 0)
+    settings = QuizSettings(
+        practice=not points,
+        attempts=integer(quiz, "attempts_number"),
+        minutes=ceil(integer(quiz, "timelimit") / 60),
+        shuffle_questions=bool(quiz.xpath(".//shufflequestions[. = 1]")),
+        shuffle_options=is_set(quiz, "shuffleanswers"),
+        counted_attempt="latest" if method == _LAST_ATTEMPT else "highest",
+        show_answers=bool(integer(quiz, "reviewrightanswer") & review),
+    )
+    due = integer(quiz, "timeclose") * 1000
+    entry.quiz = QuizDraft(
+        clean_title(entry.title), "", due or NO_DUE_DATE, QuizPlan((), settings), points=points
+    )
+    entry.set_dates(integer(quiz, "timeopen") * 1000, due)
+    restrictions: dict[str, object] = {
+        _("password"): child_text(quiz, "password"),
+        _("network restriction"): child_text(quiz, "subnet"),
+        _("secure browser"): is_set(quiz, ".//requiresafeexambrowser")
+        or child_text(quiz, "browsersecurity", "-") != "-",
+    }
+    if is_set(quiz, "timeopen") or any(restrictions.values()):
+        entry.restrict()
+    entry.note_dropped(
+        {
+            **restrictions,
+            _("grading method for several attempts"): settings.attempts != 1
+            and method not in (_HIGHEST_ATTEMPT, _LAST_ATTEMPT),
+            _("delay between attempts"): is_set(quiz, "delay1") or is_set(quiz, "delay2"),
+            _("no going back"): child_text(quiz, "navmethod") == "sequential",
+            _("feedback during an attempt"): points
+            and not child_text(quiz, "preferredbehaviour", "deferred").startswith("deferred"),
+            _("overall feedback"): quiz.xpath("feedbacks/*/feedbacktext[normalize-space()]"),
+            _("section headings"): quiz.xpath("sections/*/heading[normalize-space()]"),
+            _("earlier question versions"): quiz.xpath(".//question_reference/version[. > 0]"),
+        }
+    )
+
+
+def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None:
+    def option(plugin: str, name: str) -> Element:
+        return child(
+            assign, f"plugin_configs/*[subtype='assignsubmission'][plugin='{plugin}'][name='{name}']"
+        )
+
+    legacy_type = "online" if assign.tag == "journal" else child_text(assign, "assignmenttype")
+    has_text = is_set(option("onlinetext", "enabled"), "value") or legacy_type == "online"
+    has_files = is_set(option("file", "enabled"), "value") or legacy_type.startswith("upload")
+    types = re.findall(r"[^\s,;*]+", child_text(option("file", "filetypeslist"), "value"))
+    has_suffixes = not has_text and all(name.startswith(".") for name in types)  # not groups such as "image"
+    points, steps = hundredths(assign, "grade"), 0
+    if points < 0:  # the ID of a scale
+        steps = len(child_text(scales, f"scale[@id='{-points // 100}']/scale").split(","))
+        points = 100 * steps
+    entry.set_assignment(
+        points,
+        (integer(assign, "duedate") or integer(assign, "timedue")) * 1000,
+        is_typed=has_text and not has_files,
+        is_pass_fail=steps == 2,
+        suffixes=[name[1:] for name in types if has_suffixes],
+        max_bytes=integer(option("file", "maxsubmissionsizebytes"), "value"),
+    )
+    opens = integer(assign, "allowsubmissionsfromdate") or integer(assign, "timeavailable")
+    closes = integer(assign, "timedue" if is_set(assign, "preventlate") else "cutoffdate")
+    entry.set_dates(opens * 1000, closes * 1000)
+    if (
+        (opens and (child_text(assign, "activity") or not is_set(assign, "alwaysshowdescription")))
+        or is_set(assign, "timelimit")
+        or is_set(assign, "submissionattachments")
+    ):
+        entry.restrict()
+    if assign.tag == "journal":
+        entry.notes.append(_("The journal becomes an assignment with a typed answer."))
+    entry.note_dropped(
+        {
+            _("time limit"): is_set(assign, "timelimit"),
+            _("group work"): is_set(assign, "teamsubmission"),
+            _("anonymous grading"): is_set(assign, "blindmarking"),
+            _("grading scale"): steps not in (0, 2),
+            _("file types"): types and not has_suffixes,
+            _("submission type"): not (has_text or has_files),
+        }
+    )
+
+
+def read_rubric(entry: SourceItem, grading: Element) -> None:
+    """Read the active rubric or marking guide. A guide's notes for markers are not for students."""
+    criteria = []
+    active = "area/definitions/definition[method = ../../activemethod]"
+    elements = grading.xpath(f"{active}//criterion | {active}//guidecriterion")
+    for criterion in sorted(elements, key=lambda criterion: integer(criterion, "sortorder")):
+        levels = [
+            (plain_text(child_text(level, "definition")), hundredths(level, "score"))
+            for level in criterion.iter("level")
+        ]
+        title = ": ".join(
+            filter(None, (child_text(criterion, "shortname"), child_text(criterion, "description")))
+        )
+        points = max([hundredths(criterion, "maxscore"), *(score for _text, score in levels)])
+        criteria.append(SourceCriterion(plain_text(title), points, levels))
+        entry.note_dropped({_("notes for graders"): child_text(criterion, "descriptionmarkers")})
+    entry.set_rubric(criteria)
+
+
+def read_grade_item(entry: SourceItem, item: Element, gradebook: Element) -> None:
+    """Put an entry in its top-level grade category."""
+    category = child(gradebook, f"grade_categories/*[@id='{integer(item, 'categoryid')}']")
+    entry.category = child_text(category, "path", category.get("id", "")).strip("/").split("/")[:2][-1]
+    aggregation, coefficient = integer(category, "aggregation"), hundredths(item, "aggregationcoef")
+    entry.extra_credit = aggregation in _BY_POINTS and coefficient > 0
+    entry.note_dropped(
+        {
+            _("weight"): is_set(item, "weightoverride")
+            or (aggregation == _WEIGHTED_MEAN and coefficient != 100)
+        }
+    )
+
+
+def read_gradebook(course: SourceCourse, gradebook: Element) -> None:
+    """Read the categories, after the entries. Work in the root category gets an unnamed one."""
+    if (root := child(gradebook, "grade_categories/*[depth='1']")) is EMPTY:
+        return
+    categories = {
+        category.get("id"): category for category in gradebook.iterfind("grade_categories/*[depth='2']")
+    }
+    items = {
+        key: child(gradebook, f"grade_items/*[itemtype='category'][iteminstance='{int(key)}']")
+        for key in categories
+    }
+    aggregation = integer(root, "aggregation")
+    is_mean = aggregation in (_MEAN, _WEIGHTED_MEAN)
+    is_weighted = bool(categories) and (
+        is_mean or any(is_set(item, "weightoverride") for item in items.values())
+    )
+    weights = {
+        key: 1
+        if aggregation == _MEAN
+        else float(child_text(item, "aggregationcoef" if is_mean else "aggregationcoef2", "0"))
+        for key, item in items.items()
+    }
+    uncategorised = sum(entry.category == root.get("id") for entry in (*course.entries, *course.unlisted))
+    if uncategorised or not categories:
+        categories = {root.get("id"): root, **categories}
+        weights[root.get("id")] = uncategorised if is_mean else max(1 - sum(weights.values()), 0)
+    for key, category in categories.items():
+        course.categories[key] = GradeCategory(
+            ""
+            if category is root
+            else clean_title(plain_text(child_text(category, "fullname")), MAX_LABEL_LENGTH),
+            round(HUNDRED_PERCENT * weights[key] / (sum(weights.values()) or 1))
+            if is_weighted
+            else HUNDRED_PERCENT,
+            integer(category, "droplow"),
+        )
+    course.scheme = GradingScheme(
+        weighted=is_weighted,
+        missing_as_zero=child_text(root, "aggregateonlygraded") == "0",
+        scale=tuple(
+            ScaleStep(child_text(letter, "letter"), hundredths(letter, "lowerboundary"))
+            for letter in gradebook.iterfind("grade_letters/*")
+        ),
+    )
+    course.notes += dropped_settings(
+        {
+            _("nested grade categories"): gradebook.xpath("grade_categories/*[depth > 2]"),
+            _("manual gradebook columns"): gradebook.xpath("grade_items/*[itemtype = 'manual']"),
+            _("rules for dropping grades"): gradebook.xpath("grade_categories/*[keephigh > 0]"),
+            _("grade calculations other than adding points"): gradebook.xpath(
+                ".//calculation[normalize-space()]"
+            )
+            or not (is_mean or aggregation in _BY_POINTS)
+            or any(integer(category, "aggregation") not in _BY_POINTS for category in categories.values()),
+        }
+    )

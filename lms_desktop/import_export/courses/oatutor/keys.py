@@ -1,0 +1,155 @@
+"""Chooses the question type that marks a typed answer to one of OATutor's keys."""
+
+import re
+from collections.abc import Iterator, Sequence
+from fractions import Fraction
+from typing import Final
+
+from lms_desktop.assessment.algebra.comparison import factors, is_expanded, matches
+from lms_desktop.assessment.algebra.expressions import Expression, format_expression
+from lms_desktop.assessment.numbers import parse_quantity
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.types.algebraic import Algebraic
+from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError, WeightedAnswer
+from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
+from lms_desktop.assessment.types.short_answer import ShortAnswer
+from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.oatutor.notation import read_expression
+from lms_desktop.import_export.courses.oatutor.texts import split_formulas
+
+TypedBody = Numeric | Algebraic | ShortAnswer
+
+_MAX_WORDS: Final = 3
+_BRACKETED: Final = re.compile(r"[(\[][^()\[\]]*[)\]]")
+_SPLIT_AT_OPERATOR: Final = re.compile(r"(?<=\S)\$\$ +([-+*]) +\$\$")
+_NUMBER_OR_PAIR: Final = re.compile(r"\d{1,3},\d{3}")
+
+
+class UnmarkableKeyError(InvalidItemError):
+    """No question type can tell right answers from wrong ones."""
+
+
+def read_key(key: str) -> Expression | None:
+    """Return a key as an expression, or None if it is words or anything else."""
+    joined = _SPLIT_AT_OPERATOR.sub(r"\1", key)
+    parts = [part for part in split_formulas(joined) if part.strip()]
+    if len(parts) != 1 or re.fullmatch(r"[^\W\d]{2,}", key.strip()):
+        return None
+    return read_expression(parts[0])
+
+
+def typed_body(keys: Sequence[str], formulas: Sequence[str], *, is_text: bool) -> TypedBody:
+    """Return a body that accepts each key, and not a copy of one of the question's formulas.
+
+    Args:
+        keys: At least one.
+        formulas: The TeX that the question shows.
+        is_text: OATutor compares the answer as text.
+
+    Raises:
+        UnmarkableKeyError: There is no such body.
+    """
+    plain = keys[0].strip().replace("$$", "")
+    if len(keys) == 1 and _NUMBER_OR_PAIR.fullmatch(plain):
+        spellings = (plain, plain.replace(",", ", "), plain.replace(",", ""))
+        return ShortAnswer(tuple(WeightedAnswer(text, FULL_CREDIT) for text in spellings))
+    expressions = [expression for key in keys if (expression := read_key(key))]
+    if len(expressions) < len(keys) or (is_text and keys[0].strip().isalpha()):
+        return _text_body(keys)
+    texts = [format_expression(expression) for expression in expressions]
+    copies = _copies(formulas, expressions)
+    bodies = [
+        body
+        for body in _candidates(expressions, texts, has_copies=bool(copies))
+        if _is_valid(body) and all(_mark(body, text) == 1 for text in texts)
+    ]
+    if not bodies:
+        raise _unmarkable(keys[0])
+    marks = [(body, {_mark(body, copy) for copy in copies}) for body in bodies]
+    usable = [(body, copy_marks) for body, copy_marks in marks if 1 not in copy_marks]
+    for body, copy_marks in usable:
+        if None not in copy_marks or isinstance(body, Numeric):  # which asks for a number instead of a sum
+            return body
+    if usable:
+        return usable[0][0]  # It leaves a copy unmarked.
+    raise UnmarkableKeyError(
+        _("Its answer cannot be marked: a copy of the question would count as “{key}”.").format(
+            key=texts[0][:60]
+        )
+    )
+
+
+def _copies(formulas: Sequence[str], keys: Sequence[Expression]) -> list[str]:
+    """Return, as students would type them, the formulas that are a key in another form."""
+    copies = []
+    for shown in filter(None, map(read_expression, formulas)):
+        is_given_number = shown.kind == "number" and len(formulas) > 1
+        is_key = any(_symbols(shown) == _symbols(key) for key in keys)
+        if not (is_given_number or is_key) and any(matches(key, shown) for key in keys):
+            copies.append(format_expression(shown))
+    return copies
+
+
+def _symbols(expression: Expression) -> str:
+    """Return its text without brackets, which is the same for `-(1/2)` and `(-1)/2`."""
+    return re.sub("[()]", "", format_expression(expression))
+
+
+def _candidates(keys: Sequence[Expression], texts: Sequence[str], *, has_copies: bool) -> Iterator[TypedBody]:
+    """Yield the bodies that could mark these keys, the most suitable first."""
+    quantities = map(parse_quantity, texts)
+    if all(quantity and not quantity.unit for quantity in quantities):
+        yield Numeric(tuple(NumericAnswer(text.replace("−", "-")) for text in texts))
+    answers = tuple(WeightedAnswer(text, FULL_CREDIT) for text in texts)
+    variables = ", ".join(sorted({name for key in keys for name in key.variables}))
+    is_product = _is_product_of_sums(keys[0])
+    if is_product and has_copies:
+        yield Algebraic(answers, variables, "factorised")
+    if is_product or not variables:
+        yield Algebraic(answers, variables)
+    if has_copies and keys[0].kind == "sum" and variables and is_expanded(keys[0]):
+        yield Algebraic(answers, variables, "collected", simplified=True)
+    yield Algebraic(answers, variables, simplified=True)
+    yield Algebraic(answers, variables, "collected")
+    yield Algebraic(answers, variables, "factorised")
+
+
+def _is_product_of_sums(key: Expression) -> bool:
+    kinds = [factor.kind for factor in factors(key, "power") if factor.variables or factor.kind == "inverse"]
+    return key.kind != "sum" and "sum" in kinds and "inverse" not in kinds
+
+
+def _is_valid(body: TypedBody) -> bool:
+    try:
+        body.validate("")
+    except InvalidItemError:
+        return False
+    return True
+
+
+def _mark(body: TypedBody, typed: str) -> Fraction | None:
+    return body.evaluate(Response(0, (typed,))).fraction
+
+
+def _text_body(keys: Sequence[str]) -> ShortAnswer:
+    """Accept a few words, a point, an interval or a name in code. Anything else has too many spellings."""
+    answers = []
+    for key in keys:
+        text = re.sub(r"\$\$|\\left|\\right", "", key).strip()
+        outline = text
+        while _BRACKETED.search(outline):
+            outline = _BRACKETED.sub("", outline)
+        is_words = re.fullmatch(r"(?:[^\W\d]|[ .'’-])*", outline) and len(outline.split()) <= _MAX_WORDS
+        is_formula = "$$" in key and outline
+        if not text or not is_words or is_formula or re.search(r"\*\*|[\\^]", text):
+            raise _unmarkable(key)
+        answers.append(WeightedAnswer(text, FULL_CREDIT))
+    return ShortAnswer(tuple(answers))
+
+
+def _unmarkable(key: str) -> UnmarkableKeyError:
+    return UnmarkableKeyError(
+        _("Its answer cannot be marked: “{key}” is not a number, an expression or a short text.").format(
+            key=" ".join(key.replace("$$", "").split())[:60]
+        )
+    )

@@ -1,0 +1,112 @@
+r"""Converts OATutor's texts to Markdown.
+
+They are plain text with `$$TeX$$`, `##figure.gif##`, and the two characters `\n` for a line break. The
+closing `##` is optional.
+"""
+
+import re
+import unicodedata
+from collections.abc import Callable
+from functools import lru_cache
+from typing import Final
+
+from lms_desktop.assessment.types.base import InvalidItemError
+from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.oatutor.files import Variables
+from lms_desktop.import_export.courses.parsing import clean_text
+from lms_desktop.import_export.questions.html_text import is_unknown_command
+from lms_desktop.text.markdown import TEX, escape_markdown, image_markdown
+from lms_desktop.text.tex_text import parse_tex, replace_tex
+
+FIGURE: Final = re.compile(r"##([^\s#\\]+)(?:##)? *")
+VARIABLE: Final = re.compile(r"@\{([^{}]*)\}")
+_COMMAND: Final = re.compile(r"\\(?:neq(?![a-z])|(?!n)[a-zA-Z]+)")
+"""Any other command that starts with n is a line break followed by a word."""
+_STRAY_MARKUP: Final = re.compile(r"\*\*|\\[a-zA-Z()\[\]=,]|[\^_]\{")
+
+
+def fill_variables(text: str, variables: Variables) -> str:
+    """Replace each `@{name}` by its first value. Raises `InvalidItemError` if it has none."""
+
+    def first_value(match: re.Match[str]) -> str:
+        if not variables.get(match[1]):
+            raise InvalidItemError(_("The variable “{name}” has no value.").format(name=match[1][:40]))
+        return str(variables[match[1]][0])
+
+    return VARIABLE.sub(first_value, text)
+
+
+def split_formulas(text: str) -> list[str]:
+    """Return prose and formulas in turn, starting and ending with prose. Line breaks become real ones."""
+    parts = clean_text(text).strip().split("$$")
+    parts[::2] = [_COMMAND.sub(_symbol, prose).replace("\\n", "\n") for prose in parts[::2]]
+    return parts
+
+
+def _symbol(command: re.Match[str]) -> str:
+    """Return the character of a command such as that for α, which authors also use outside of formulas."""
+    text = replace_tex(f"$${command[0]}$$").strip()
+    is_symbol = len(text) == 1 and unicodedata.category(text) in ("Ll", "Lu", "Sm")
+    return text if is_symbol and not text.isascii() and text != "√" else command[0]
+
+
+def to_markdown(text: str, add_figure: Callable[[str], str]) -> str:
+    """Convert a text whose variables have been filled in.
+
+    Args:
+        add_figure: Returns the URL of the figure with this file name.
+
+    Raises:
+        InvalidItemError: A formula is broken, or TeX appears outside of one.
+    """
+    parts = split_formulas(text)
+    if len(parts) % 2 == 0:
+        raise _broken_formula("$$" + parts[-1] if parts[-1].strip() else parts[-2] + "$$")
+    markdown = "".join(
+        _formula(part) if index % 2 else _prose(part, add_figure) for index, part in enumerate(parts)
+    )
+    lines = "\n".join(line.strip() for line in markdown.split("\n"))
+    return re.sub(r"\n{3,}", "\n\n", lines).strip()
+
+
+def _prose(text: str, add_figure: Callable[[str], str]) -> str:
+    if stray := _STRAY_MARKUP.search(text):
+        raise _broken_formula(text[max(stray.start() - 20, 0) :])
+    return "".join(
+        f"\n\n{image_markdown(add_figure(part))}\n\n" if index % 2 else _literal(part)
+        for index, part in enumerate(FIGURE.split(text))
+    )
+
+
+def _literal(text: str) -> str:
+    return escape_markdown(re.sub(r"\n[ \t]+", "\n", text.replace("\\$", "$")))
+
+
+def _formula(tex: str) -> str:
+    tex = " ".join(tex.split())
+    if re.fullmatch("_*", tex):  # a gap to fill in
+        return escape_markdown(tex)
+    markdown = rf"\({tex}\)"
+    if not (TEX.fullmatch(markdown) and _is_well_formed(tex)):
+        raise _broken_formula(tex)
+    return markdown
+
+
+@lru_cache(maxsize=10_000)
+def _is_well_formed(tex: str) -> bool:
+    """Check what TeX requires but our lenient typesetter does not, and then ask the typesetter's parser."""
+    closers = {"{": "}", r"\left": r"\right", r"\begin": r"\end"}
+    expected = []
+    for token in re.findall(r"\\[a-zA-Z]+|\\.|\*\*|.", tex):
+        if token in closers:
+            expected.append(closers[token])
+        elif token in closers.values():
+            if not expected or expected.pop() != token:
+                return False
+        elif token in ("**", "$", "%", "#", "\\") or (token[1:].isalpha() and is_unknown_command(token)):
+            return False
+    return not expected and parse_tex(tex) is not None
+
+
+def _broken_formula(excerpt: str) -> InvalidItemError:
+    return InvalidItemError(_("A formula is broken: “{text}”.").format(text=" ".join(excerpt.split())[:60]))

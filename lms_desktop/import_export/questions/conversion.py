@@ -1,0 +1,159 @@
+"""What all importers share: the result for one question, and number conversions."""
+
+from collections.abc import Callable
+from fractions import Fraction
+from hashlib import sha256
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.items import QuizItem, normalise_category
+from lms_desktop.assessment.numbers import format_number
+from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError
+from lms_desktop.assessment.types.blanks import FillInBlanks
+from lms_desktop.assessment.types.numeric import MAX_FIGURES, Numeric, NumericAnswer, exact_number
+from lms_desktop.assessment.types.text_only import TextOnly
+from lms_desktop.i18n import _
+from lms_desktop.import_export.questions.html_text import FileFinder, TextImporter
+from lms_desktop.import_export.questions.student_check import check_student_view, letter_options
+from lms_desktop.import_export.report import ImportStatus
+from lms_desktop.wire import encode, required_version
+
+
+class ConvertedItem(NamedTuple):
+    """What became of one question in an import or export.
+
+    Attributes:
+        source: Its name and where to find it.
+        item: None if it was skipped.
+        notes: Why it was skipped, or how it differs from the original.
+        ids: The identifiers by which quizzes in the same file refer to it.
+    """
+
+    source: str
+    item: QuizItem | None
+    notes: tuple[str, ...] = ()
+    ids: tuple[str, ...] = ()
+
+    @property
+    def status(self) -> ImportStatus:
+        if self.item is None:
+            return ImportStatus.SKIPPED
+        return ImportStatus.CHANGED if self.notes else ImportStatus.READY
+
+
+def content_key(item: QuizItem) -> bytes:
+    """Return a hash that is equal for copies of a question, whatever their names, categories and points.
+
+    Importing a file again after the school was updated gives the same hash, unless it adds hints.
+    """
+    item = map_numeric(item, lambda body, _blank: body.with_ranges_only())
+    return sha256(encode(replace(item, name="", category="", points=0, images=()))).digest()
+
+
+def map_numeric(item: QuizItem, change: Callable[[Numeric, int], Numeric]) -> QuizItem:
+    """Change a numeric question, or each numeric blank. `change` also gets the blank's number, or 0."""
+    if isinstance(item.body, Numeric):
+        return replace(item, body=change(item.body, 0))
+    if not isinstance(item.body, FillInBlanks):
+        return item
+    blanks = tuple(
+        replace(blank, body=change(blank.body, number)) if isinstance(blank.body, Numeric) else blank
+        for number, blank in enumerate(item.body.blanks, 1)
+    )
+    return replace(item, body=replace(item.body, blanks=blanks))
+
+
+def fit_to_school(item: QuizItem | None, rules_version: int) -> tuple[QuizItem | None, tuple[str, ...]]:
+    """Return a question as a school with this rules version can store it, and notes on what was lost.
+
+    The question is None if it cannot be stored at all.
+    """
+    if item is None or required_version(item) <= rules_version:
+        return item, ()
+    notes = []
+
+    def simplify(body: Numeric, _blank: int) -> Numeric:
+        if any(answer.is_relative for answer in body.answers):
+            notes.append(_("A tolerance in percent became a fixed one."))
+        if body.significant_figures:
+            notes.append(_("Significant figures became a tolerance, and are not counted."))
+        if body.percent_is_hundredths:
+            notes.append(_("Answers with a percent sign will need review."))
+        return body.with_ranges_only()
+
+    if item.hints or item.skills:
+        notes.append(_("Hints and skills were left out."))
+    if item.attribution:
+        notes.append(_("The source and licence were added to the question text."))
+    simplified = replace(item.without_hints().with_attribution_in_text(), skills=())
+    simplified = map_numeric(simplified, simplify)
+    advice = _("Update every computer in the school to keep all of its settings.")
+    if required_version(simplified) > rules_version:
+        return None, (_("This school cannot store the question yet."), advice)
+    return simplified, (*dict.fromkeys(notes), advice)
+
+
+def convert_item(
+    source: str, read: Callable[[TextImporter], QuizItem], find_file: FileFinder = lambda _url: None
+) -> ConvertedItem:
+    """Read and validate one question. A broken one is reported, so that it cannot stop the import."""
+    texts = TextImporter(find_file)
+    try:
+        item = letter_options(read(texts), texts.notes)
+        item = replace(
+            item,
+            name=" ".join(item.name.split())[:200],
+            category=normalise_category(item.category[:1_000]),
+            points=0 if isinstance(item.body, TextOnly) else item.points,
+            images=tuple(dict.fromkeys(texts.images)),
+        )
+        item.validate()
+        texts.notes += check_student_view(item)
+    except InvalidItemError as error:
+        return ConvertedItem(source, None, (str(error),))
+    except (ValueError, LookupError, ArithmeticError, TypeError, AttributeError, RecursionError):
+        return ConvertedItem(
+            source, None, (_("The question is incomplete or malformed. Correct it in the file."),)
+        )
+    return ConvertedItem(source, item, tuple(dict.fromkeys(texts.notes)))
+
+
+def source_label(name: str, line: int) -> str:
+    return _("Line {line}: {name}").format(line=line, name=" ".join(name.split())[:80])
+
+
+def unsupported(feature: str) -> InvalidItemError:
+    return InvalidItemError(
+        _("“{feature}” is not supported").format(feature=feature),
+        hint=_("Rewrite the question in the editor."),
+    )
+
+
+def percent_credit(text: str) -> int:
+    return round(exact_number(text) * FULL_CREDIT / 100)
+
+
+def to_hundredths(points: Fraction, texts: TextImporter) -> int:
+    if abs(points - round(points, 2)) > Fraction(1, 1000):
+        texts.notes.append(_("The points were rounded to two decimal places."))
+    return round(points * 100)
+
+
+def range_answer(low: Fraction, high: Fraction) -> NumericAnswer:
+    return NumericAnswer(format_number((low + high) / 2), format_number(abs(high - low) / 2))
+
+
+def rounding_digits(text: str) -> int:
+    """Read a number of figures or decimal places. Raises `ValueError` if it is not a plausible one."""
+    digits = int(text)
+    if not 0 <= digits <= MAX_FIGURES:
+        raise ValueError(text)
+    return digits
+
+
+def margin_answer(value: Fraction, margin: Fraction, *, is_relative: bool) -> NumericAnswer:
+    """Return `value` ± `margin`, which is in percent if it `is_relative`."""
+    return NumericAnswer(
+        format_number(value), format_number(abs(margin)), is_relative=is_relative and margin != 0
+    )

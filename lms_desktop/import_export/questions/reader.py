@@ -1,0 +1,293 @@
+"""Recognises a question file or ZIP package by its content, and reads it."""
+
+import io
+import posixpath
+import re
+import zipfile
+import zlib
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from functools import cache, partial
+from html import unescape
+from typing import Final, NamedTuple
+from urllib.parse import unquote
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from lms_desktop.assessment.numbers import parse_quantity
+from lms_desktop.assessment.types.base import InvalidItemError
+from lms_desktop.errors import UserFacingError
+from lms_desktop.i18n import _
+from lms_desktop.import_export.questions.aiken import AIKEN_ANSWER, read_aiken
+from lms_desktop.import_export.questions.conversion import (
+    ConvertedItem,
+    content_key,
+    convert_item,
+    source_label,
+)
+from lms_desktop.import_export.questions.gift import read_gift
+from lms_desktop.import_export.questions.html_text import FileFinder
+from lms_desktop.import_export.questions.moodle_xml import read_moodle_xml
+from lms_desktop.import_export.questions.qti12 import read_qti12_item
+from lms_desktop.import_export.questions.qti21 import read_qti21_item
+from lms_desktop.import_export.questions.xml_tree import Element, child_text, parse_questions
+
+MAX_IMPORT_BYTES: Final = 300_000_000
+"""Of a file, and of everything that is read from a package."""
+_QUESTION_TAGS: Final = {"quiz": "question", "questestinterop": "item", "assessmentItem": "assessmentItem"}
+
+
+class QuestionFileError(UserFacingError):
+    """A file has no readable questions."""
+
+
+class QuizGroup(Struct, frozen=True):
+    """One question of a quiz, or a group from which it draws.
+
+    Attributes:
+        questions: Indexes into `PackageQuestions.questions`, which may have been skipped.
+        count: How many are drawn at random, or None for all in their order.
+        points: Hundredths each, or None for the question's own.
+    """
+
+    questions: tuple[int, ...]
+    count: int | None = None
+    points: int | None = None
+    title: str = ""
+
+
+class PackageQuestions(NamedTuple):
+    """Distinct questions, and each QTI 1.2 quiz under both its identifier and its document's name."""
+
+    questions: list[ConvertedItem]
+    quizzes: dict[str, tuple[QuizGroup, ...]]
+
+
+def read_package_questions(names: Iterable[str], read: Callable[[str], bytes]) -> PackageQuestions:
+    """Read the quizzes and banks of a Canvas export or Common Cartridge.
+
+    Args:
+        names: The paths of the package's files.
+        read: Returns the content of one of them. Its errors are passed on.
+    """
+    package = _QuestionPackage(names, read)
+    return PackageQuestions(list(package.questions()), package.quizzes())
+
+
+def read_questions(data: bytes) -> Iterator[ConvertedItem]:
+    """Yield one result per question, in the file's order. A caller cancels by not iterating further.
+
+    Raises:
+        QuestionFileError: The format is unknown, or the package is damaged or too large.
+    """
+    if data.startswith(b"PK\3\4"):
+        archive = _ZipReader(data)
+        results = _QuestionPackage(archive.entries, archive.read).questions()
+    else:
+        results = _QuestionPackage([""], lambda _name: data).questions()
+    if (first := next(results, None)) is None:
+        raise QuestionFileError(
+            _("No questions were found"), hint=_("Choose a GIFT, Aiken, Moodle XML, QTI 1.2 or QTI 2.1 file.")
+        )
+    yield first
+    yield from results
+
+
+def _decode(data: bytes) -> str:
+    if data.startswith((b"\xff\xfe", b"\xfe\xff")):
+        text = data.decode("utf-16", "replace")
+    else:
+        declared = re.match(rb"\s*<\?xml[^>]*encoding=.([\w-]+)", data)
+        for encoding in ("utf-8-sig", declared[1].decode() if declared else "cp1252", "latin-1"):
+            with suppress(LookupError, ValueError):
+                text = data.decode(encoding)
+                break
+    return text.replace("\r\n", "\n").replace("\r", "\n")
+
+
+def _root_tag(text: str) -> str:
+    head = re.sub(r"<!--.*?-->", "", text[:20_000], flags=re.DOTALL).lstrip()
+    match = re.search(r"<(?:\w+:)?([\w-]+)", head) if head.startswith("<") else None
+    return match[1] if match else ""
+
+
+def _read_text(text: str, find_file: FileFinder) -> Iterator[ConvertedItem]:
+    if "\0" in text or text.lstrip().startswith(("<?xml", "<!", "%PDF", "{\\rtf")):
+        return
+    if len(AIKEN_ANSWER.findall(text)) > len(re.findall(r"\{\s*[=~#]", text)):
+        yield from read_aiken(text)
+    elif re.search(r"\{|::", text):
+        yield from read_gift(text, find_file)
+
+
+class _ZipReader:
+    def __init__(self, data: bytes) -> None:
+        with _zip_errors():
+            self._archive = zipfile.ZipFile(io.BytesIO(data))
+        self.entries = {info.filename.replace("\\", "/"): info for info in self._archive.infolist()}
+        self._bytes_left = MAX_IMPORT_BYTES
+
+    def read(self, name: str) -> bytes:
+        entry = self.entries[name]
+        self._bytes_left -= entry.file_size
+        if self._bytes_left < 0:
+            raise QuestionFileError(
+                _("The package is too large"), hint=_("Export fewer questions at a time.")
+            )
+        with _zip_errors(), self._archive.open(entry) as file:
+            return file.read(entry.file_size)
+
+
+class _QuestionPackage:
+    """The question documents among some files. A file on its own has the name ""."""
+
+    def __init__(self, names: Iterable[str], read: Callable[[str], bytes]) -> None:
+        self._entries = dict.fromkeys(name for name in names if "__MACOSX" not in name)
+        self._read, self._read_image = read, cache(read)
+        self._count = 0
+        self._indexes: dict[object, int] = {}
+        self._items: dict[Element, QuizGroup] = {}
+        self._banks: dict[str, Element] = {}
+        self._quizzes: dict[str, Element] = {}
+
+    def questions(self) -> Iterator[ConvertedItem]:
+        for result in self._read_documents():
+            self._count += 1
+            yield result
+
+    def quizzes(self) -> dict[str, tuple[QuizGroup, ...]]:
+        """Call this after reading all `questions`."""
+        return {name: tuple(self._groups(quiz)) for name, quiz in self._quizzes.items()}
+
+    def _read_documents(self) -> Iterator[ConvertedItem]:
+        documents = {
+            name: _decode(self._read(name))
+            for name in self._entries
+            if re.fullmatch(r"(?i)|(?!web_resources/).*\.(xml|qti|dat|gift)", name)
+        }
+        kinds = {name: _root_tag(text) for name, text in documents.items()}
+        order: dict[str, int] = {}
+        for index in (
+            name for kind in ("assessmentTest", "manifest") for name in documents if kinds[name] == kind
+        ):
+            for href in re.findall(
+                r'<(?:\w+:)?(?:assessmentItemRef|resource|file)\b[^<>]*href="([^"]*)"', documents[index]
+            ):
+                path = _resolve(index, unescape(href))
+                if kinds[index] == "assessmentTest" and path not in documents:
+                    yield ConvertedItem(
+                        path, None, (_("This file is missing from the package. Export it again."),)
+                    )
+                order.setdefault(path, len(order))
+        # A Canvas course export has each quiz twice, and only this version has every question type.
+        complete = {
+            posixpath.basename(name).removesuffix(".xml.qti"): name
+            for name, text in documents.items()
+            if "non_cc_assessments/" in name and re.search(r"<item\s|sourcebank_ref", text)
+        }
+        originals = {name: complete.get(posixpath.basename(posixpath.dirname(name))) for name in documents}
+        for name in sorted(documents, key=lambda name: order.get(name, len(order))):
+            suffix = f" ({posixpath.basename(name)})" if name else ""
+            for result in () if originals[name] else self._read_document(name, kinds[name], documents[name]):
+                yield result._replace(source=result.source + suffix)
+        self._quizzes |= {
+            name: self._quizzes[full] for name, full in originals.items() if full in self._quizzes
+        }
+        for quiz in self._quizzes.values():
+            for bank in map(str.strip, quiz.xpath(".//sourcebank_ref/text() | .//@sourcebank_ref")):
+                if bank not in self._banks and self._indexes.setdefault(bank, self._count) == self._count:
+                    note = _("The quiz draws from a bank that is not in the file. Export the whole course.")
+                    yield ConvertedItem(quiz.get("title") or bank, None, (note,))
+
+    def _read_document(self, name: str, kind: str, text: str) -> Iterator[ConvertedItem]:
+        find_file = partial(self._find_file, name)
+        if kind not in _QUESTION_TAGS:
+            yield from _read_text(text, find_file) if not name or name.lower().endswith(".gift") else ()
+            return
+        if kind == "quiz" and not re.search(r"<question[\s>]", text):  # the settings of a Canvas quiz
+            return
+        try:
+            root = parse_questions(text, _QUESTION_TAGS[kind])
+        except InvalidItemError as error:
+            yield ConvertedItem(_("The whole file"), None, (str(error),))
+            return
+        if kind == "quiz":
+            yield from read_moodle_xml(root, find_file)
+        elif kind == "assessmentItem":
+            yield convert_item(_source(root), partial(read_qti21_item, root), find_file)
+        else:
+            self._banks |= {bank.get("ident"): bank for bank in root.iter("objectbank")}
+            for quiz in root.iter("assessment"):
+                self._quizzes[name] = self._quizzes[quiz.get("ident", name)] = quiz
+            yield from self._read_distinct_items(root, find_file)
+
+    def _read_distinct_items(self, root: Element, find_file: FileFinder) -> Iterator[ConvertedItem]:
+        """Banks repeat the questions of quizzes. One that a single quiz asks twice counts as two."""
+        asked: Counter[object] = Counter()
+        for element in root.iter("item"):
+            result = convert_item(_source(element), partial(read_qti12_item, element), find_file)
+            shown = element.xpath("normalize-space(presentation)") or element
+            content = content_key(result.item) if result.item else (result.notes, shown)
+            quiz = next(element.iterancestors("assessment"), None)
+            index = self._indexes.setdefault((content, asked[quiz, content]), self._count)
+            asked[quiz, content] += quiz is not None
+            self._items[element] = QuizGroup((index,), points=result.item.points if result.item else None)
+            if index == self._count:
+                yield result._replace(ids=(element.get("ident", ""),))
+
+    def _groups(self, section: Element) -> Iterator[QuizGroup]:
+        bank = child_text(section, "selection_ordering//sourcebank_ref")
+        groups = self._from_bank(bank) if bank else []
+        for child in section:
+            if child.tag == "item":
+                groups.append(self._items[child])
+            elif child.tag == "section":
+                groups += self._groups(child)
+            elif child.tag == "bankentry_item":
+                entries = self._from_bank(child.get("sourcebank_ref", ""), child.get("item_ref", ""))
+                groups.append(_worth(entries[0], child.get("points_possible", "")))
+        points = child_text(section, "selection_ordering//points_per_item")
+        count = child_text(section, "selection_ordering//selection_number")
+        if groups and re.fullmatch("[0-9]{1,9}", count):
+            pool = tuple(dict.fromkeys(index for group in groups for index in group.questions))
+            groups = [QuizGroup(pool, int(count), groups[0].points, section.get("title", ""))]
+        return (_worth(group, points) for group in groups)
+
+    def _from_bank(self, bank: str, ident: str = "") -> list[QuizGroup]:
+        """Return a bank's questions, or the one named `ident`. If there is none, the group is unusable."""
+        items = self._banks[bank].iter("item") if bank in self._banks else ()
+        missing = QuizGroup((self._indexes[bank],) if bank in self._indexes else ())
+        return [self._items[item] for item in items if ident in ("", item.get("ident"))] or [missing]
+
+    def _find_file(self, document: str, url: str) -> bytes | None:
+        url = re.sub(r"^((\$|%24)IMS.CC.FILEBASE(\$|%24)|@@PLUGINFILE@@)/?", "", url.partition("?")[0])
+        for name in (_resolve(document, url), _resolve("", url), _resolve("web_resources/", url)):
+            if name in self._entries:
+                return self._read_image(name)
+        matches = [name for name in self._entries if name.endswith(f"/{unquote(url)}")]
+        return self._read_image(matches[0]) if len(matches) == 1 else None
+
+
+def _source(item: Element) -> str:
+    return source_label(item.get("title", ""), item.sourceline or 0)
+
+
+def _worth(group: QuizGroup, points: str) -> QuizGroup:
+    quantity = parse_quantity(points)
+    return replace(group, points=round(quantity.value * 100)) if quantity else group
+
+
+def _resolve(document: str, url: str) -> str:
+    return posixpath.normpath(posixpath.join(posixpath.dirname(document), unquote(url)))
+
+
+@contextmanager
+def _zip_errors() -> Iterator[None]:
+    try:
+        yield
+    except (zipfile.BadZipFile, zlib.error, RuntimeError, EOFError, OSError, ValueError) as error:
+        raise QuestionFileError(
+            _("The ZIP file is damaged or has a password"), hint=_("Export it again.")
+        ) from error

@@ -1,1 +1,0 @@
-"""The model-free part of the safety check, shared by the app and the tutor."""

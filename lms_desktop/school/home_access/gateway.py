@@ -1,0 +1,177 @@
+"""The queries by which the gateway admits devices and reads on their behalf.
+
+Policies are applied here, in the node, so that permissions and rows come from one state of the ledger.
+"""
+
+from types import GenericAlias
+from typing import Annotated, Any, Final
+
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.school.courses.overrides import Accommodation
+from lms_desktop.school.deadlines import MINUTE
+from lms_desktop.school.home_access.devices import DeviceKind
+from lms_desktop.school.limits import MAX_NUMBER
+from lms_desktop.school.queries import QUERIES, Row, query
+from lms_desktop.school.remote import MAX_LIST_ITEMS, Viewer
+from lms_desktop.school.schema import Database, Hash, Number, length_range
+from lms_desktop.trust.item_encryption import permit_commitment
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, decode, encode
+
+EXAM_MARGIN_MS: Final = 4 * 60 * MINUTE
+"""How long after its time limit an exam that nobody has ended still keeps a student out."""
+
+Permits = Annotated[tuple[tuple[Number, Count, Hash], ...], length_range(0, MAX_ARRAY_ITEMS)]
+"""The fields of `ExtensionPermit`s, with 0 for no extension. Each proves a selection."""
+
+
+def _viewer(db: Database, student: int, permits: Permits) -> Viewer:
+    sql = "SELECT assignment FROM school_overrides WHERE override = ? AND permit = ?"
+    selected = {
+        assignment
+        for override, until, secret in permits
+        for (assignment,) in db.execute(sql, (override, permit_commitment(secret, student, until)))
+    }
+    return Viewer(db, student, selected)
+
+
+def authorise_query(student: int, name: str, encoded: bytes) -> dict[str, Any] | None:
+    """Return a query's arguments by name, or None if its policy does not let the student make this call.
+
+    Raises:
+        WireError: The arguments are malformed.
+    """
+    spec = QUERIES.get(name)
+    if spec is None or spec.remote is None:
+        return None
+    values = decode(GenericAlias(tuple, spec.arguments), encoded, limit=len(encoded))
+    arguments = dict(zip(list(spec.signature.parameters)[1:], values, strict=True))
+    if not (spec.remote.accepts(student, arguments) and all(map(_is_bounded, values))):
+        return None
+    return {parameter: _without_repeats(value) for parameter, value in arguments.items()}
+
+
+def _is_bounded(value: object) -> bool:
+    if isinstance(value, tuple):
+        return len(value) <= MAX_LIST_ITEMS
+    return not isinstance(value, int) or value <= MAX_NUMBER
+
+
+def _without_repeats(value: object) -> object:
+    """Queries join their tables with lists, so each repeat would add a copy of the result."""
+    if not isinstance(value, tuple):
+        return value
+    items = {
+        (item.assignment, item.student) if isinstance(item, Accommodation) else item: item for item in value
+    }
+    return tuple(items.values())
+
+
+class RemoteRow(Row):
+    """A row of another query."""
+
+    encoded: bytes
+
+
+@query
+def run_remote_query(
+    db: Database, student: int, permits: Permits, name: str, encoded: bytes
+) -> list[RemoteRow]:
+    """Run a query with `encoded` arguments, and return what its policy lets the student see."""
+    if (arguments := authorise_query(student, name, encoded)) is None:
+        return []
+    spec, viewer = QUERIES[name], _viewer(db, student, permits)
+    assert spec.remote is not None
+    if spec.remote.scoped and not viewer.sees(arguments.get("course"), arguments.get("assignment")):
+        return []
+    rows = (spec.remote.redact(viewer, row) for row in spec.run(db, **arguments))
+    return [RemoteRow(encode(row)) for row in rows if row is not None]
+
+
+class BlobUseRow(Row):
+    """Where a blob is used. Either ID may be 0."""
+
+    course: int
+    assignment: int
+
+
+@query
+def list_visible_blob_uses(db: Database, student: int, permits: Permits, manifest: bytes) -> list[BlobUseRow]:
+    """Return where a student sees a blob: in current course content, their submissions or their feedback."""
+    sql = """
+        WITH own (course) AS (SELECT 0 UNION SELECT course FROM school_enrolments WHERE student = :student)
+        SELECT item.course, item.assignment FROM (
+            SELECT course, assignment, revision FROM school_assignments WHERE course IN own
+            UNION ALL SELECT course, 0, revision FROM school_materials WHERE course IN own AND NOT archived
+            UNION ALL SELECT course, 0, revision FROM school_sections WHERE course IN own
+            UNION ALL SELECT course, 0, revision FROM school_announcements
+                WHERE course IN own AND NOT withdrawn
+        ) item CROSS JOIN school_revisions r ON r.revision = item.revision
+        WHERE r.manifest = :manifest OR instr(r.images, :manifest)
+        UNION SELECT i.course, s.assignment FROM school_submissions s
+        CROSS JOIN school_items i ON i.item = s.submission
+        WHERE s.student = :student AND s.attempt IS NULL AND i.manifest = :manifest
+        UNION SELECT 0, assignment FROM school_grade_files f
+        CROSS JOIN school_submission_status t USING (student, assignment)
+        WHERE f.student = :student AND f.manifest = :manifest AND t.released NOT NULL"""
+    viewer = _viewer(db, student, permits)
+    uses = db.execute(sql, {"student": student, "manifest": manifest}).fetchall()
+    return [BlobUseRow(*use) for use in uses if viewer.sees(*use)]
+
+
+class PairedDeviceRow(Row):
+    """A browser's grant, which may have expired."""
+
+    public: bytes
+    person: int
+    expires: int
+
+
+@query
+def list_paired_devices(db: Database) -> list[PairedDeviceRow]:
+    """Return the browsers' grants that have not been ended."""
+    sql = "SELECT public, person, expires FROM school_devices WHERE kind = ? AND expires > 0"
+    return [PairedDeviceRow(*row) for row in db.execute(sql, (DeviceKind.BROWSER,))]
+
+
+class StudentCourseRow(Row):
+    """A current enrolment."""
+
+    student: int
+    course: int
+
+
+@query
+def list_active_enrolments(db: Database) -> list[StudentCourseRow]:
+    """Return the enrolments in all courses that are not archived."""
+    sql = """
+        SELECT e.student, e.course FROM school_courses c CROSS JOIN school_enrolments e ON e.course = c.course
+        WHERE NOT c.archived AND e.active"""
+    return [StudentCourseRow(*row) for row in db.execute(sql)]
+
+
+class ExamineeRow(Row):
+    """A student who is in an exam, at most ``until`` a time."""
+
+    student: int
+    until: int
+
+
+@query
+def list_examinees(db: Database, now: int) -> list[ExamineeRow]:
+    """Return the students whose exam sitting has started, until they submit or staff end it."""
+    sql = """
+        SELECT x.student, x.since, x.added, a.quiz FROM (
+            SELECT assignment, student, admitted AS since, 0 AS added FROM school_sittings s
+            WHERE NOT EXISTS (
+                SELECT 1 FROM school_attempts t
+                WHERE t.assignment = s.assignment AND t.student = s.student AND t.started >= s.admitted)
+            UNION ALL SELECT assignment, student, started, added_minutes + refunded_minutes
+            FROM school_attempts WHERE submission IS NULL AND ended IS NULL
+        ) x CROSS JOIN school_assignments a ON a.assignment = x.assignment WHERE NOT a.archived"""
+    ends: dict[int, int] = {}
+    for student, since, added_minutes, encoded in db.execute(sql):
+        quiz = decode(QuizSettings, encoded)
+        until = since + (quiz.minutes + added_minutes) * MINUTE + EXAM_MARGIN_MS
+        if quiz.exam_mode and until > ends.get(student, now):
+            ends[student] = until
+    return [ExamineeRow(*row) for row in ends.items()]

@@ -1,0 +1,1 @@
+"""Parses and converts text without a model: Markdown, HTML, TeX, CSV, subtitles, words and phrases."""

@@ -1,0 +1,437 @@
+"""Reduces HTML to the blocks and spans that our Markdown can show. Equivalent HTML gives equal blocks."""
+
+import re
+from collections.abc import Callable, Iterable, Iterator
+from itertools import groupby
+from typing import Any, Final, Literal, NamedTuple
+from urllib.parse import quote, unquote
+
+import lxml.html
+from lxml import etree
+
+from lms_desktop.i18n import _
+from lms_desktop.text.html_styles import Css, StyleSheet, TextStyle, is_coloured, is_shaded, pixels
+from lms_desktop.text.markdown import TEX
+
+UrlHook = Callable[[str], str | None]
+"""Returns the URL to write instead of one in the source, or None if its target is not available."""
+
+_MAX_DEPTH: Final = 100
+_BLOCK: Final = re.compile(
+    r"p|div|pre|blockquote|center|d[dlt]|h[1-6]|li|[ou]l|table|t[dhr]|(fig)?caption|figure|section|article"
+    r"|aside|header|footer|main|nav|address|details|summary|form|fieldset|legend"
+)
+_NOT_DISPLAYED: Final = frozenset({"title", "style", "template", "noscript", "xml", "rp"})
+_REDUNDANT_CLASS: Final = re.compile(
+    r"(?<!\S)(screenreader-only|hidden-readable|sr-only|accesshide|katex-html|MathJax(_Preview|_SVG)?)(?!\S)"
+)
+_SYMBOL_FONT: Final = {
+    ord(latin) + offset: symbol
+    for latin, symbol in zip(
+        "abcdefghijklmnopqrstuvwxyzDFGLPQSWXY£³¹´¸»®¬«¥Ö×Þ°±·",
+        "αβχδεφγηιϕκλμνοπθρστυϖωξψζΔΦΓΛΠΘΣΩΞΨ≤≥≠×÷≈→←↔∞√⋅⇒°±•",
+        strict=True,
+    )
+    for offset in (0, 0xF000)
+}
+_ROMAN: Final = ("i", "ii", "iii", "iv", "v", "vi", "vii", "viii", "ix", "x")
+
+
+class Span(NamedTuple):
+    """A piece of a paragraph.
+
+    Attributes:
+        text: The text, the TeX with its dollar signs, the MathML, or an image's description.
+        marks: See `TextStyle`.
+        width: Of an image, in pixels, or 0.
+        spoken: The wording of a formula for screen readers.
+    """
+
+    kind: Literal["text", "break", "tex", "mathml", "image"]
+    text: str = ""
+    marks: frozenset[str] = frozenset()
+    href: str = ""
+    src: str = ""
+    width: int = 0
+    spoken: str = ""
+
+
+class Block(NamedTuple):
+    """A block-level HTML element. Paragraphs, headings and code have `spans`, and the others `children`."""
+
+    tag: str
+    children: tuple["Block", ...] = ()
+    spans: tuple[Span, ...] = ()
+    attributes: tuple[tuple[str, str], ...] = ()
+
+
+class HtmlReader:
+    """Reads HTML as a browser would display it, and collects `notes` on whatever that loses."""
+
+    def __init__(self, image: UrlHook, link: UrlHook) -> None:
+        self._find_image, self._find_link = image, link
+        self._styles = StyleSheet("")
+        self._depth = 0
+        self.notes: list[str] = []
+
+    def read(self, html: str) -> tuple[Block, ...]:
+        html = re.sub(
+            r"(?i)</?(html|head|body)\b[^<>]*>|[\0-\x08\x0b\x0c\x0e-\x1f\ufeff\ufffe\uffff]", "", html
+        )
+        parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True, huge_tree=True)
+        root = lxml.html.document_fromstring(f"<body>{html}".encode(errors="replace"), parser)
+        self._styles = StyleSheet("".join(root.xpath("//style/text()")))
+        if "mso-list" in html:
+            _rebuild_word_lists(root)
+        return _blocks(self._content(root, TextStyle()))
+
+    def _content(self, element: Any, style: TextStyle) -> list[Block | Span]:
+        if self._depth > _MAX_DEPTH:
+            self.notes.append(_("Content that is nested too deeply was left out."))
+            return []
+        self._depth += 1
+        nodes: list[Block | Span] = [*_text(element.text, style)]
+        for child in element:
+            nodes += (*self._element(child, style), *_text(child.tail, style))
+        self._depth -= 1
+        return nodes
+
+    def _element(self, element: Any, style: TextStyle) -> Iterable[Block | Span]:
+        tag, css = element.tag, self._styles.css(element)
+        if self._is_hidden(element, css):
+            return []
+        if tag == "a" and (href := element.get("href", "").strip()) and not href.startswith("#"):
+            style = style._replace(href=self._link(href))
+        style = style.inside(tag, css)
+        if formula := _formula(element):
+            return [formula._replace(href=style.href)] if formula.text else []
+        if (spans := self._embedded(element, css, style)) is not None:
+            return spans
+        if css and not (style.href or "code" in style.marks) and is_coloured(css) and _has_text(element):
+            self.notes.append(_("Text colours were removed."))
+        nodes = self._content(element, style)
+        if "overline" in css.get("text-decoration", "") and _has_text(element):
+            nodes = [_overline(leaves(nodes))]
+        if tag == "q":
+            return [*_text("“", style), *nodes, *_text("”", style)]
+        if tag == "pre" or (_BLOCK.fullmatch(tag) and _is_code(element, css, style)):
+            return _code(element, nodes)
+        return self._block(element, css, nodes) if _BLOCK.fullmatch(tag) or tag == "hr" else nodes
+
+    def _is_hidden(self, element: Any, css: Css) -> bool:
+        if element.tag in _NOT_DISPLAYED or _REDUNDANT_CLASS.search(element.get("class", "")):
+            return True
+        is_hidden = (
+            "hidden" in (*element.attrib, css.get("visibility"), element.get("type"))
+            or css.get("display") == "none"
+            or not {"hidden", "d-none"}.isdisjoint(element.get("class", "").split())
+        )
+        if is_hidden and _has_text(element):
+            self.notes.append(_("Hidden text was left out."))
+        return is_hidden
+
+    def _block(self, element: Any, css: Css, nodes: list[Block | Span]) -> Iterable[Block | Span]:
+        match tag := element.tag:
+            case "hr":
+                return [Block(tag)]
+            case "ul" | "ol":
+                return _list(element, css, _blocks(nodes, "li"))
+            case "table":
+                return _table(element, _blocks(nodes, "tr"))
+            case "tr":
+                return [Block(tag, _blocks(nodes, "td", "th"))]
+            case "td" | "th":
+                return [self._cell(element, css, nodes)]
+            case "li":
+                return [Block(tag, _blocks(nodes))]
+            case "blockquote" if quoted := _blocks(nodes):
+                return [Block(tag, quoted)]
+            case "h1" | "h2" | "h3" | "h4" | "h5" | "h6":
+                return [block._replace(tag=tag) if block.tag == "p" else block for block in _blocks(nodes)]
+            case "details":
+                self.notes.append(_("Collapsed text is now always shown."))
+        # Empty blocks mark the ends of a paragraph. Its spaces stay as they are, in case it is part of code.
+        return [Block(""), *nodes, Block("")]
+
+    def _cell(self, element: Any, css: Css, nodes: list[Block | Span]) -> Block:
+        children = _blocks(nodes)
+        if element.tag == "td" and is_shaded(css):
+            if children:
+                self.notes.append(_("The shading of table cells was removed."))
+            else:
+                children = _blocks([Span("text", "■")])
+                self.notes.append(_("Empty shaded cells are marked with ■."))
+        return Block(element.tag, children, attributes=_counts(element, "colspan", "rowspan"))
+
+    def _embedded(self, element: Any, css: Css, style: TextStyle) -> list[Block | Span] | None:
+        """Return what replaces an element whose children are not displayed, or None for any other."""
+        match tag := element.tag:
+            case "br":
+                return [Span("break")]
+            case "img":
+                return [self._image(element.get("src", ""), element.get("alt", ""), css, style)]
+            case "object" if element.get("type", "").startswith("image/"):
+                return [self._image(element.get("data", ""), element.text_content(), css, style)]
+            case "svg":
+                svg = quote(_xml(element).replace(" viewbox=", " viewBox="))
+                return [self._image(f"data:image/svg+xml,{svg}", element.findtext("title", ""), css, style)]
+            case "input" if element.get("type") in ("checkbox", "radio"):
+                return [Span("text", "☑" if "checked" in element.attrib else "☐")]
+            case "audio" | "video" | "iframe" | "object" | "embed":
+                # libxml2 does not know that <embed> is empty, and nests what follows in it.
+                return [*self._media(element), *(self._content(element, style) if tag == "embed" else ())]
+            case "script" | "applet" | "canvas" | "input" | "select" | "textarea":
+                self.notes.append(_("Embedded content ({kind}) was left out.").format(kind=tag))
+                return []
+        return None
+
+    def _image(self, url: str, description: str, css: Css, style: TextStyle) -> Span:
+        description = " ".join(description.split())
+        if src := self._find_image(url := url.strip()):
+            width = pixels(css.get("width", ""))
+            return Span("image", description, href=style.href, src=_encode_url(src), width=width)
+        name = url.partition(",")[0][:40] if url.startswith("data:") else _describe_url(url)
+        if re.match("(?i)https?://", url):
+            self.notes.append(_("The image {name} is on the web, so it became a link.").format(name=name))
+            return Span("text", description or _("Image"), href=style.href or _encode_url(url))
+        self.notes.append(
+            _("The image {name} is missing or unreadable. Add it in the editor.").format(name=name)
+        )
+        return Span("text", f"[{description or _('Image')}]", href=style.href)
+
+    def _media(self, element: Any) -> list[Span]:
+        url = element.xpath("string(@src | @data | .//source/@src | .//embed/@src)").strip()
+        url = re.sub(r"youtube(?:-nocookie)?\.com/embed/([\w-]{11})\b(?<!videoseries)\??", _watch_url, url)
+        if not url or not (href := self._link(url)):
+            self.notes.append(_("Embedded content ({kind}) was left out.").format(kind=element.tag))
+            return []
+        self.notes.append(_("Embedded content ({kind}) became a link.").format(kind=element.tag))
+        name = href if href.startswith("http") else url.partition("?")[0].rpartition("/")[2]
+        title = " ".join(element.get("title", "").split()) or name or element.tag
+        return [Span("text", " "), Span("text", title, href=href), Span("text", " ")]
+
+    def _link(self, url: str) -> str:
+        if not (target := self._find_link(f"https:{url}" if url.startswith("//") else url)):
+            self.notes.append(_("The link to {name} was removed.").format(name=_describe_url(url)))
+        return _encode_url(target or "")
+
+
+def _describe_url(url: str) -> str:
+    """Shorten a URL for a note. A file of a Moodle or Canvas course is named by its path."""
+    if file := re.match(r"(?:@@PLUGINFILE@@|\$IMS.CC.FILEBASE\$)/(.+)", unquote(url.partition("?")[0])):
+        url = "".join(filter(str.isprintable, file[1]))
+    return url[:200]
+
+
+def delimit_tex(tex: str, is_display: bool) -> str:
+    """Return TeX on one line between dollar signs, or "" if it is empty."""
+    tex = " ".join(re.sub(r"(?<!\\)\\\s+$", "", tex).split())
+    delimiter = "$$" if is_display or not TEX.fullmatch(f"${tex}$") else "$"
+    return f"{delimiter}{tex}{delimiter}" if tex else ""
+
+
+def _formula(element: Any) -> Span | None:
+    """Recognise MathML, and the formulas of MathJax, Canvas, MediaWiki, Moodle's TeX filter and this app."""
+    classes, is_display = element.get("class", "").split(), element.get("display") == "block"
+    match element.tag:
+        case "span" if "math" in classes and re.fullmatch(r"(?s)\$.+\$", element.text or ""):
+            return Span("tex", element.text, spoken=element.get("data-spoken", ""))
+        case "span" | "div" if "mwe-math-element" in classes and element.find(".//math") is not None:
+            return _formula(element.find(".//math"))
+        case "math":
+            tex = element.xpath("string(.//annotation[contains(translate(@encoding, 'TX', 'tx'), 'tex')])")
+            if not tex:
+                return Span("mathml", " ".join(_xml(element).split()))
+        case "script" if element.get("type", "").startswith("math/tex"):
+            tex, is_display = element.text or "", "display" in element.get("type")
+        case "img" if {"equation_image", "texrender"} & {*classes} or element.get("data-equation-content"):
+            tex = element.get("data-equation-content") or element.get("title") or element.get("alt", "")
+        case _:
+            return None
+    return Span("tex", delimit_tex(tex.removeprefix("LaTeX:"), is_display))
+
+
+def _overline(spans: Iterable[Span]) -> Span:
+    """An overline means negation, a mean or a recurring decimal, and only a formula can show one."""
+    tex = ""
+    for span in spans:
+        part = span.text.strip("$") if span.kind == "tex" else re.sub(r"([#$%&_{}])", r"\\\1", span.text)
+        tex += f"_{{{part}}}" if "sub" in span.marks else f"^{{{part}}}" if "sup" in span.marks else part
+    return Span("tex", delimit_tex(rf"\overline{{{tex}}}", False))
+
+
+def _text(text: str | None, style: TextStyle) -> Iterator[Span]:
+    if not text:
+        return
+    text = text.translate(_SYMBOL_FONT) if style.is_symbol else text
+    marks = style.marks - {"u"} if style.href else style.marks
+    lines = [re.sub(r"[ \t\r\n]+", " ", text)]
+    if style.keeps_spaces:
+        lines = re.sub(r"  +|(?<=\n) ", lambda run: "\xa0" * len(run[0]), text.expandtabs(4)).split("\n")
+    for number, line in enumerate(lines):
+        yield from [Span("break")] * bool(number)
+        yield from [Span("text", line, marks, style.href)] * bool(line)
+
+
+def _blocks(nodes: Iterable[Block | Span], *parts: str) -> tuple[Block, ...]:
+    """Gather spans into paragraphs. List items, rows and cells are unwrapped unless they are in `parts`."""
+    blocks: list[Block] = []
+    spans: list[Span] = []
+    for node in (*nodes, Block("")):
+        if isinstance(node, Span):
+            spans.append(node)
+            continue
+        blocks += _paragraphs(spans)
+        spans = []
+        if node.tag in ("li", "tr", "td", "th") and node.tag not in parts:
+            blocks += _blocks(node.children)
+        elif node.tag == "ul" and blocks and blocks[-1].tag == "ul":
+            blocks[-1] = Block("ul", blocks[-1].children + node.children)
+        elif node.tag:
+            blocks.append(node)
+    return tuple(blocks)
+
+
+def _paragraphs(spans: Iterable[Span]) -> Iterator[Block]:
+    """An empty line starts a new paragraph."""
+    lines: list[list[Span]] = [[]]
+    for span in spans:
+        if span.kind == "break":
+            lines.append([])
+        else:
+            lines[-1].append(span)
+    for has_content, group in groupby(map(_line, lines), bool):
+        if has_content:
+            yield Block("p", spans=tuple(span for line in group for span in (Span("break"), *line))[1:])
+
+
+def _line(spans: list[Span]) -> list[Span]:
+    """Collapse spaces and give them only the marks of both neighbours, as `**` cannot end with a space."""
+    pieces: list[Span] = []
+    gap = ""
+    for span in spans:
+        if span.kind == "text" and "u" in span.marks and span.text.isspace() and span.text.count("\xa0") > 1:
+            span = Span("text", "_" * len(span.text))  # a line to write on
+        gap += span.text[: len(span.text) - len(span.text.lstrip())]
+        if span.kind == "text" and not span.text.strip():
+            continue
+        last = pieces[-1] if pieces else Span("text")
+        if gap := re.sub(" +", " ", gap if pieces else gap.lstrip(" ")):
+            pieces.append(Span("text", gap, last.marks & span.marks, span.href * (span.href == last.href)))
+        pieces.append(span._replace(text=span.text.strip()))
+        gap = span.text[len(span.text.rstrip()) :]
+    line: list[Span] = []
+    for style, group in groupby(pieces, lambda span: span._replace(text="")):
+        run = list(group)
+        line += [style._replace(text="".join(span.text for span in run))] if style.kind == "text" else run
+    return line
+
+
+def leaves(nodes: Iterable[Block | Span]) -> Iterator[Span]:
+    """Yield every span, in reading order."""
+    for node in nodes:
+        yield from [node] if isinstance(node, Span) else leaves((*node.spans, *node.children))
+
+
+def _is_code(element: Any, css: Css, style: TextStyle) -> bool:
+    spacing = css.get("white-space", "") if element.tag in ("p", "div") else ""
+    if "code" in style.marks:
+        return spacing.startswith("pre")
+    return spacing == "pre" and "\n" in element.text_content().strip()
+
+
+def _code(element: Any, nodes: list[Block | Span]) -> Iterable[Block]:
+    if any(span.kind not in ("text", "break") or span.marks & {"sup", "sub"} for span in leaves(nodes)):
+        return _blocks(nodes)
+    code = ""
+    for node in nodes:
+        text = "".join(span.text or "\n" for span in leaves([node]))
+        if isinstance(node, Block):
+            text = "\n" * (not code.endswith("\n")) + text + "\n" * bool(text)
+        code += text
+    code = code.replace("\xa0", " ").lstrip("\n").rstrip()
+    language = re.search(r"(?:language-|sourceCode )(\w+)", " ".join(element.xpath("@class | code/@class")))
+    attributes = (("class", f"language-{language[1]}"),) if language else ()
+    return [Block("pre", spans=(Span("text", code),), attributes=attributes)] if code else []
+
+
+def _list(element: Any, css: Css, children: Iterable[Block]) -> list[Block]:
+    before: list[Block] = []
+    items: list[Block] = []
+    for child in children:
+        if child.tag == "li":
+            items += [child] if child.children or element.tag == "ol" else []
+        elif items:  # editors put a sublist beside its item instead of inside it
+            items[-1] = Block("li", (*items[-1].children, child))
+        else:
+            before.append(child)
+    attributes: tuple[tuple[str, str], ...] = ()
+    if element.tag == "ol":
+        attributes, kind = _counts(element, "start"), element.get("type")
+        style = element.xpath("string(li/@style)") + css.get("list-style-type", "")
+        if numbering := re.search("(lower|upper)-(alpha|latin|roman)", style):
+            kind = ("iI" if numbering[2] == "roman" else "aA")[numbering[1] == "upper"]
+        attributes += (("type", kind),) if kind in ("a", "A", "i", "I") else ()
+    return [*before, Block(element.tag, tuple(items), attributes=attributes)] if items else before
+
+
+def _table(element: Any, children: tuple[Block, ...]) -> Iterable[Block]:
+    rows = tuple(child for child in children if child.tag == "tr")
+    if element.get("role") == "presentation" or sum(len(row.children) for row in rows) < 2:
+        return _blocks(children)
+    return [*(caption for caption in children if caption.tag != "tr"), Block("table", rows)]
+
+
+def _rebuild_word_lists(root: Any) -> None:
+    """Word writes each list item as a paragraph that starts with its bullet or number."""
+    stack: list[tuple[int, str, Any]] = []
+    for paragraph in root.xpath("//p[contains(@style, 'mso-list')]"):
+        match = re.search(r"mso-list:\s*(\w+)\s+level(\d)", paragraph.get("style"))
+        markers = paragraph.xpath(".//span[contains(@style, 'Ignore')]")
+        if not match or not markers:
+            continue
+        name, level = match[1], int(match[2])
+        if stack and paragraph.getprevious() is not stack[0][2]:
+            stack = []
+        stack = [entry for entry in stack if entry[0] < level or entry[:2] == (level, name)]
+        if not stack or stack[-1][0] < level:
+            attributes = _numbering(markers[0].text_content().strip())
+            new_list = root.makeelement("ol" if attributes else "ul", attributes)
+            (stack[-1][2].append if stack else paragraph.addprevious)(new_list)
+            stack.append((level, name, new_list))
+        markers[0].clear(keep_tail=True)
+        paragraph.tag = "li"
+        stack[-1][2].append(paragraph)
+
+
+def _numbering(marker: str) -> dict[str, str]:
+    """Return the attributes of a list that starts with a marker such as "c)", or none for a bullet."""
+    if match := re.search(r"([0-9]+)[.)]?$", marker[:20]):
+        return {"start": match[1]}
+    if not (match := re.fullmatch(r"\(?([a-zA-Z]+)[.)]", marker)):
+        return {}
+    if (letters := match[1].lower()) in _ROMAN:
+        return {"type": "iI"[match[1].isupper()], "start": str(_ROMAN.index(letters) + 1)}
+    return {"type": "aA"[match[1].isupper()], "start": str(ord(letters[0]) - ord("a") + 1)}
+
+
+def _counts(element: Any, *names: str) -> tuple[tuple[str, str], ...]:
+    values = ((name, element.get(name, "").strip()) for name in names)
+    return tuple((name, value) for name, value in values if re.fullmatch("(?!1$)[0-9]{1,9}", value))
+
+
+def _watch_url(match: re.Match[str]) -> str:
+    """YouTube's embedded player does not play outside a page."""
+    return f"youtube.com/watch?v={match[1]}{'&' * match[0].endswith('?')}"
+
+
+def _encode_url(url: str) -> str:
+    return quote(url, safe="%/:?#@!$&'*+,;=~")
+
+
+def _has_text(element: Any) -> bool:
+    return bool(element.text_content().strip())
+
+
+def _xml(element: Any) -> str:
+    return str(etree.tostring(element, encoding="unicode", with_tail=False))

@@ -1,0 +1,234 @@
+"""The course page: a header, and tabs that are pages of their own and load when they are opened."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from msgspec.structs import replace
+from PySide6.QtCore import Qt
+from PySide6.QtWidgets import QTabWidget
+
+from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.session import Role
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.courses.dialogs import CopyCourseDialog, CourseDialog
+from lms_desktop.views.screen.page import Page, PageContext, Route, import_page
+from lms_desktop.views.widgets.common import Banner, ElidedLabel, button, hbox, named, pill, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
+from lms_desktop.views.widgets.icons import IconTile
+from lms_desktop.views.widgets.lists import more_menu
+from lms_desktop.views.widgets.theme import course_role
+
+
+class _Tab(NamedTuple):
+    title: str
+    module: str
+    page: str
+    is_visible: Callable[[CourseRow], bool] = lambda course: True
+
+
+TABS = {
+    "plan": _Tab(N_("Plan"), "plan.page", "PlanPage"),
+    "announcements": _Tab(N_("Announcements"), "courses.announcements", "CourseAnnouncementsPage"),
+    "gradebook": _Tab(N_("Gradebook"), "gradebook.page", "GradebookPage", lambda course: course.teaches),
+    "item_bank": _Tab(
+        N_("Question bank"), "quizzes.bank.bank_page", "ItemBankPage", lambda course: course.is_staff
+    ),
+    "people": _Tab(N_("People"), "courses.people", "CoursePeoplePage", lambda course: not course.is_student),
+}
+
+
+class CoursePage(Page):
+    """Opens on the plan, unless the route's name or item is another of `TABS`, or its item is a person."""
+
+    reload_on = Changes.COURSES | Changes.ANNOUNCEMENTS | Changes.PEOPLE
+
+    _row: CourseRow
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self._route = route
+        self._course = self.course_id = route.key
+        self._is_student_view = route.name == "student_view"
+        self._tile = IconTile("book", size=44)
+        self._title, self._subtitle = ElidedLabel("", "title"), ElidedLabel("", "small")
+        self._copy_notice = Banner(
+            "", "accent", button(_("&Copy to a new term ..."), "course.copy", on_click=self._copy_course)
+        )
+        self._archived = pill(_("Archived"), "warning")
+        self._ask = button(
+            _("&Ask the tutor"), "course.ask", icon_name="tutor", on_click=lambda: self._navigate_to("ask")
+        )
+        self._tutor = button(
+            _("Tut&or"), "course.tutor", icon_name="tutor", on_click=lambda: self._navigate_to("tutor")
+        )
+        self._preview = button(
+            _("Student view"),
+            "course.student_view",
+            icon_name="person",
+            on_click=lambda: self._navigate_to("student_view"),
+        )
+        self._more = more_menu(
+            "course.more",
+            _("More course actions"),
+            {
+                _("&Edit course ..."): lambda: CourseDialog(self, context, self._row, self.refresh).open(),
+                _("&Copy to a new term ..."): self._copy_course,
+                _("&Import course ..."): self._import_course,
+                _("E&xport course ..."): self._export_course,
+                _("&Archive or unarchive ..."): self._archive_course,
+            },
+        )
+        self._pages: dict[int, Page] = {}
+        self._current: Page = self
+        self.tabs = named(QTabWidget(), "course.tabs", _("Course navigation"))
+        named(self.tabs.tabBar(), "course.tab_bar", _("Course navigation"))
+        wanted = (route.name, "people" if isinstance(route.item, int) else route.item)
+        for name, tab in TABS.items():
+            index = self.tabs.addTab(wrap_layout(vbox()), _(tab.title))
+            if name in wanted:
+                self.tabs.setCurrentIndex(index)
+        self.tabs.currentChanged.connect(lambda: self._open_tab() if self._pages else None)
+        header = hbox(
+            self._tile,
+            4,
+            vbox(self._title, self._subtitle, gap=0),
+            self._archived,
+            self._ask,
+            self._preview,
+            self._tutor,
+            self._more,
+            stretch=2,
+        )
+        leave = button(
+            _("&Leave student view"),
+            "course.leave_student_view",
+            on_click=lambda: self._navigate_to("course"),
+        )
+        notice = _("Student view. Drafts and archived items are hidden.") if self._is_student_view else ""
+        self.set_content(
+            wrap_layout(
+                vbox(
+                    Banner(notice, "accent", leave),
+                    header,
+                    self._copy_notice,
+                    self.tabs,
+                    margins=(24, 6, 24, 0),
+                    stretch=3,
+                )
+            )
+        )
+
+    @property
+    def innermost(self) -> Page:
+        return self._current
+
+    def _open_tab(self) -> None:
+        index = self.tabs.currentIndex()
+        if index not in self._pages:
+            name, tab = list(TABS.items())[index]
+            page = self._pages[index] = import_page(tab.module, tab.page)(self.context, self._route)
+            named(page, f"course.tab.{name}", _(tab.title)).setFocusPolicy(Qt.FocusPolicy.ClickFocus)
+            self.tabs.widget(index).layout().addWidget(page)
+        self._current.on_leave()
+        for other, page in self._pages.items():  # a hidden tab must not set the minimum size
+            page.setVisible(other == index)
+        self._current = self._pages[index]
+        self._current.refresh()
+
+    async def load(self) -> None:
+        header = await courses_api.load_course_header(self.session, self._course)
+        self._row = course = header.row
+        if self._is_student_view:
+            course = replace(course.as_visitor(), is_student=True)
+        taught = (
+            _("Taught by {names}").format(names=", ".join(header.instructors)) if header.instructors else ""
+        )
+        groups = ", ".join(header.assisted_groups)
+        assists = _("You are a teaching assistant for {groups}").format(groups=groups) if groups else ""
+        self._title.set_full_text(course.content.title)
+        self._subtitle.set_full_text("  ·  ".join(filter(None, (course.content.code, taught, assists))))
+        self._tile.set_icon("book", course_role(course.course, course.content.colour))
+        self._archived.setVisible(course.archived)
+        invitation = _("This course keeps its students and grades. To teach it again, make a copy.")
+        self._copy_notice.set_message(invitation if course.archived and course.is_staff else "", "accent")
+        self._tutor.setVisible(course.teaches)
+        for widget in (self._preview, self._more):
+            widget.setVisible(course.is_staff)
+        self._ask.setVisible(self.session.person.role == Role.STUDENT and not course.archived)
+        for index, (name, tab) in enumerate(TABS.items()):
+            self.tabs.setTabVisible(index, tab.is_visible(course))
+            unread = header.unread_announcements if name == "announcements" else 0
+            self.tabs.setTabText(index, f"{_(tab.title)} ({unread})" if unread else _(tab.title))
+        if not self._pages:
+            self._open_tab()
+
+    def refresh(self) -> None:
+        super().refresh()
+        if self._pages:
+            self._current.refresh()
+
+    def on_changes(self, changes: ChangeSet) -> None:
+        """Hidden tabs ignore changes, and reload when they are shown again."""
+        super().on_changes(changes)
+        if self._pages:
+            self._current.on_changes(changes)
+
+    def close_page(self) -> None:
+        for page in self._pages.values():
+            page.close_page()
+        super().close_page()
+
+    def _navigate_to(self, screen: str) -> None:
+        self.context.navigate(Route(screen, self._course, self._row.content.title))
+
+    def _copy_course(self) -> None:
+        CopyCourseDialog(
+            self,
+            self.context,
+            self._course,
+            lambda course_id: self.context.navigate(Route("course", course_id)),
+        ).open()
+
+    def _import_course(self) -> None:
+        from lms_desktop.views.import_export.dialogs import CourseImportDialog  # students never need it
+
+        CourseImportDialog(self, self.context, self._course).open()
+
+    def _export_course(self) -> None:
+        from lms_desktop.views.import_export.dialogs import choose_export_path
+
+        choose_export_path(self, self.context, self._row)
+
+    def _archive_course(self) -> None:
+        course = self._row
+
+        async def toggle_archived() -> None:
+            await courses_api.archive_course(self.session, course=course.course, archived=not course.archived)
+            self.refresh()
+
+        texts = (
+            (
+                _("Unarchive “{title}”?"),
+                _("The course will be active again and return to everyone's course list."),
+                _("Un&archive"),
+            )
+            if course.archived
+            else (
+                _("Archive “{title}”?"),
+                _("The course will become read-only and be hidden from course lists. Nothing is deleted."),
+                _("&Archive"),
+            )
+        )
+        title, message, button_text = texts
+        confirm(
+            self,
+            "course.archive_ask",
+            ConfirmPrompt(title.format(title=course.content.title), message, button_text),
+            self.messages,
+            toggle_archived,
+        )

@@ -1,0 +1,209 @@
+"""Base classes and shared widgets for the form dialogs of a course."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from PySide6.QtCore import Signal
+from PySide6.QtGui import QDragEnterEvent, QDropEvent
+from PySide6.QtWidgets import QLineEdit, QWidget
+
+from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.courses.drafts import validate_files
+from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.files.preflight import SKIPPED_FOLDERS_NOTICE, describe_warnings
+from lms_desktop.client.formatting import format_size
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.courses.materials import FileSet
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import (
+    Banner,
+    button,
+    hbox,
+    icon_button,
+    label,
+    named,
+    relabel,
+    vbox,
+)
+from lms_desktop.views.widgets.dialogs import ActionRisk, Dialog, FormHost, choose_files
+from lms_desktop.views.widgets.fields import dropped_paths
+from lms_desktop.views.widgets.notifications import ToastAction
+
+
+def format_file_set(files: FileSet) -> str:
+    """Return an abbreviated list of file names followed by their total size."""
+    return f"{summarize_names([file.name for file in files.files])}, {format_size(files.files_size)}"
+
+
+def format_publish_label(students: int, other_courses: int = 0) -> str:
+    """Return the label of a Publish button, including how many students or courses will get the item."""
+    if other_courses:
+        count = other_courses + 1
+        return ngettext("&Post to {n} course", "&Post to {n} courses", count).format(n=count)
+    if not students:
+        return _("&Publish (no students enrolled)")
+    return ngettext("&Publish to {n} student", "&Publish to {n} students", students).format(n=students)
+
+
+def format_save_label(students: int) -> str:
+    """Return the label of a Save button, including how many students will see the change."""
+    if not students:
+        return _("&Save")
+    return ngettext("&Save for {n} student", "&Save for {n} students", students).format(n=students)
+
+
+def format_unpublished_message(title: str) -> str:
+    """Return the confirmation shown after an item is unpublished."""
+    return _("“{title}” unpublished and moved to drafts").format(title=title)
+
+
+class FormDialog(Dialog):
+    """Base class for form dialogs. The primary button runs `submit_form`, then `on_done` on success."""
+
+    WIDTH = 520
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        name: str,
+        title: str,
+        submit_text: str,
+        on_done: Callable[[], None],
+        risk: ActionRisk = "visible",
+    ) -> None:
+        super().__init__(parent, name, title, submit_text, context.messages, risk=risk, width=self.WIDTH)
+        self.context = context
+        self.session = context.session
+        self.on_submit = self.submit_form
+        self.accepted.connect(on_done)
+
+    async def submit_form(self) -> None:
+        """Validate and save the form. An exception is shown in the dialog, which stays open."""
+        raise NotImplementedError
+
+    def show_audience_size(self, course: int, format_label: Callable[[int], str]) -> None:
+        """Label the primary button with `format_label(number of students in the course)`."""
+
+        async def update_label() -> None:
+            relabel(self.submit_button, format_label((await get_course(self.session, course)).students))
+
+        self.tasks.start(update_label(), on_error=self.show_error)
+
+    def require_text(self, edit: QLineEdit, description: str) -> str:
+        """Return a required field's stripped text.
+
+        Args:
+            description: Names the field in the error message, such as "a title".
+
+        Raises:
+            InvalidInputError: The field is empty. It is given the focus.
+        """
+        text = edit.text().strip()
+        if not text:
+            edit.setFocus()
+            raise InvalidInputError(_("Enter {what}.").format(what=description))
+        return text
+
+    def fit_if_visible(self) -> None:
+        """Resize the dialog to its contents if it is already open."""
+        if self.isVisible():
+            self.fit_to_content()
+
+
+class FilesField(QWidget):
+    """A file picker for attachments.
+
+    Attributes:
+        existing: The stored attachments, or None once they are replaced or removed.
+        paths: Newly selected files and folders. Empty while `existing` is set.
+    """
+
+    input_changed = Signal()
+
+    def __init__(
+        self, dialog: FormHost, object_name: str, accessible_name: str, existing: FileSet | None
+    ) -> None:
+        super().__init__()
+        named(self, object_name, accessible_name)
+        self.setAcceptDrops(True)
+        self._dialog = dialog
+        self._warnings = Banner()
+        self.existing = existing
+        self.paths: tuple[Path, ...] = ()
+        self._names = label("", "muted", wrap=True)
+        self.choose = button(
+            _("C&hoose files ..."),
+            f"{object_name}.choose",
+            icon_name="file",
+            accessible_name=accessible_name,
+            on_click=lambda: choose_files(self, _("Choose files"), _("All files (*)"), self.set_paths),
+        )
+        self._clear_button = icon_button(
+            "close", f"{object_name}.drop", _("Remove files"), lambda: self.set_paths(())
+        )
+        self._skipped = label(_(SKIPPED_FOLDERS_NOTICE), "small", wrap=True)
+        self.setLayout(
+            vbox(
+                hbox(self.choose, self._names, self._clear_button, stretch=1),
+                self._skipped,
+                self._warnings,
+                gap=4,
+            )
+        )
+        self._update_summary()
+
+    def set_paths(self, paths: tuple[Path, ...]) -> None:
+        """Replace all attachments with these files and folders."""
+        self.existing, self.paths = None, paths
+        self._update_summary()
+        self.input_changed.emit()
+        self._warnings.set_message("")
+        self._dialog.tasks.start(self._show_warnings(), key="file_warnings")
+
+    async def _show_warnings(self) -> None:
+        with suppress(ClientError):  # unusable files are reported when the form is submitted
+            self._warnings.set_message(describe_warnings(await validate_files(self.paths)), "warning")
+
+    def input_text(self) -> str:
+        """Return the selected paths as JSON, or "" if the existing attachments are unchanged."""
+        return "" if self.existing is not None else json.dumps([str(path) for path in self.paths])
+
+    def restore_input(self, text: str) -> None:
+        """Choose the paths from `input_text`."""
+        self.set_paths(tuple(map(Path, json.loads(text))))
+
+    def _update_summary(self) -> None:
+        selected = summarize_names([path.name for path in self.paths])
+        summary = format_file_set(self.existing) if self.existing is not None else selected
+        self._names.setText(summary or _("None (optional)"))
+        self._clear_button.setVisible(bool(summary))
+        self._skipped.setVisible(any(path.is_dir() for path in self.paths))
+
+    def dragEnterEvent(self, event: QDragEnterEvent) -> None:
+        if dropped_paths(event):
+            event.acceptProposedAction()
+
+    def dropEvent(self, event: QDropEvent) -> None:
+        event.acceptProposedAction()
+        self.set_paths(dropped_paths(event))
+
+
+def notify_published(
+    context: PageContext, title: str, unpublish: Callable[[], Coroutine[Any, Any, Any]], undo_message: str
+) -> None:
+    """Confirm publication with an Undo action that runs `unpublish` and shows `undo_message`."""
+    messages = context.messages
+
+    async def undo() -> None:
+        await unpublish()
+        messages.success(undo_message)
+
+    action = ToastAction(_("&Undo"), lambda: context.run_in_background(undo()))
+    messages.success(_("“{title}” published").format(title=title), action=action)

@@ -1,0 +1,644 @@
+"""Dashboard pages for students, instructors and administrators."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from PySide6.QtGui import QResizeEvent
+from PySide6.QtWidgets import QBoxLayout, QWidget
+
+from lms_desktop.client import dashboard as api
+from lms_desktop.client.courses.announcements import mark_seen
+from lms_desktop.client.discussions.discussions import ThreadSummary
+from lms_desktop.client.formatting import (
+    MINUTE_MS,
+    format_availability,
+    format_datetime,
+    format_due,
+    format_full_date,
+    format_time_ago,
+    now_ms,
+)
+from lms_desktop.client.grading.rewrap import RewrapApproval
+from lms_desktop.client.machines.machines import load_space_warning
+from lms_desktop.client.tutor.practice_results import send_results
+from lms_desktop.client.tutor.reviews import DueReview, load_due_reviews
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.school import deadlines
+from lms_desktop.school.courses.announcements import AnnouncementRow
+from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.courses.materials import MaterialRow
+from lms_desktop.school.deadlines import DeadlineSource, DueBucket, has_passed, to_local
+from lms_desktop.school.discussions.discussions import ReplyRow
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.submissions.submission_status import GradingSummaryRow, SubmissionStatusRow
+from lms_desktop.text.tex_text import replace_tex
+from lms_desktop.views.courses.announcements import AnnouncementCard
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.submissions.grades import progress_card
+from lms_desktop.views.submissions.sync_status import pending_rewrap_text
+from lms_desktop.views.tutor.skills import review_cards
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    EmptyState,
+    RowButton,
+    ScrollPage,
+    button,
+    clear_layout,
+    hbox,
+    label,
+    list_row,
+    pill,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.layouts import MasonryLayout
+from lms_desktop.views.widgets.lists import LazyList, ListCard
+
+MIN_MAIN_WIDTH, MIN_SIDE_WIDTH = 480, 320  # pixels per column of cards
+TWO_COLUMN_MIN_WIDTH = 760
+
+
+def _greeting(hour: int) -> str:
+    if hour < 12:
+        return _("Good morning, {first}")
+    return _("Good afternoon, {first}") if hour < 18 else _("Good evening, {first}")
+
+
+class DashboardPage(Page):
+    """Base class for dashboards: a greeting above a main column and a side column of cards."""
+
+    reload_on = ~Changes(0)
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self.zone = context.zone
+        now = to_local(now_ms(), context.zone)
+        first_name = context.session.person.name.split()[0]
+        self._announcements: Sequence[AnnouncementRow] = ()
+        self._last_rendered: tuple[int, tuple[object, ...]] | None = None
+        self._announcement_cards = MasonryLayout(min_width=MIN_MAIN_WIDTH)
+        self._main = MasonryLayout(min_width=MIN_MAIN_WIDTH)
+        self._side = MasonryLayout(min_width=MIN_SIDE_WIDTH)
+        self._side_panel = QWidget()
+        self._side_panel.setMinimumWidth(MIN_SIDE_WIDTH)
+        self._side_panel.setLayout(vbox(self._side, None))
+        main_panel = wrap_layout(vbox(self._announcement_cards, self._main, None, gap=16))
+        self._columns = hbox(main_panel, self._side_panel, gap=24, stretch=0)
+        self._columns.setStretch(0, 2)
+        self._columns.setStretch(1, 1)
+        header = vbox(
+            label(_greeting(now.hour).format(first=first_name), "display"),
+            label(format_full_date(now_ms(), context.zone), "muted"),
+            gap=2,
+        )
+        self.set_content(ScrollPage(header, self._columns, None, gap=20))
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        """Stack the columns vertically in a narrow window."""
+        is_wide = self.width() >= TWO_COLUMN_MIN_WIDTH
+        directions = QBoxLayout.Direction
+        self._columns.setDirection(directions.LeftToRight if is_wide else directions.TopToBottom)
+        super().resizeEvent(event)
+
+    def needs_render(self, *data: object) -> bool:
+        """Record `data` and return whether the page must be rebuilt to show it.
+
+        Most ledger changes do not affect this user. Unchanged data is still rendered again in each new
+        minute, to update relative times.
+        """
+        previous, self._last_rendered = self._last_rendered, (now_ms() // MINUTE_MS, data)
+        return previous != self._last_rendered
+
+    def fill_columns(self, main: list[QWidget], side: list[QWidget]) -> None:
+        """Replace the cards in both columns, preserving how far each list was expanded."""
+        shown = {rows.objectName(): rows.visible_count for rows in self.findChildren(LazyList)}
+        for card in (*main, *side):
+            if isinstance(card, ListCard):
+                card.rows.grow_to(shown.get(card.rows.objectName(), 0))
+        for box, widgets in ((self._main, main), (self._side, side)):
+            clear_layout(box)
+            for widget in widgets:
+                box.addWidget(widget)
+        self._side_panel.setVisible(bool(side))
+
+    def navigate_to(self, name: str, key: int, title: str, item: int | None = None) -> None:
+        """Open the page with the given route fields."""
+        self.context.navigate(Route(name, key, title, item))
+
+    def build_restore_access_banner(self, pending: RewrapApproval) -> Banner:
+        """Return a banner asking staff to verify a reinvited student before restoring their past work."""
+        student, title = pending.student, pending.course.content.title
+        restore_button = button(
+            _("Restore access"),
+            f"dashboard.restore_access.{pending.course.course}.{student.student}",
+            accessible_name=_("Restore {name}'s access to past work in {course}").format(
+                name=student.name, course=title
+            ),
+            on_click=lambda: self._restore_access(pending),
+        )
+        text = _(
+            "{name} was reinvited by {inviter} ({date}). Check that it was {name} who used the invitation, "
+            "then restore access to their past work in {course}."
+        )
+        date = format_datetime(student.invited, self.context.zone, now_ms())
+        text = text.format(name=student.name, inviter=student.inviter_name, date=date, course=title)
+        return Banner(text, "warning", restore_button)
+
+    def _restore_access(self, pending: RewrapApproval) -> None:
+        self.context.run_in_background(self.context.rewrapper.approve(pending))
+        self.refresh()
+
+    def show_announcements(self, items: Sequence[AnnouncementRow]) -> None:
+        """Show announcements at the top of the page, and mark each as seen once it has been viewed.
+
+        An unchanged list is not rebuilt, so that frequent refreshes do not interrupt the reader.
+        """
+        if items == self._announcements:
+            return
+        self._announcements = items
+        clear_layout(self._announcement_cards)
+        for item in items:
+            card = AnnouncementCard(item, self.context, origin=item.course_title or self.session.school)
+            card.seen.connect(lambda item=item: self.context.run_in_background(mark_seen(self.session, item)))
+            self._announcement_cards.addWidget(card)
+
+
+class TeachingDashboard(DashboardPage):
+    """Base class for dashboards that include the courses the user teaches."""
+
+    def build_assignment_cards(self, overview: api.InstructorOverview) -> tuple[list[QWidget], list[QWidget]]:
+        """Return the "To grade" and "Other assignments" cards, each as a list of zero or one widgets."""
+        ungraded = [item for item in overview.to_grade if item.to_grade or item.drafts]
+        now = now_ms()  # Sort upcoming assignments first, then the most recently due.
+        others = sorted(
+            (item for item in overview.to_grade if not (item.to_grade or item.drafts)),
+            key=lambda item: (has_passed(item.due, now), abs(item.due - now)),
+        )
+        return (
+            [
+                ListCard(
+                    "dashboard.to_grade",
+                    _("To grade"),
+                    ungraded,
+                    self._build_grading_row,
+                    count=len(ungraded),
+                )
+            ]
+            if ungraded
+            else [],
+            [ListCard("dashboard.others", _("Other assignments"), others, self._build_grading_row)]
+            if others
+            else [],
+        )
+
+    def build_student_cards(self, overview: api.InstructorOverview) -> list[QWidget]:
+        """Return the cards for unanswered questions, missing submissions and unread materials."""
+        cards: list[QWidget] = []
+        if overview.unanswered:
+            questions, heading = overview.unanswered[:6], _("Unanswered questions")
+            cards.append(
+                ListCard(
+                    "dashboard.unanswered",
+                    heading,
+                    questions,
+                    self._build_question_row,
+                    count=overview.unanswered_count,
+                )
+            )
+        if overview.missing:
+            assignments: dict[int, list[SubmissionStatusRow]] = {}
+            for item in overview.missing:
+                assignments.setdefault(item.assignment, []).append(item)
+            missing, heading = list(assignments.values()), _("Not submitted")
+            cards.append(
+                ListCard(
+                    "dashboard.missing",
+                    heading,
+                    missing,
+                    self._build_missing_row,
+                    count=len(overview.missing),
+                )
+            )
+        if overview.unread_materials:
+            cards.append(
+                ListCard(
+                    "dashboard.unread",
+                    _("Unread materials"),
+                    overview.unread_materials,
+                    self._build_unread_row,
+                )
+            )
+        return cards
+
+    def _build_grading_row(self, item: GradingSummaryRow) -> RowButton:
+        counts = [
+            _("{submitted} of {enrolled} submitted").format(submitted=item.submitted, enrolled=item.enrolled)
+        ]
+        if item.released:
+            counts.append(ngettext("{n} released", "{n} released", item.released).format(n=item.released))
+        pills = (
+            [pill(_("{to_grade} to grade").format(to_grade=item.to_grade), "accent")] if item.to_grade else []
+        )
+        if item.drafts:
+            drafts = ngettext("{n} draft", "{n} drafts", item.drafts).format(n=item.drafts)
+            pills.append(pill(drafts, "warning"))
+        return list_row(
+            f"dashboard.grade.{item.assignment}",
+            item.title,
+            _("{course_title}  ·  {counts}  ·  {when}").format(
+                course_title=item.course_title,
+                counts=", ".join(counts),
+                when=format_due(item.due, self.zone, now_ms()),
+            ),
+            leading=IconLabel("grading", "accent", 22),
+            trailing=tuple(pills),
+            accessible_name=_("{title}, {course_title}: {to_grade} to grade, {counts}").format(
+                title=item.title,
+                course_title=item.course_title,
+                to_grade=item.to_grade,
+                counts=", ".join(counts),
+            ),
+            on_click=lambda: self.navigate_to("grading", item.assignment, item.title),
+        )
+
+    def _build_question_row(self, card: ThreadSummary) -> RowButton:
+        text = " ".join(replace_tex(card.text).split()) or card.error
+        age = _("waiting {age}").format(age=card.age) if card.age else _("new")
+        return list_row(
+            f"dashboard.question.{card.question}",
+            card.name,
+            text,
+            trailing=(pill(card.age or _("New"), "warning"),),
+            accessible_name=_("Unanswered question from {name}, {age}: {text}").format(
+                name=card.name, age=age, text=text
+            ),
+            on_click=lambda: self.navigate_to("staff_questions", 0, _("Discussions"), card.question),
+        )
+
+    def _build_missing_row(self, items: list[SubmissionStatusRow]) -> RowButton:
+        first, count = items[0], len(items)
+        names = ", ".join(item.name for item in items)
+        students = ngettext("{n} student", "{n} students", count).format(n=count)
+        return list_row(
+            f"dashboard.missing.{first.assignment}",
+            first.title,
+            names,
+            trailing=(
+                pill(
+                    str(count),
+                    "danger" if any(has_passed(item.due, now_ms()) for item in items) else "accent",
+                ),
+            ),
+            accessible_name=_("{title}: no submission from {students} ({names})").format(
+                title=first.title, students=students, names=names
+            ),
+            on_click=lambda: self.navigate_to("coursework", first.assignment, first.title),
+        )
+
+    def _build_unread_row(self, pair: tuple[CourseRow, MaterialRow]) -> RowButton:
+        course, item = pair
+        title = item.content.title
+        values = {"course_title": item.course_title, "read": item.readers, "students": course.students}
+        return list_row(
+            f"dashboard.unread.{item.material}",
+            title,
+            _("{course_title}  ·  read by {read} of {students}").format(**values),
+            accessible_name=_("{title}, {course_title}: read by {read} of {students}").format(
+                title=title, **values
+            ),
+            on_click=lambda: self.navigate_to("read_status", item.material, title),
+        )
+
+
+DUE_GROUP_HEADINGS = {
+    DueBucket.OVERDUE: (N_("Missing"), "danger"),
+    DueBucket.TODAY: (N_("Due today"), "warning"),
+    DueBucket.THIS_WEEK: (N_("This week"), "accent"),
+    DueBucket.UPCOMING: (N_("Upcoming"), ""),
+}
+
+
+class StudentDashboard(DashboardPage):
+    """Shows a student's due assignments and reviews, new materials, feedback and progress."""
+
+    _reviews: tuple[DueReview, ...] = ()
+
+    async def load(self) -> None:
+        overview = await api.load_student_overview(self.session)
+        self.show_overview(overview)
+        self.refresh_after(time for item in overview.due for time in item.availability.transitions)
+        if not self.is_loaded:  # A power cut may have interrupted a round of practice.
+            self.context.run_in_background(send_results(self.session))
+        self.tasks.start(self._load_reviews(), key="reviews")
+
+    async def _load_reviews(self) -> None:
+        """Separate from `load`, so that a quiz that must be downloaded cannot delay the page."""
+        reviews = await load_due_reviews(self.session)
+        if reviews != self._reviews:
+            self._reviews = reviews
+            self.refresh()  # which keeps the focus on its row
+
+    def show_overview(self, overview: api.StudentOverview) -> None:
+        """Rebuild the cards if the data has changed."""
+        if not self.needs_render(overview, self._reviews):
+            return
+        self.show_announcements(overview.announcements)
+        main: list[QWidget] = []
+        if overview.pending_rewraps:
+            main.append(Banner(pending_rewrap_text(overview.pending_rewraps), "warning"))
+        for group, (heading, tone) in DUE_GROUP_HEADINGS.items():
+            items = [
+                item for item in overview.due if deadlines.due_bucket(item.due, now_ms(), self.zone) is group
+            ]
+            if items:
+                build_row = partial(self._build_due_row, tone=tone)
+                main.append(
+                    ListCard(
+                        f"dashboard.{group.name.lower()}", _(heading), items, build_row, count=len(items)
+                    )
+                )
+        reviews = review_cards(self.context, self._reviews)
+        if not overview.due:
+            main += reviews
+        if not overview.progress:
+            message = _("Your courses will appear here once an instructor enrols you.")
+            main.append(Card(EmptyState("book", _("You are not enrolled in any courses"), message)))
+        elif not overview.due and not self._reviews:
+            main.append(Card(EmptyState("check-circle", _("Nothing due"), _("You are all caught up."))))
+        if overview.materials:
+            main.append(
+                ListCard(
+                    "dashboard.materials", _("New materials"), overview.materials, self._build_material_row
+                )
+            )
+        side: list[QWidget] = []
+        if overview.replies:
+            replies = overview.replies
+            side.append(
+                ListCard(
+                    "dashboard.replies", _("New replies"), replies, self._build_reply_row, count=len(replies)
+                )
+            )
+        if overview.feedback:
+            heading = (
+                _("New feedback")
+                if any(item.has_unread_grade for item in overview.feedback)
+                else _("Feedback")
+            )
+            side.append(ListCard("dashboard.grades", heading, overview.feedback, self._build_feedback_row))
+        if overview.due:  # Below the assignments, they would be out of view.
+            side += reviews
+        if overview.progress:
+            side.append(progress_card(overview.progress))
+        self.fill_columns(main, side)
+
+    def _build_due_row(self, item: SubmissionStatusRow, tone: str) -> RowButton:
+        due = format_due(item.due, self.zone, now_ms())
+        if item.reason is DeadlineSource.EXTENSION:
+            due = _("{due} (extended for you)").format(due=due)
+        time_left = deadlines.format_time_left(item.due, now_ms(), self.zone)
+        if item.needs_resubmission:
+            time_left, tone = _("Resubmit"), "warning"
+        elif item.availability.is_upcoming(now_ms()):
+            time_left, tone = format_availability(item.availability, now_ms(), self.zone), ""
+        elif item.due == deadlines.NO_DUE_DATE:
+            time_left = _("Not submitted")
+        return list_row(
+            f"dashboard.due.{item.assignment}",
+            item.title,
+            _("{due}  ·  {course_title}").format(due=due, course_title=item.course_title),
+            leading=IconLabel("assignment", "accent", 22),
+            trailing=(pill(time_left, tone),),
+            accessible_name=_("{time_left}: {title}, {course_title}, {due}").format(
+                time_left=time_left, title=item.title, course_title=item.course_title, due=due
+            ),
+            on_click=lambda: self.navigate_to("assignment", item.assignment, item.course_title),
+        )
+
+    def _build_material_row(self, item: MaterialRow) -> RowButton:
+        is_new, title = item.read is None, item.content.title
+        text = _("{course_title}  ·  added {ago}") if is_new else _("{course_title}  ·  updated {ago}")
+        return list_row(
+            f"dashboard.material.{item.material}",
+            title,
+            text.format(
+                course_title=item.course_title, ago=format_time_ago(item.timestamp, self.zone, now_ms())
+            ),
+            leading=IconLabel("file", "muted", 22),
+            trailing=() if is_new else (pill(_("Updated"), "warning"),),
+            on_click=lambda: self.navigate_to("material", item.material, title, item.course),
+        )
+
+    def _build_feedback_row(self, item: SubmissionStatusRow) -> RowButton:
+        badges = (pill(_("New"), "accent"),) if item.has_unread_grade else ()
+        return list_row(
+            f"dashboard.feedback.{item.assignment}",
+            item.title,
+            item.course_title,
+            trailing=badges,
+            accessible_name=(
+                _("Feedback on {title}, {course_title}, unread")
+                if item.has_unread_grade
+                else _("Feedback on {title}, {course_title}")
+            ).format(title=item.title, course_title=item.course_title),
+            on_click=lambda: self.navigate_to("assignment", item.assignment, item.course_title),
+        )
+
+    def _build_reply_row(self, item: ReplyRow) -> RowButton:
+        subject = item.assignment_title or item.course_title
+        title = item.title if item.to_class else _("{name} replied").format(name=item.name)
+        kind = _("shared with the class") if item.to_class else subject
+        return list_row(
+            f"dashboard.reply.{item.item}",
+            title,
+            f"{kind}  ·  {format_time_ago(item.timestamp, self.zone, now_ms())}",
+            leading=IconLabel("question", "accent", 22),
+            accessible_name=_("New reply: {title}, {about}").format(title=title, about=subject),
+            on_click=lambda: self.navigate_to(
+                "questions", 0, _("Discussions"), item.item if item.to_class else item.question
+            ),
+        )
+
+
+class InstructorDashboard(TeachingDashboard):
+    """Shows an instructor's grading queue, unanswered questions and missing submissions."""
+
+    async def load(self) -> None:
+        pending = await self.context.rewrapper.pending_approvals()
+        overview = await api.load_instructor_overview(self.session)
+        self.show_overview(overview, pending)
+        self.refresh_after(
+            [*(item.due for item in overview.to_grade), *(item.due for item in overview.missing)]
+        )
+
+    def show_overview(self, overview: api.InstructorOverview, pending: tuple[RewrapApproval, ...]) -> None:
+        """Rebuild the cards if the data has changed."""
+        if not self.needs_render(overview, pending):
+            return
+        self.show_announcements(overview.announcements)
+        to_grade, others = self.build_assignment_cards(overview)
+        if not overview.to_grade:
+            courses_button = button(
+                _("Go to &courses"),
+                "dashboard.to_courses",
+                kind="primary",
+                on_click=lambda: self.navigate_to("courses", 0, _("Courses")),
+            )
+            message = _("Create a course, then add materials and assignments and enrol students.")
+            to_grade = [Card(EmptyState("book", _("Get started with a course"), message, courses_button))]
+        elif not to_grade:
+            message = _("New submissions will appear here.")
+            to_grade = [Card(EmptyState("check-circle", _("Nothing to grade"), message))]
+        main = [*(self.build_restore_access_banner(rewrap) for rewrap in pending), *to_grade, *others]
+        self.fill_columns(main, self.build_student_cards(overview))
+
+
+TILE_WIDTH = 110
+
+
+class AdministratorDashboard(TeachingDashboard):
+    """Shows school totals, warnings and quick actions, and any courses the administrator teaches."""
+
+    _space_warning = ""
+
+    async def load(self) -> None:
+        pending = await self.context.rewrapper.pending_approvals()
+        self.show_overview(await api.load_administrator_overview(self.session), pending)
+        self.tasks.start(self._check_space(), key="free_space")
+
+    async def _check_space(self) -> None:
+        """Separate from `load`, so that a storage node that is off cannot delay the page."""
+        if (warning := await load_space_warning(self.session)) != self._space_warning:
+            self._space_warning = warning
+            self.refresh()
+
+    def show_overview(self, overview: api.AdministratorOverview, pending: tuple[RewrapApproval, ...]) -> None:
+        """Rebuild the cards if the data has changed."""
+        if not self.needs_render(overview, pending, self._space_warning):
+            return
+        main: list[QWidget] = [self.build_restore_access_banner(rewrap) for rewrap in pending]
+        if overview.backup_warning:
+            main.append(
+                Banner(
+                    overview.backup_warning,
+                    "warning",
+                    button(
+                        _("&Backups"),
+                        "dashboard.to_backup",
+                        on_click=lambda: self.navigate_to("backup", 0, _("Backups")),
+                    ),
+                )
+            )
+        if warnings := "\n".join(filter(None, (self._space_warning, *overview.machine_warnings))):
+            review = button(
+                _("Review computers"),
+                "dashboard.to_machines",
+                on_click=lambda: self.navigate_to("machines", 0, _("Computers")),
+            )
+            main.append(Banner(warnings, "warning", review))
+        tile_layout = MasonryLayout(min_width=TILE_WIDTH)
+        headings = {"people": _("People"), "machines": _("Computers")}
+        for name, number, text, route in (
+            ("people", str(overview.people), ngettext("person", "people", overview.people), "people"),
+            ("awaiting", str(overview.awaiting_first_sign_in), _("not yet signed in"), "people"),
+            (
+                "online",
+                _("{machines_online} of {machines}").format(
+                    machines_online=overview.machines_online, machines=overview.machines
+                ),
+                _("computers online"),
+                "machines",
+            ),
+            (
+                "storage_nodes",
+                str(overview.storage_nodes),
+                ngettext("storage computer", "storage computers", overview.storage_nodes),
+                "machines",
+            ),
+        ):
+            content = vbox(label(number, "display"), label(text, "muted"), gap=2, margins=(16, 14, 16, 14))
+            tile = RowButton(f"dashboard.{name}", f"{number} {text}", content, kind="tile")
+            tile.clicked.connect(lambda _=False, route=route: self.navigate_to(route, 0, headings[route]))
+            tile_layout.addWidget(tile)
+        tiles = wrap_layout(tile_layout)
+        to_grade, others = self.build_assignment_cards(overview.teaching)
+        main += [tiles, *to_grade]
+        actions = (
+            (
+                "add_people",
+                _("Add people"),
+                _("Invite people individually or import a roster"),
+                "people",
+                Route("people", 0, _("People")),
+            ),
+            (
+                "add_machines",
+                _("Add computers"),
+                _("Create a provisioning file for new computers"),
+                "machine",
+                Route("machines", 0, _("Computers")),
+            ),
+            (
+                "teach",
+                _("Teach a course"),
+                _("Administrators can create and teach courses too"),
+                "book",
+                Route("courses", 0, _("Courses")),
+            ),
+            (
+                "announce",
+                _("Post an announcement"),
+                _("Shown on everyone's Dashboard"),
+                "inbox",
+                Route("announcements", 0, _("Announcements")),
+            ),
+        )
+        main += [ListCard("dashboard.actions", _("Quick actions"), actions, self._build_action_row), *others]
+        side: list[QWidget] = []
+        if overview.is_sole_administrator:
+            side.append(
+                Banner(
+                    _(
+                        "You are the only administrator. If you lose your passphrase, no one will be able "
+                        "to add people or computers or restore a backup. Add a second administrator on the "
+                        "People page."
+                    ),
+                    "accent",
+                )
+            )
+        if overview.rejected_joins:
+            side.append(
+                Banner(
+                    ngettext(
+                        "{n} attempt to join the school was rejected. See the Computers page.",
+                        "{n} attempts to join the school were rejected. See the Computers page.",
+                        overview.rejected_joins,
+                    ).format(n=overview.rejected_joins),
+                    "warning",
+                )
+            )
+        if overview.storage_nodes < 3:
+            side.append(
+                Banner(
+                    ngettext(
+                        "You have {n} storage computer. Use at least three so that the school keeps "
+                        "running if one fails.",
+                        "You have {n} storage computers. Use at least three so that the school keeps "
+                        "running if one fails.",
+                        overview.storage_nodes,
+                    ).format(n=overview.storage_nodes),
+                    "accent",
+                )
+            )
+        self.fill_columns(main, side + self.build_student_cards(overview.teaching))
+
+    def _build_action_row(self, action: tuple[str, str, str, str, Route]) -> RowButton:
+        name, title, text, icon_name, route = action
+        lead = IconLabel(icon_name, "accent", 22)
+        return list_row(
+            f"dashboard.{name}", title, text, leading=lead, on_click=lambda: self.context.navigate(route)
+        )

@@ -1,1 +1,0 @@
-"""The dashboard shown after signing in."""

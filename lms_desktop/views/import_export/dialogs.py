@@ -1,0 +1,273 @@
+"""Dialogs that import and export a whole course."""
+
+import asyncio
+from collections.abc import Sequence
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from PySide6.QtCore import QDate
+from PySide6.QtWidgets import QCheckBox, QProgressBar, QWidget
+
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.quiz import MAX_BANK_ITEMS
+from lms_desktop.assessment.types.text_only import TextOnly
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.file_names import portable_name
+from lms_desktop.client.import_export.exporter import export_course
+from lms_desktop.client.import_export.importer import CourseImport, ImportOptions, TransferReport
+from lms_desktop.client.import_export.reading import read_course
+from lms_desktop.client.submissions.temp_files import create_temp_folder
+from lms_desktop.i18n import N_, _, format_integer
+from lms_desktop.import_export.courses.model import LessonChoice
+from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.system.filesystem import remove_folder
+from lms_desktop.views.import_export.lesson_picker import LessonPicker
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox
+from lms_desktop.views.widgets.dialogs import ActionRisk, Dialog, choose_folder, choose_save_path, form_field
+from lms_desktop.views.widgets.due_date_edit import DueDateEdit
+from lms_desktop.views.widgets.fields import DropZone
+from lms_desktop.views.widgets.import_preview import ImportPreview
+
+_LICENSED_QUESTION: Final = QuizItem("", TextOnly(), attribution="licence")
+
+
+class _CourseFileDialog(Dialog):
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        name: str,
+        title: str,
+        submit_text: str,
+        risk: ActionRisk = "",
+    ) -> None:
+        super().__init__(parent, name, title, submit_text, context.messages, risk=risk, width=900)
+        self.session = context.session
+        self.status = label("", wrap=True)
+        self.notes = Banner()
+        self.preview = ImportPreview(f"{name}.preview", (_("Item"), _("Type")))
+        self.bar = named(QProgressBar(textVisible=False), f"{name}.progress", _("Progress"))
+        self.add(self.status, self.preview, self.notes)
+        self.add_status(self.bar)
+        self.preview.hide()
+        self.bar.hide()
+        self.submit_button.setEnabled(False)
+
+    def show_progress(self, done: int = 0, total: int = 0) -> None:
+        self.bar.setRange(0, total)
+        self.bar.setValue(done)
+        self.bar.show()
+
+    def show_report(self, status: str, report: TransferReport) -> None:
+        self.bar.hide()
+        self.status.setText(status)
+        self.notes.set_message("\n".join(report.notes), "warning")
+        self.preview.set_rows(report.rows)
+        self.preview.setVisible(bool(report.rows))
+        self.submit_button.setEnabled(True)
+        self.update_tab_order()
+        self.fit_to_content()
+
+    def show_error(self, error: Exception) -> bool:
+        self.bar.hide()
+        return super().show_error(error)
+
+
+class CourseImportDialog(_CourseFileDialog):
+    """Asks for an export or a folder, previews it, and imports it on confirmation."""
+
+    def __init__(self, parent: QWidget, context: PageContext, course: int) -> None:
+        super().__init__(parent, context, "course_import", _("Import course"), _("&Import"), "visible")
+        self._course = course
+        self._import: CourseImport | None = None
+        self._first_due: QDate | None = None
+        zone = DropZone(
+            "course_import.file",
+            _("Drop a course export or a folder here"),
+            name_filter=N_("Course exports (*.mbz *.imscc *.zip)"),
+        )
+        zone.dropped.connect(self.read)
+        folder = button(
+            _("Choose a &folder ..."),
+            "course_import.folder",
+            on_click=lambda: choose_folder(self, _("Import course"), self.read),
+        )
+        self._chooser = QWidget()
+        self._chooser.setLayout(vbox(zone, hbox(folder, None)))
+        self._due = DueDateEdit("course_import.due", _("First due date"), context.zone)
+        self._due.setDisplayFormat(_("ddd d MMM yyyy"))
+        overdue = Banner(_("This date has passed, so published work will be overdue."), "warning")
+        overdue.hide()
+        self._due.dateChanged.connect(lambda _date: overdue.setVisible(self._due.is_past()))
+        self._due_field = form_field(_("First &due date"), self._due, _("All other dates move with it."))
+        self._as_drafts = named(
+            QCheckBox(_("Import &everything as drafts")),
+            "course_import.drafts",
+            _("Import everything as drafts"),
+        )
+        self._options = QWidget()
+        self._options.setLayout(hbox(self._due_field, vbox(self._as_drafts, overdue), gap=24, stretch=1))
+        self._lessons = LessonPicker("course_import.lessons")
+        self._lessons.changed.connect(lambda: self.submit_button.setEnabled(bool(self._lessons.chosen())))
+        self._lessons.hide()
+        self._choice: asyncio.Future[list[int]] | None = None
+        """Set once the source has turned out to have lessons. It is pending while the user chooses."""
+        self.add(self._chooser, self._lessons)
+        self.add_status(self._options)
+        self._options.hide()
+        self._ask_for_source()
+
+    def _ask_for_source(self) -> None:
+        self.status.setText(
+            _(
+                "Choose a Moodle backup (.mbz), a Canvas export, a Common Cartridge (.imscc) or "
+                "OATutor's problems (.zip)."
+            )
+        )
+        self._chooser.show()
+
+    def read(self, source: Path) -> None:
+        """Preview an export or a folder."""
+        self._chooser.hide()
+        self.error_banner.set_message("")
+        self._choice = None
+        self.status.setText(_("Reading {name} ...").format(name=source.name))
+        self.show_progress()
+        self.tasks.start(self._read(source), key="read", on_error=self.show_error)
+
+    async def _read(self, source: Path) -> None:
+        scratch = await create_temp_folder(self.session)
+        remove = partial(
+            asyncio.get_running_loop().run_in_executor,
+            None,
+            partial(remove_folder, scratch, ignore_errors=True),
+        )
+        try:
+            checked = await read_course(
+                source, scratch, self.show_progress, choose_lessons=self._choose_lessons
+            )
+            job = await asyncio.to_thread(CourseImport, self.session, self._course, checked)
+            report, options = await job.preview(), await job.previous_options()
+            if self._choice is not None:  # Without their questions, lessons are empty.
+                await job.require_room()
+        except BaseException:
+            remove()
+            raise
+        self.finished.connect(lambda _result: remove())
+        self._import, items = job, [item for item in checked.model.items if not item.is_skipped]
+        if due := min((item.due for item in items if item.due), default=None):
+            self._due.set_timestamp(due)
+            self._first_due = self._due.date()
+            self._due.setDate(self._first_due.addDays(options.days))
+        self._due_field.setVisible(due is not None)
+        self._as_drafts.setChecked(options.as_drafts)
+        drafts = sum(bool(item.draft_reason) for item in items)
+        self._options.setVisible(self._choice is None)
+
+        def describe() -> str:
+            count = len(items) if self._as_drafts.isChecked() else drafts
+            text = _(
+                "“{title}”. Items for students: {published}. Drafts, which only instructors see: {drafts}."
+            )
+            return text.format(title=checked.model.title, published=len(items) - count, drafts=count)
+
+        self._as_drafts.toggled.connect(lambda _checked: self.status.setText(describe()))
+        self.show_report(describe(), report)
+        self.preview.table.setFocus()
+
+    async def _choose_lessons(self, lessons: Sequence[LessonChoice]) -> list[int]:
+        await self.session.refresh_settings()
+        if not self.session.supports(_LICENSED_QUESTION):
+            raise InvalidInputError(
+                _("This school cannot store the hints and licences of OATutor's problems yet."),
+                hint=_("Ask an administrator to update all computers."),
+            )
+        self._choice = asyncio.get_running_loop().create_future()
+        self.bar.hide()
+        self.status.setText(_("Choose lessons of OATutor. Each becomes a draft of a practice quiz."))
+        relabel(self.submit_button, _("&Check problems"))
+        self._lessons.set_lessons(lessons)
+        self._lessons.show()
+        self._lessons.search.setFocus()
+        self.update_tab_order()
+        self.fit_to_content()
+        chosen = await self._choice
+        self._lessons.hide()
+        relabel(self.submit_button, _("&Import"))
+        self.submit_button.setEnabled(False)
+        self.status.setText(_("Checking answers, formulas and licences ..."))
+        self.show_progress()
+        return chosen
+
+    def _submit_lessons(self, choice: asyncio.Future[list[int]]) -> None:
+        self.error_banner.set_message("")
+        if self._lessons.problem_count() > MAX_BANK_ITEMS:
+            message = _("A question bank holds up to {count} questions. Choose fewer lessons.")
+            super().show_error(InvalidInputError(message.format(count=format_integer(MAX_BANK_ITEMS))))
+        else:
+            choice.set_result(self._lessons.chosen())
+
+    def show_error(self, error: Exception) -> bool:
+        self._options.setEnabled(True)
+        if self._import is None:
+            self._ask_for_source()
+        return super().show_error(error)
+
+    def submit(self) -> None:
+        if self._choice is not None and not self._choice.done():
+            self._submit_lessons(self._choice)
+            return
+        if self._import is None:
+            self.accept()
+            return
+        self.error_banner.set_message("")
+        self.tasks.start(
+            self._write(self._import), key="work", busy=self.submit_button, on_error=self.show_error
+        )
+
+    async def _write(self, job: CourseImport) -> None:
+        days = self._first_due.daysTo(self._due.date()) if self._first_due else 0
+        self._options.setEnabled(False)
+        self.status.setText(_("If the import stops, import the same file again to continue."))
+        self.show_progress()
+        problems = await job.run(ImportOptions(days, self._as_drafts.isChecked()), self.show_progress)
+        if problems.rows or problems.notes:
+            self._import = None
+            self._options.hide()
+            self.cancel_button.hide()
+            relabel(self.submit_button, _("Close"))
+            self.show_report(_("The course was imported, with these further problems."), problems)
+        elif self._choice is not None:
+            self.messages.success(_("Lessons imported. Publish their drafts on the Plan tab."))
+            self.accept()
+        else:
+            self.messages.success(_("Course imported"))
+            self.accept()
+
+
+class CourseExportDialog(_CourseFileDialog):
+    """Writes a Common Cartridge and lists what it lacks."""
+
+    def __init__(self, parent: QWidget, context: PageContext, course: int, path: Path) -> None:
+        super().__init__(parent, context, "course_export", _("Export course"), _("Close"))
+        self.show_progress()
+        self.tasks.start(self._export(course, path), on_error=self.show_error)
+
+    async def _export(self, course: int, path: Path) -> None:
+        report = await export_course(self.session, course=course, path=path, on_progress=self.show_progress)
+        self.cancel_button.hide()
+        status = _("Exported to {name}. The file contains drafts and answers, so keep it private.")
+        self.show_report(status.format(name=path.name), report)
+        self.submit_button.setFocus()
+
+
+def choose_export_path(parent: QWidget, context: PageContext, course: CourseRow) -> None:
+    """Ask where to save a course's cartridge, and export it."""
+    choose_save_path(
+        parent,
+        _("Export course"),
+        portable_name(course.content.title, suffix=".imscc"),
+        lambda path: CourseExportDialog(parent, context, course.course, path).open(),
+    )

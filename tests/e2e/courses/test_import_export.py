@@ -1,0 +1,290 @@
+"""Importing and exporting whole courses on real nodes."""
+
+import asyncio
+import tempfile
+import zipfile
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
+from lms_desktop.client.courses.course import create_course
+from lms_desktop.client.courses.drafts import list_drafts
+from lms_desktop.client.courses.images import read_image
+from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.courses.scheme import load_scheme
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.import_export.exporter import export_course
+from lms_desktop.client.import_export.importer import CourseImport, ImportOptions, TransferReport
+from lms_desktop.client.import_export.reading import CheckedCourse, read_course
+from lms_desktop.client.people import people
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
+from lms_desktop.client.session import Session
+from lms_desktop.import_export.courses.model import MODEL_FILE
+from lms_desktop.import_export.report import ImportStatus
+from lms_desktop.school.courses.materials import list_materials
+from lms_desktop.school.deadlines import NO_DUE_DATE, to_local
+from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.text.markdown import IMAGE_URL
+from tests.e2e.lab import COURSE, Classroom, sign_in
+from tests.support.course_exports import DUE_S, canvas_course, moodle_course, pack, png, quiz_slots
+from tests.support.disk_scan import find_secrets
+
+
+async def read(path: Path) -> CheckedCourse:
+    return await read_course(path, Path(tempfile.mkdtemp(dir=path.parent)))
+
+
+async def import_new(session: Session, path: Path) -> int:
+    course = (await create_course(session, COURSE)).record_id
+    assert await CourseImport(session, course, await read(path)).run(ImportOptions()) == TransferReport(
+        (), ()
+    )
+    return course
+
+
+async def titles(session: Session, course: int) -> list[str]:
+    return [item.title for item in (await load_plan(session, course)).items]
+
+
+@pytest.fixture
+def mbz(tmp_path: Path) -> Path:
+    return pack(tmp_path / "biology.mbz", moodle_course().finish())
+
+
+@pytest.mark.smoke
+def test_hidden_content_stays_encrypted_until_it_is_published(classroom: Classroom, mbz: Path) -> None:
+    async def scenario() -> None:
+        omar, mia, course = classroom.instructor, classroom.students[0], classroom.course
+        job = CourseImport(omar, course, await read(mbz))
+        assert "keeps its own grading scheme" in (await job.preview()).notes[-1]
+        assert await job.run(ImportOptions(days=182)) == TransferReport((), ())
+        assert not (await load_scheme(omar, course)).weighted
+        assert (
+            ", ".join((await titles(mia, course))[1:])
+            == "Week 1, Cells, Lab report, Check yourself, Practice, Atlas, Files, notes.txt"
+        )
+        secrets = {"hidden": b"SECRET", "visible": b"Membranes"}
+        assert find_secrets(classroom.school.nodes[0].data, secrets) == {"visible"}
+        page = (await mia.query(list_materials, course, mia.person.number))[0].content
+        assert (await read_image(mia, IMAGE_URL.findall(page.text)[0])).startswith(b"\x89PNG")
+
+        plan = await load_plan(omar, course)
+        await publish_items(omar, plan, [item for item in plan.items if item.draft])
+        items = {item.title: item for item in (await load_plan(mia, course)).items}
+        assert list(items) == [item.title for item in plan.items]
+        assert items["Test"].summary.points == 1000
+        assert items["Practice"].due == NO_DUE_DATE
+        assert await load_rubric(mia, course=course, assignment=items["Lab report"].record)
+        for title in ("Test", "Lab report"):
+            shift = to_local(items[title].due, omar.zone) - to_local(DUE_S * 1000, omar.zone)
+            assert (shift.days, shift.seconds) == (182, 0)
+
+    asyncio.run(scenario())
+
+
+def test_an_interrupted_import_continues_on_any_computer_without_duplicates(
+    lab: Classroom, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        course = (await create_course(lab.instructor, COURSE)).record_id
+        path, options = pack(tmp_path / "history.imscc", canvas_course()), ImportOptions(7, as_drafts=True)
+        source = await read(path)
+
+        async def interrupt(session: Session, step: int) -> None:
+            def on_progress(done: int, _total: int) -> None:
+                if done == step:
+                    task.cancel()
+
+            task = asyncio.create_task(CourseImport(session, course, source).run(options, on_progress))
+            await asyncio.wait([task])
+            assert task.cancelled()
+
+        for step in (0, 1, 4, 14):
+            await interrupt(lab.instructor, step)
+        omar = await sign_in(lab.school, lab.instructor.person.username, lab.school.nodes[1])
+        await create_course(omar, COURSE)  # This computer has now applied everything earlier.
+        job = CourseImport(omar, course, await read(path))
+        assert await job.previous_options() == options
+        assert await job.run(options) == TransferReport((), ())
+        assert await titles(omar, course) == [
+            item.title for item in source.model.items if item.title not in ("Tool", "News")
+        ]
+        drafts = await list_drafts(omar, course=course)
+        assert [draft.content.title for draft in drafts].count("News") == 1
+        (essay,) = (draft.row.stable_id for draft in drafts if draft.content.title == "Essay")
+        assert await load_rubric(omar, course=course, assignment=essay)
+        scheme = await load_scheme(omar, course)
+        assert (scheme.weighted, scheme.rule_for(essay).category) == (True, 1)
+        await (bank := ItemBank(omar, course)).load()
+        assert len(bank.items) == 1
+        assert {row.status for row in (await job.preview()).rows} == {
+            ImportStatus.UNCHANGED,
+            ImportStatus.SKIPPED,
+        }
+
+    asyncio.run(scenario())
+
+
+def test_late_problems_are_reported_and_the_rest_is_imported(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        folder = pack(
+            tmp_path / "course",
+            {
+                "a.txt": "A",
+                "b.md": "![Cell](b.png)",
+                "b.png": png()[:20],
+                "c.md": f"{'word ' * 99}\n\n" * 100,
+            },
+        )
+        job = CourseImport(classroom.instructor, classroom.course, await read(folder))
+        (folder / "a.txt").unlink()
+        rows = (await job.run(ImportOptions(as_drafts=True))).rows
+        assert [(row.cells[0], row.status) for row in rows] == [("a", "skipped"), ("b", "changed")]
+        (folder / "a.txt").write_text("A")
+        await job.run(ImportOptions())
+        assert (await titles(classroom.instructor, classroom.course))[1:] == ["a", "b", "c"]
+
+    asyncio.run(scenario())
+
+
+def test_an_export_imports_again_without_loss(classroom: Classroom, mbz: Path, tmp_path: Path) -> None:
+    def contents(course: CheckedCourse) -> list[object]:
+        items = [
+            (
+                replace(
+                    item,
+                    text=IMAGE_URL.sub("", item.text),
+                    files=(),
+                    notes=(),
+                    published=not item.draft_reason,
+                    draft_reason="",
+                    assignment=item.assignment and replace(item.assignment, zone="UTC"),
+                ),
+                [checked.file for checked in course.files.get(item.plan_id, ())],
+            )
+            for item in course.model.items
+            if not item.is_skipped
+        ]
+        return [*items, course.model.questions, course.model.scheme, len(course.model.images)]
+
+    async def scenario() -> None:
+        omar, source = classroom.instructor, mbz
+        for name in ("first.imscc", "second.imscc"):
+            await export_course(omar, course=await import_new(omar, source), path=(source := tmp_path / name))
+        original = await read(mbz)
+        scheme = original.model.scheme
+        as_new = replace(scheme, late=replace(scheme.late, zone=omar.zone, excuses_granted_time=True))
+        expected = [as_new if part == scheme else part for part in contents(original)]
+        assert contents(await read(source)) == expected
+        with pytest.raises(InvalidInputError, match="instructors"):
+            await export_course(classroom.students[0], course=classroom.course, path=source)
+
+    asyncio.run(scenario())
+
+
+def test_the_standard_part_of_an_export_has_whatever_was_not_reported(
+    classroom: Classroom, mbz: Path, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        omar, path = classroom.instructor, tmp_path / "out.imscc"
+        report = await export_course(omar, course=await import_new(omar, mbz), path=path)
+        notes = {row.cells[0]: " ".join(row.notes) for row in report.rows}
+        assert "due date, rubric" in notes["Lab report"]
+        assert "Only LMS Desktop" in notes["Test"]
+        with zipfile.ZipFile(path) as archive:
+            files = {name: archive.read(name) for name in archive.namelist() if name != MODEL_FILE}
+        model = (await read(pack(path, files))).model
+        items = {item.title: item for item in model.items}
+        assert (model.question_count, len(model.images)) == (4, 1)
+        assert f"item:{items['notes.txt'].plan_id}" in items["Cells"].text
+        assert items["Atlas"].link == "https://example.org/a%20b"
+        assert [file.name for file in items["Lab report"].files] == ["template.txt"]
+        for item in model.items:
+            content = item.text.encode() + b"".join(
+                map(Path.read_bytes, (Path(file.path) for file in item.files))
+            )
+            assert item.draft_reason or b"SECRET" not in content
+
+    asyncio.run(scenario())
+
+
+def test_work_for_selected_students_is_exported_without_them(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        omar, course, path = classroom.instructor, classroom.course, tmp_path / "out.imscc"
+        quiz = QuizDraft("Retake", selected_only=True, students=(classroom.students[0].person.number,))
+        await save_quiz_draft(ItemBank(omar, course), 1, quiz)
+        report = await export_course(omar, course=course, path=path)
+        assert "selection of students" in report.rows[-1].notes[0]
+        assert (await read(path)).model.items[-1].quiz == QuizDraft("Retake")
+
+    asyncio.run(scenario())
+
+
+def test_a_cancelled_export_keeps_the_earlier_file(classroom: Classroom, tmp_path: Path) -> None:
+    folder = pack(tmp_path / "exports", {"a.imscc": "earlier"})
+
+    async def scenario() -> None:
+        def cancel(_done: int, _total: int) -> None:
+            task.cancel()
+
+        task = asyncio.create_task(
+            export_course(
+                classroom.instructor, course=classroom.course, path=folder / "a.imscc", on_progress=cancel
+            )
+        )
+        await asyncio.wait([task])
+        assert task.cancelled()
+
+    asyncio.run(scenario())
+    assert [path.read_text() for path in folder.iterdir()] == ["earlier"]
+
+
+def test_importing_again_respects_what_changed_in_between(classroom: Classroom, mbz: Path) -> None:
+    async def scenario() -> None:
+        omar = classroom.instructor
+        course = await import_new(omar, mbz)
+        await (bank := ItemBank(omar, course)).load()
+        key, question = [*bank.items.items()][-1]
+        await bank.change({key: replace(question, text="Corrected")})
+        plan = await load_plan(omar, course)
+        await unpublish_item(omar, plan, next(item for item in plan.items if item.title == "Cells"))
+        job = CourseImport(omar, course, await read(mbz))
+        await job.run(options := await job.previous_options())
+        await bank.load()
+        assert (len(bank.items), options.as_drafts) == (4, True)
+
+    asyncio.run(scenario())
+
+
+def test_a_practice_quiz_cannot_reveal_a_quiz_that_the_course_has(classroom: Classroom, mbz: Path) -> None:
+    async def scenario() -> None:
+        omar, backup = classroom.instructor, moodle_course()
+        course = await import_new(omar, mbz)
+        backup.section("Revision")
+        backup.add("quiz", "Rehearsal", quiz_slots(3), grade=0, reviewrightanswer=4352)
+        files = {name: data for name, data in backup.finish().items() if "quiz_5" not in name}
+        job = CourseImport(omar, course, await read(pack(mbz, files)))
+        (row,) = (row for row in (await job.preview()).rows if row.cells[0] == "Rehearsal")
+        await job.run(ImportOptions())
+        (quiz,) = (item for item in (await load_plan(omar, course)).items if item.title == "Rehearsal")
+        assert not quiz.record
+        assert "reveal answers" in row.notes[-1]
+
+    asyncio.run(scenario())
+
+
+def test_an_unreadable_bank_is_not_taken_for_an_empty_one(classroom: Classroom, mbz: Path) -> None:
+    async def scenario() -> None:
+        course, admin = await import_new(classroom.instructor, mbz), classroom.admin
+        (account,) = (row for row in await people.list_accounts(admin) if row.username == "omar")
+        omar = await classroom.school.first_sign_in(
+            classroom.school.nodes[0], await people.reinvite(admin, person=account)
+        )
+        with pytest.raises(CannotDecryptError):
+            await CourseImport(omar, course, await read(mbz)).run(ImportOptions())
+
+    asyncio.run(scenario())
