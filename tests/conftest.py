@@ -13,7 +13,6 @@ import strings
 import zmq
 from hypothesis import HealthCheck, settings
 
-from lms_desktop.demo import nodes
 from lms_desktop.system import subprocesses
 from lms_desktop.system.zmq_loop import new_selector_loop
 from lms_desktop.views import load_qt
@@ -104,8 +103,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     markers = {marker.name for marker in item.iter_markers()}
     use_kdf(derive_cached if "real_kdf" in markers else derive_quickly)
     forks = sys.platform == "linux" and not markers & {"real_subprocesses", "slow", "installer"}
-    for module in (subprocesses, nodes):
-        vars(module)["Popen"] = ForkedPopen if forks else subprocess.Popen
+    vars(subprocesses)["Popen"] = ForkedPopen if forks else subprocess.Popen
 
 
 @pytest.fixture(scope="session")

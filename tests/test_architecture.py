@@ -199,6 +199,14 @@ def test_the_dashboard_imports_fsrs_only_when_there_are_results() -> None:
     assert "fsrs" not in modules_after("import lms_desktop.views.dashboard")
 
 
+def test_one_module_launches_subprocesses() -> None:
+    launch = re.compile(r"\bPopen\(|\bsubprocess\.(run|call|check_call|check_output)\b|create_subprocess_")
+    modules = {
+        path_in_package(path) for path in PACKAGE.rglob("*.py") if launch.search(path.read_text("utf-8"))
+    }
+    assert modules == {"system/subprocesses.py"}
+
+
 def test_no_package_shadows_the_packaging_library() -> None:
     assert not (ROOT / "packaging" / "__init__.py").exists()
 

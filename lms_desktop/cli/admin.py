@@ -53,11 +53,10 @@ from lms_desktop.protocol.peers import BackupRecord
 from lms_desktop.protocol.startup import read_startup_status
 from lms_desktop.system.limited_process import lower_priority
 from lms_desktop.system.subprocesses import (
-    NO_WINDOW,
     drop_privileges,
     exit_with_parent,
+    start_subprocess,
     subprocess_command,
-    subprocess_environment,
 )
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.wire import InvalidDataError
@@ -342,13 +341,8 @@ def _connect_to_node(data_dir: Path) -> Iterator[NodeClient]:
     try:
         _wait_for_update(data_dir)
         if not is_listening(data_dir):
-            process = subprocess.Popen(
-                subprocess_command("node", "--data", str(data_dir), "--embedded"),
-                stdin=subprocess.PIPE,
-                stderr=subprocess.PIPE,
-                env=subprocess_environment(),
-                creationflags=NO_WINDOW,
-            )
+            command = subprocess_command("node", "--data", str(data_dir), "--embedded")
+            process = start_subprocess(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE)
             while process.poll() is None and not is_listening(data_dir):
                 time.sleep(POLL_INTERVAL_S)
                 _wait_for_update(data_dir)

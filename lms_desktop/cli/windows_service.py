@@ -22,7 +22,10 @@ import win32serviceutil
 
 from lms_desktop.config import DEFAULT_FILES_PORT, DEFAULT_PORT, REGISTRY_KEY
 from lms_desktop.errors import decode_line
-from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command
+from lms_desktop.system.subprocesses import (
+    start_subprocess,
+    subprocess_command,
+)
 from lms_desktop.system.windows import event_log
 from lms_desktop.system.windows.acl import SERVICE_NAME
 
@@ -123,17 +126,9 @@ class NodeService(win32serviceutil.ServiceFramework):
 
     def __init__(self, arguments: Any) -> None:
         super().__init__(arguments)
-        self._process = subprocess.Popen(
-            subprocess_command(
-                self._command, "--embedded", *_split_options(read_setting(self._options_value))
-            ),
-            stdin=subprocess.PIPE,
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.PIPE,
-            encoding="utf-8",
-            errors="replace",
-            creationflags=NO_WINDOW,
-        )
+        options = _split_options(read_setting(self._options_value))
+        command = subprocess_command(self._command, "--embedded", *options)
+        self._process = start_subprocess(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE)
         self._stopping = False
 
     def GetAcceptedControls(self) -> int:  # noqa: N802
@@ -162,7 +157,7 @@ class NodeService(win32serviceutil.ServiceFramework):
         if self._stopping:
             event_log.report(f"The {self._command} has stopped normally.")
             return
-        reason = decode_line("".join(last_line).strip())
+        reason = decode_line(b"".join(last_line).decode(errors="replace").strip())
         event_log.report(f"The {self._command} exited with status {status}. {reason}", failed=True)
         if status not in NO_RESTART_STATUSES:
             raise SystemExit(status or 1)  # reported to the SCM as a failure

@@ -10,7 +10,6 @@ line of stderr and rolls back.
 
 import argparse
 import os
-import subprocess
 import sys
 import time
 from collections.abc import Sequence
@@ -26,7 +25,9 @@ from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.system.filesystem import remove_folder, replace
 from lms_desktop.system.logs import LOG_FOLDER
 from lms_desktop.system.network import LOCAL_SUBNET, parse_firewall_scope
-from lms_desktop.system.subprocesses import NO_WINDOW
+from lms_desktop.system.subprocesses import (
+    start_subprocess,
+)
 from lms_desktop.system.windows import acl, event_log
 
 FIREWALL_RULE = "LMS Desktop"
@@ -207,4 +208,4 @@ def _allow_inbound(protocol: str, networks: str, *ports: int) -> None:
 def _run_netsh_firewall(*arguments: str) -> bool:
     """Return whether the command succeeded."""
     command = ["netsh", "advfirewall", "firewall", *arguments]
-    return subprocess.run(command, capture_output=True, creationflags=NO_WINDOW).returncode == 0
+    return start_subprocess(command).wait() == 0

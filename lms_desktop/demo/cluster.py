@@ -1,14 +1,16 @@
 """Observing the demo's cluster from outside: conditions, the leader and receipt verification."""
 
 import asyncio
-import subprocess
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 from typing import TypeVar
 
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode
 from lms_desktop.i18n import _
-from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
+from lms_desktop.system.subprocesses import (
+    run_subprocess,
+    subprocess_command,
+)
 
 POLL_S = 0.05
 
@@ -49,12 +51,8 @@ async def find_leader(nodes: Sequence[DemoNode]) -> DemoNode:
 
 async def verify_on(receipt: Path, node: DemoNode) -> tuple[int, str]:
     """Run `lms-desktop verify` against a node's ledger, and return its exit status and output."""
+    command = subprocess_command("verify", "--data", str(node.data), str(receipt))
     result = await asyncio.to_thread(
-        subprocess.run,
-        subprocess_command("verify", "--data", str(node.data), str(receipt)),
-        env=subprocess_environment() | {"PYTHONIOENCODING": "utf-8"},
-        capture_output=True,
-        encoding="utf-8",
-        creationflags=NO_WINDOW,
+        run_subprocess, command, timeout_s=DEMO_TIMEOUT_S, variables={"PYTHONIOENCODING": "utf-8"}
     )
-    return result.returncode, (result.stdout + result.stderr).strip()
+    return result.returncode, (result.stdout + result.stderr).decode().strip()

@@ -4,9 +4,12 @@ import asyncio
 import contextlib
 import threading
 from collections.abc import Callable, Iterator
-from subprocess import DEVNULL, PIPE, STDOUT, Popen
+from subprocess import PIPE, STDOUT, Popen
 
-from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
+from lms_desktop.system.subprocesses import (
+    start_subprocess,
+    subprocess_command,
+)
 from lms_desktop.tutor.model_catalog import MINILM
 
 POLL_S = 0.1
@@ -26,14 +29,9 @@ class EncoderDownload:
     @contextlib.contextmanager
     def in_background(self) -> Iterator[None]:
         """Start the download, and stop it at the end of the block."""
-        with Popen(
-            subprocess_command("tutor", "get", MINILM.name),
-            stdin=DEVNULL,
-            stdout=PIPE,
-            stderr=STDOUT,
-            env={**subprocess_environment(), "PYTHONIOENCODING": "utf-8"},
-            creationflags=NO_WINDOW,
-        ) as process:
+        command = subprocess_command("tutor", "get", MINILM.name)
+        variables = {"PYTHONIOENCODING": "utf-8"}
+        with start_subprocess(command, stdout=PIPE, stderr=STDOUT, variables=variables) as process:
             self.is_running = True
             reader = threading.Thread(target=self._read, args=(process,), name="encoder-download")
             reader.start()

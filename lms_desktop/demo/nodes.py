@@ -15,7 +15,10 @@ from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetStatus, NodeStatus
-from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
+from lms_desktop.system.subprocesses import (
+    start_subprocess,
+    subprocess_command,
+)
 
 DEMO_TIMEOUT_S = 240.0
 """Timeout for each step. Generous, so that the demo works on a busy computer."""
@@ -82,14 +85,8 @@ class DemoNode:
             *("--files-port", str(self.files_port)),
         )
         with (self.folder / "node.out").open("ab") as output:
-            self.process = Popen(
-                (*self.command, *arguments),
-                stdin=PIPE,
-                stdout=output,
-                stderr=output,
-                env=subprocess_environment(),
-                creationflags=NO_WINDOW,
-            )
+            command = (*self.command, *arguments)
+            self.process = start_subprocess(command, stdin=PIPE, stdout=output, stderr=output)
 
     async def wait_until_ready(self, *, timeout_s: float = DEMO_TIMEOUT_S) -> None:
         """Wait until the node responds.

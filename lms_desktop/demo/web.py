@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 from collections.abc import Iterator
-from subprocess import PIPE, Popen
+from subprocess import PIPE
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.home_access.pairing import Pairing, offer_pairing
@@ -17,7 +17,10 @@ from lms_desktop.gateway.site import prepare_site
 from lms_desktop.i18n import _
 from lms_desktop.school.home_access.devices import get_grant
 from lms_desktop.school.home_access.settings import AccessSettings
-from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
+from lms_desktop.system.subprocesses import (
+    start_subprocess,
+    subprocess_command,
+)
 
 LINK_LIFETIME_S = 3600
 
@@ -38,13 +41,8 @@ def start_gateway(school: DemoSchool) -> Iterator[str]:
     log = school.folder / "gateway.out"
     with (
         log.open("wb") as output,
-        Popen(
-            subprocess_command("gateway", *options),
-            stdin=PIPE,
-            stdout=PIPE,
-            stderr=output,
-            env=subprocess_environment(),
-            creationflags=NO_WINDOW,
+        start_subprocess(
+            subprocess_command("gateway", *options), stdin=PIPE, stdout=PIPE, stderr=output
         ) as process,
     ):
         assert process.stdout is not None

@@ -13,6 +13,9 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from lms_desktop.system import filesystem
+from lms_desktop.system.subprocesses import (
+    run_subprocess,
+)
 
 T = TypeVar("T")
 MAX_FILE_BYTES: Final = 4096
@@ -78,7 +81,7 @@ class OsAccount:
         else:
             try:
                 command = ["loginctl", "lock-session"]
-                subprocess.run(command, capture_output=True, timeout=self._timeout_s, check=True)
+                run_subprocess(command, timeout_s=self._timeout_s).check_returncode()
             except (OSError, subprocess.SubprocessError) as error:
                 _log.warning("could not lock the desktop: %s", error)
 

@@ -11,6 +11,9 @@ from types import FrameType
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.system.qt_libraries import missing_packages
+from lms_desktop.system.subprocesses import (
+    run_subprocess,
+)
 
 _PROBE_SCRIPT = "from PySide6.QtWidgets import QApplication; QApplication([])"
 _PROBE_TIMEOUT_S = 60
@@ -62,18 +65,16 @@ def defer_signals() -> Iterator[Sequence[int]]:
 
 
 def _probe_qt(platform: str) -> UserFacingError | None:
-    environment = {**os.environ, **({"QT_QPA_PLATFORM": platform} if platform else {})}
+    variables = {"QT_QPA_PLATFORM": platform} if platform else {}
     command = [sys.executable, "-c", _PROBE_SCRIPT]
     try:
-        probe = subprocess.run(
-            command, env=environment, capture_output=True, text=True, timeout=_PROBE_TIMEOUT_S
-        )
+        probe = run_subprocess(command, timeout_s=_PROBE_TIMEOUT_S, variables=variables)
     except subprocess.TimeoutExpired:
         return UserFacingError(
             _("Qt did not start within {seconds} seconds.").format(seconds=_PROBE_TIMEOUT_S)
         )
     if probe.returncode == 0:
         return None
-    lines = [line for line in probe.stderr.splitlines() if line.strip()]
+    lines = [line for line in probe.stderr.decode(errors="replace").splitlines() if line.strip()]
     reason = lines[0] if lines else _("exit status {status}").format(status=probe.returncode)
     return UserFacingError(_("Qt failed to start: {reason}").format(reason=reason))

@@ -1,19 +1,77 @@
-"""Launch `lms-desktop` subprocesses, from source or a frozen build, and drop root privileges."""
+"""Launch subprocesses, from source or a frozen build, and drop root privileges."""
 
 import os
 import subprocess
 import sys
 import threading
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-from subprocess import DEVNULL, PIPE, Popen
+from subprocess import DEVNULL, PIPE, CompletedProcess, Popen
+from typing import IO
 
-NO_WINDOW: int = getattr(subprocess, "CREATE_NO_WINDOW", 0)
+_NO_WINDOW: int = getattr(subprocess, "CREATE_NO_WINDOW", 0)
+
+Stream = int | IO[bytes]
+"""`PIPE`, `DEVNULL`, `STDOUT` or an open file."""
 
 
 def subprocess_command(subcommand: str, *arguments: str) -> list[str]:
     """Return the argv that runs an `lms-desktop` subcommand."""
     program = [sys.executable] if getattr(sys, "frozen", False) else [sys.executable, "-m", "lms_desktop"]
     return [*program, subcommand, *arguments]
+
+
+def start_subprocess(
+    command: Sequence[str],
+    *,
+    stdin: Stream = DEVNULL,
+    stdout: Stream = DEVNULL,
+    stderr: Stream = DEVNULL,
+    variables: Mapping[str, str] | None = None,
+) -> Popen[bytes]:
+    """Start a program without a console window. It inherits none of this process's streams.
+
+    Args:
+        command: The argv, usually from `subprocess_command`.
+        variables: Added to `subprocess_environment`.
+
+    Raises:
+        OSError: The program could not be started.
+    """
+    return Popen(
+        command,
+        stdin=stdin,
+        stdout=stdout,
+        stderr=stderr,
+        env={**subprocess_environment(), **(variables or {})},
+        creationflags=_NO_WINDOW,
+    )
+
+
+def run_subprocess(
+    command: Sequence[str],
+    *,
+    timeout_s: float,
+    request: bytes = b"",
+    output: Stream = PIPE,
+    variables: Mapping[str, str] | None = None,
+) -> CompletedProcess[bytes]:
+    """Run a program as `start_subprocess` does, with `request` on its stdin, and return its output.
+
+    Args:
+        output: Use `DEVNULL` for a program whose own children could keep a pipe open after it exits.
+
+    Raises:
+        OSError: The program could not be started.
+        TimeoutExpired: It was killed after `timeout_s`.
+    """
+    with start_subprocess(command, stdin=PIPE, stdout=output, stderr=output, variables=variables) as process:
+        try:
+            stdout, stderr = process.communicate(request, timeout_s)
+        except BaseException:
+            process.kill()
+            raise
+    return CompletedProcess(command, process.returncode, stdout or b"", stderr or b"")
 
 
 def start_limited_subprocess(max_memory: int, *arguments: str) -> Popen[bytes]:
@@ -24,14 +82,7 @@ def start_limited_subprocess(max_memory: int, *arguments: str) -> Popen[bytes]:
             the caller must enforce it.
         *arguments: The subcommand and its arguments.
     """
-    process = Popen(
-        subprocess_command(*arguments),
-        stdin=PIPE,
-        stdout=PIPE,
-        stderr=DEVNULL,
-        env=subprocess_environment(),
-        creationflags=NO_WINDOW,
-    )
+    process = start_subprocess(subprocess_command(*arguments), stdin=PIPE, stdout=PIPE)
     if os.name == "nt":
         from lms_desktop.system.windows.job_objects import assign_to_job
 

@@ -6,12 +6,11 @@ never in arguments or the environment. The 32-byte key is written to stdout. Exi
 request was rejected.
 """
 
-import os
 import subprocess
 import sys
-from pathlib import Path
 
 from lms_desktop.errors import UserFacingError, translatable
+from lms_desktop.system.subprocesses import run_subprocess
 from lms_desktop.trust.primitives import KEY_BYTES, KdfParams, derive_key
 from lms_desktop.wire import DEFAULT_MAX_BYTES, InvalidDataError, Record, decode, encode
 
@@ -50,15 +49,7 @@ def derive_key_in_subprocess(passphrase: bytes, salt: bytes, params: KdfParams) 
     params.validate()
     request = encode(DeriveRequest(passphrase, salt, params.memory_kib, params.passes))
     try:
-        process = subprocess.run(
-            kdf_command_line(),
-            input=request,
-            capture_output=True,
-            timeout=TIMEOUT_S,
-            check=False,
-            env={**os.environ, "PYTHONPATH": str(Path(__file__).resolve().parents[2])},
-            creationflags=getattr(subprocess, "CREATE_NO_WINDOW", 0),
-        )
+        process = run_subprocess(kdf_command_line(), timeout_s=TIMEOUT_S, request=request)
     except (OSError, subprocess.TimeoutExpired) as error:
         raise KeyDerivationError(
             translatable("The passphrase could not be checked: {reason}. Try again.", reason=error)

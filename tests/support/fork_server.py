@@ -34,7 +34,7 @@ PRELOADED_MODULES = {
     "convert": ("lms_desktop.documents.office.converter", "pypdfium2"),
     "makepdf": ("lms_desktop.documents.pdf_converter", "pypdfium2"),
     "openfile": (*(f"lms_desktop.documents.preview.{name}" for name in _PREVIEW_MODULES), "pypdf"),
-    "tutor": ("lms_desktop.documents.text_extractor", "pypdfium2", "pypdf"),
+    "tutor extract": ("lms_desktop.documents.text_extractor", "pypdfium2", "pypdf"),
 }
 """Modules that each subcommand's server imports in advance."""
 _PROGRAM = subprocess_command("")[:-1]
@@ -48,14 +48,15 @@ class ForkedPopen(subprocess.Popen[bytes]):
 
     def _execute_child(self, command: Sequence[str], *options: Any) -> None:
         arguments = command[len(_PROGRAM) :]
-        if list(command[: len(_PROGRAM)]) != _PROGRAM or arguments[0] not in PRELOADED_MODULES:
+        subcommand = " ".join(arguments[:2] if "tutor" in arguments[:1] else arguments[:1])
+        if list(command[: len(_PROGRAM)]) != _PROGRAM or subcommand not in PRELOADED_MODULES:
             super()._execute_child(command, *options)  # type: ignore[misc]
             return
         environment, pipe_fds = options[5], options[9:15]
         stdin, _, _, stdout, _, stderr = pipe_fds
         request = json.dumps([arguments, environment, str(Path.cwd())]).encode()
         with _lock, _as_subreaper():
-            server = _server(arguments[0])
+            server = _server(subcommand)
             try:
                 socket.send_fds(server, [request], (stdin, stdout, stderr))
                 self.pid = int(server.recv(_MAX_MESSAGE_BYTES))

@@ -1,9 +1,11 @@
-"""Memory limits for subprocesses that parse untrusted files."""
+"""The subprocess launcher, and memory limits for subprocesses that parse untrusted files."""
 
 import ctypes
 import os
 import sys
+from subprocess import TimeoutExpired
 
+import psutil
 import pytest
 
 from lms_desktop.system import subprocesses
@@ -11,6 +13,23 @@ from lms_desktop.system import subprocesses
 pytestmark = pytest.mark.real_subprocesses
 
 ALLOCATE_SCRIPT = "import sys; sys.stdin.readline(); print(len(bytearray(400 << 20)))"
+
+
+def test_run_passes_the_request_and_variables_and_returns_the_output() -> None:
+    script = "import os, sys; print(input(), os.environ['GREETING']); sys.exit('failed')"
+    result = subprocesses.run_subprocess(
+        [sys.executable, "-c", script], timeout_s=60, request=b"hello\n", variables={"GREETING": "class"}
+    )
+    assert result.returncode == 1
+    assert result.stdout.strip() == b"hello class"
+    assert result.stderr.strip() == b"failed"
+
+
+def test_run_kills_a_program_that_times_out() -> None:
+    before = set(psutil.Process().children())
+    with pytest.raises(TimeoutExpired):
+        subprocesses.run_subprocess([sys.executable, "-c", "import time; time.sleep(900)"], timeout_s=0.1)
+    assert set(psutil.Process().children()) <= before
 
 
 def _has_job_limits() -> bool:

@@ -9,7 +9,10 @@ from pathlib import Path
 
 from lms_desktop.client.errors import ClientError, FileWriteError
 from lms_desktop.i18n import _, current_language
-from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
+from lms_desktop.system.subprocesses import (
+    run_subprocess,
+    subprocess_command,
+)
 
 DOCTOR_TIMEOUT_S = 90.0
 
@@ -68,24 +71,21 @@ async def export_diagnostics(data_dir: Path, *, destination: Path) -> Path:
     """
     result = await asyncio.to_thread(_run_doctor, ["--export", str(destination), "--data", str(data_dir)])
     if result.returncode:
+        reason = result.stderr.decode(errors="replace").strip()[-300:]
         raise FileWriteError(
-            _("The file could not be written: {reason}").format(reason=result.stderr.strip()[-300:]),
+            _("The file could not be written: {reason}").format(reason=reason),
             location=destination.name,
             hint=_("Choose another folder."),
         )
     return destination
 
 
-def _run_doctor(arguments: list[str]) -> "subprocess.CompletedProcess[str]":
+def _run_doctor(arguments: list[str]) -> "subprocess.CompletedProcess[bytes]":
     try:
-        return subprocess.run(
+        return run_subprocess(
             subprocess_command("doctor", *arguments),
-            env={**subprocess_environment(), "LANGUAGE": current_language(), "PYTHONIOENCODING": "utf-8"},
-            capture_output=True,
-            encoding="utf-8",
-            timeout=DOCTOR_TIMEOUT_S,
-            creationflags=NO_WINDOW,
-            check=False,
+            timeout_s=DOCTOR_TIMEOUT_S,
+            variables={"LANGUAGE": current_language(), "PYTHONIOENCODING": "utf-8"},
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise ClientError(

@@ -6,7 +6,6 @@ exits without output, and the caller tries the next one.
 
 import io
 import json
-import os
 import subprocess
 import sys
 import tempfile
@@ -30,7 +29,9 @@ from lms_desktop.documents.text.layout import CELL_MARK, TEXT_ATTACHMENT, withou
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.resources import resource
 from lms_desktop.system.limited_process import WALL_CLOCK_FACTOR
-from lms_desktop.system.subprocesses import NO_WINDOW
+from lms_desktop.system.subprocesses import (
+    run_subprocess,
+)
 
 # No macros and no linked content. Any remaining request goes to a proxy that does not exist.
 _LIBREOFFICE_SETTINGS: Final = {
@@ -100,15 +101,12 @@ def _run_libreoffice(package: OfficePackage, parent: str) -> bytes:
             f'<oor:items xmlns:oor="http://openoffice.org/2001/registry">{settings}</oor:items>', "utf-8"
         )
         options = ("--headless", "--norestore", "--convert-to", "pdf", "--outdir", folder)
-        subprocess.run(
-            [str(find_libreoffice()), f"-env:UserInstallation={profile.as_uri()}", *options, source],
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.DEVNULL,
-            env={**os.environ, **dict.fromkeys(("TMPDIR", "TMP", "TEMP"), folder)},
-            creationflags=NO_WINDOW,
-            timeout=WALL_CLOCK_FACTOR * CONVERSION_LIMITS.seconds,
-            check=True,
-        )
+        run_subprocess(
+            [str(find_libreoffice()), f"-env:UserInstallation={profile.as_uri()}", *options, str(source)],
+            timeout_s=WALL_CLOCK_FACTOR * CONVERSION_LIMITS.seconds,
+            output=subprocess.DEVNULL,
+            variables=dict.fromkeys(("TMPDIR", "TMP", "TEMP"), folder),
+        ).check_returncode()
         return source.with_suffix(".pdf").read_bytes()
 
 

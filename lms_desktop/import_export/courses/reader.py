@@ -65,9 +65,7 @@ def read_course(package: Package) -> CourseModel:
         )
     excess = {
         item.plan_id
-        for item in [item for item in model.items if item.draft_reason and not item.is_skipped][
-            MAX_DRAFTS:
-        ]
+        for item in [item for item in model.items if item.draft_reason and not item.is_skipped][MAX_DRAFTS:]
     }
     reason = _("A course can have at most {count} drafts and scheduled items.").format(count=MAX_DRAFTS)
     items = tuple(item.skipped(reason) if item.plan_id in excess else item for item in model.items)

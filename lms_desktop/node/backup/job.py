@@ -21,7 +21,10 @@ import msgspec
 
 from lms_desktop.errors import Text, translatable
 from lms_desktop.node.errors import NodeError
-from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
+from lms_desktop.system.subprocesses import (
+    start_subprocess,
+    subprocess_command,
+)
 
 STALL_TIMEOUT_S = 120.0
 """A subprocess that is silent for this long is assumed to be stuck on the disk or share."""
@@ -46,14 +49,8 @@ class BackupJob:
         self._result: Any = None
         self._error: tuple[str, Text] | None = None
         self._cancelled = False
-        self._process = subprocess.Popen(
-            subprocess_command("admin", subcommand, *arguments, "--lines"),
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.DEVNULL,
-            env=subprocess_environment(),
-            creationflags=NO_WINDOW,
-        )
+        command = subprocess_command("admin", subcommand, *arguments, "--lines")
+        self._process = start_subprocess(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 

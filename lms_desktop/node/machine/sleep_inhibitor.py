@@ -12,7 +12,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from lms_desktop.system.subprocesses import NO_WINDOW
+from lms_desktop.system.subprocesses import (
+    start_subprocess,
+)
 
 INHIBIT_REASON = "Submitting work"
 TERMINATE_TIMEOUT_S = 1.0
@@ -57,13 +59,7 @@ class SleepInhibitor:
             self._log_failure_once("logind is not running")
             return
         try:
-            self._process = subprocess.Popen(
-                _inhibitor_command(),
-                stdin=subprocess.PIPE,
-                stdout=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,
-                creationflags=NO_WINDOW,
-            )
+            self._process = start_subprocess(_inhibitor_command(), stdin=subprocess.PIPE)
         except OSError as error:
             self._log_failure_once(str(error.strerror))
 

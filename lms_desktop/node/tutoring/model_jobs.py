@@ -21,7 +21,10 @@ from lms_desktop.protocol.models import (
     ModelProgress,
     ModelReport,
 )
-from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
+from lms_desktop.system.subprocesses import (
+    start_subprocess,
+    subprocess_command,
+)
 
 CRASHED_MESSAGE = translatable("The model manager stopped unexpectedly. Try again.")
 _log = logging.getLogger(__name__)
@@ -76,14 +79,8 @@ class ModelJobs:
         self._on_finished()
 
     def _spawn(self, job: StartModelJob) -> "subprocess.Popen[bytes]":
-        return subprocess.Popen(
-            subprocess_command("tutor", "job", str(self._folder), job.action.value, job.model),
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.DEVNULL,
-            env=subprocess_environment(),
-            creationflags=NO_WINDOW,
-        )
+        command = subprocess_command("tutor", "job", str(self._folder), job.action.value, job.model)
+        return start_subprocess(command, stdout=subprocess.PIPE)
 
     async def _follow(self, process: "subprocess.Popen[bytes]") -> int:
         """Apply the process's reports and return its exit status. Kill it if cancelled."""

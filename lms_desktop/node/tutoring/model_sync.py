@@ -18,7 +18,10 @@ from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
 from lms_desktop.protocol.peers import MODEL_CHUNK_BYTES, GetModel, ModelFile, ReadModel, SharedModel
 from lms_desktop.system import filesystem
-from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
+from lms_desktop.system.subprocesses import (
+    start_subprocess,
+    subprocess_command,
+)
 
 ACTIVE_MODEL_FILE = "active"
 """The file in the models folder that names the model to load."""
@@ -155,13 +158,8 @@ class ModelSync:
 
 
 def _spawn_add_model(folder: Path, data_dir: Path) -> "subprocess.Popen[bytes]":
-    return subprocess.Popen(
-        subprocess_command("tutor", "add-model", str(folder), "--data", str(data_dir)),
-        stdout=subprocess.DEVNULL,
-        stderr=subprocess.PIPE,
-        env=subprocess_environment(),
-        creationflags=NO_WINDOW,
-    )
+    command = subprocess_command("tutor", "add-model", str(folder), "--data", str(data_dir))
+    return start_subprocess(command, stderr=subprocess.PIPE)
 
 
 def _list_model_files(folder: Path) -> tuple[ModelFile, ...]:

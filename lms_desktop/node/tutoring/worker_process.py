@@ -19,7 +19,10 @@ import zmq
 from lms_desktop.node.transport.authenticator import WORKER_DOMAIN, Authenticator
 from lms_desktop.node.transport.sockets import Context, bind_router, receive_two_frames, try_send
 from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, WorkerCommand, WorkerConfig, WorkerReport
-from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
+from lms_desktop.system.subprocesses import (
+    start_subprocess,
+    subprocess_command,
+)
 from lms_desktop.system.zmq_loop import SocketReader
 from lms_desktop.trust.primitives import CurveKeys
 from lms_desktop.wire import WireError, decode, encode
@@ -70,13 +73,11 @@ class WorkerProcess:
             light,
         )
         try:
-            self._process = subprocess.Popen(
+            self._process = start_subprocess(
                 subprocess_command("tutor", "worker"),
                 stdin=subprocess.PIPE,
-                stdout=subprocess.DEVNULL,
                 stderr=subprocess.PIPE,
-                env={**subprocess_environment(), **SINGLE_THREAD_BLAS_ENV},
-                creationflags=NO_WINDOW,
+                variables=SINGLE_THREAD_BLAS_ENV,
             )
         except OSError:
             self._socket.close(linger=0)

@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress
 from pathlib import Path
-from subprocess import PIPE, STDOUT, Popen, TimeoutExpired
+from subprocess import PIPE, STDOUT, TimeoutExpired
 from typing import Final
 
 import msgspec
@@ -16,7 +16,10 @@ import psutil
 
 from lms_desktop.errors import translatable
 from lms_desktop.protocol.tutor import CPU_DEVICE
-from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
+from lms_desktop.system.subprocesses import (
+    start_subprocess,
+    subprocess_command,
+)
 from lms_desktop.tutor.llm.backend import (
     MAX_CPU_SLOTS,
     Backend,
@@ -56,14 +59,14 @@ class LlamaBackend(Backend):
         self.prefix_caches = self.slots
         self._max_prompt_tokens = context_length - answer_budget(context_length)
         api_key = secrets.token_urlsafe()
-        self._process = Popen(
+        # Spin-waiting threads would starve each other and the node on a busy computer.
+        wait_policy = os.environ.get("OMP_WAIT_POLICY", "PASSIVE")
+        self._process = start_subprocess(
             subprocess_command("tutor", "llama", *map(str, (file, context_length, self.slots, threads))),
             stdin=PIPE,
             stdout=PIPE,
             stderr=STDOUT,
-            # Spin-waiting threads would starve each other and the node on a busy computer.
-            env={"OMP_WAIT_POLICY": "PASSIVE", **subprocess_environment(), API_KEY_VARIABLE: api_key},
-            creationflags=NO_WINDOW,
+            variables={"OMP_WAIT_POLICY": wait_policy, API_KEY_VARIABLE: api_key},
         )
         self._address = ""
         self._startup_errors: deque[str] = deque(maxlen=20)
