@@ -5,6 +5,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator
+from operator import attrgetter
 from pathlib import Path
 
 import pytest
@@ -12,7 +13,13 @@ import pytest
 from lms_desktop.cli import main
 
 ROOT = Path(__file__).parents[1]
-DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted(ROOT.glob("docs/**/*.md")), ROOT / "resources" / "README.md"]
+FINDINGS_INDEX = ROOT / "findings" / "README.md"
+DOCUMENTS = [
+    *sorted(ROOT.glob("*.md")),
+    *sorted(ROOT.glob("docs/**/*.md")),
+    ROOT / "resources" / "README.md",
+    FINDINGS_INDEX,
+]
 SUBCOMMANDS = set(main.SUBCOMMANDS)
 BOOTSTRAP = (ROOT / "packaging" / "bootstrap.py").read_text("utf-8")
 
@@ -74,6 +81,20 @@ def test_referenced_modules_exist(document: Path) -> None:
     for path in re.findall(r"`([\w/]+/\w+\.py)`", document.read_text("utf-8")):
         candidates = (ROOT / path, ROOT / "lms_desktop" / path, document.parent / path)
         assert any(candidate.exists() for candidate in candidates), f"{name(document)} names {path}"
+
+
+def test_the_guided_reading_names_existing_functions() -> None:
+    text = (ROOT / "docs" / "architecture.md").read_text("utf-8")
+    steps = re.findall(r"^\| `([\w/]+)\.py` \| `([\w.]+)` \|", text, re.MULTILINE)
+    assert steps
+    for path, function in steps:
+        module = importlib.import_module("lms_desktop." + path.replace("/", "."))
+        assert callable(attrgetter(function)(module))
+
+
+def test_every_finding_is_in_the_index() -> None:
+    listed = re.findall(r"\]\((\w+\.sh)\)", FINDINGS_INDEX.read_text("utf-8"))
+    assert listed == sorted(path.name for path in FINDINGS_INDEX.parent.glob("*.sh"))
 
 
 def test_site_builds_in_strict_mode(tmp_path: Path) -> None:
