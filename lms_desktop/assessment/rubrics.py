@@ -2,7 +2,7 @@
 
 The score of each criterion is a multi-value register (Shapiro et al., 2011, "A comprehensive study of
 Convergent and Commutative Replicated Data Types"). Graders' copies therefore merge in any order, and
-concurrent choices on one criterion are all kept until somebody chooses again.
+concurrent choices on one criterion are all kept until a grader chooses again.
 """
 
 from collections.abc import Iterable

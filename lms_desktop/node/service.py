@@ -126,7 +126,7 @@ class SystemdNotifier:
             self._ping_watchdog()
 
     def stopping(self) -> None:
-        """Report that shutdown has begun, and stop the watchdog pings."""
+        """Report that shutdown has started, and stop the watchdog pings."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None

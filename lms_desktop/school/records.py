@@ -166,7 +166,7 @@ def record_label(record_type: str) -> str:
 
 
 class RecordBlob(Record):
-    """An encrypted blob of ``size`` plaintext bytes. Whoever can read its record has its key."""
+    """An encrypted blob of ``size`` plaintext bytes. Every reader of its record has its key."""
 
     manifest: Hash
     size: FileSize

@@ -29,5 +29,5 @@ async def end_year(session: Session, *, courses: Collection[int] = (), awaits_ro
 
 
 async def is_awaiting_roster(session: Session) -> bool:
-    """Return whether a year end has begun, on any computer, and its roster has not been fully imported."""
+    """Return whether a year end has started, on any computer, and its roster has not been fully imported."""
     return (await session.query(get_school))[0].awaits_roster

@@ -92,7 +92,7 @@ class CodeBlock(_Record, frozen=True):
 
 
 class OmittedContent(_Record, frozen=True):
-    """Stands in for something that is not displayed, so that the reader knows it exists."""
+    """A placeholder for something that is not displayed, so that the reader knows it exists."""
 
     kind: Literal["image", "interactive", "hidden", "output"]
     description: str = ""
